@@ -14,10 +14,10 @@ export type ExitCode = (typeof exitCode)[keyof typeof exitCode];
 export const exitCodeHelp = `
 Exit codes:
   0  Done. For status and check: no problems. For up, run and console: stopped by Ctrl-C.
-  1  status, check: there are problems. send: the item was refused or failed.
-     explain: the item is no longer known. redrive: a queue is full.
-     items, cancel, redrive, discard, pause, resume, lift-holds: a pod did not answer,
-     or the item of a ticket was not changed.
+  1  status, check: there are problems. send: the job was refused or failed.
+     explain: the job is no longer known. redrive: a queue is full.
+     jobs, cancel, redrive, discard, pause, resume, lift-holds: a pod did not answer,
+     or the job of a ticket was not changed.
      up, run: something could not be stopped properly. ring: a member is not in sync,
      or the change was refused or is not complete.
   2  Nothing was done: the input is wrong, nothing runs there, the cluster does not

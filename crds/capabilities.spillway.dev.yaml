@@ -193,14 +193,14 @@ spec:
                                 - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
                                   message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
                 concurrency:
-                  description: Most items that one pod works on at once.
+                  description: Most jobs that one pod works on at once.
                   type: integer
                   minimum: 1
                   maximum: 1000
                   default: 1
                   format: int32
                 maxDemands:
-                  description: Most queues from which one pod takes items.
+                  description: Most queues from which one pod takes jobs.
                   type: integer
                   minimum: 1
                   maximum: 1000
@@ -210,7 +210,7 @@ spec:
                   type: object
                   required:
                     - port
-                  description: Send each item to the application over HTTP. If absent, the application asks for items itself.
+                  description: Send each job to the application over HTTP. If absent, the application asks for jobs itself.
                   properties:
                     port:
                       type: integer
@@ -221,7 +221,7 @@ spec:
                     path:
                       type: string
                       maxLength: 1024
-                      description: Path to which each item is sent, as a POST.
+                      description: Path to which each job is sent, as a POST.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^/[!-~]*$')
                           message: is malformed. Write a path that begins with a slash, such as /work.
@@ -229,7 +229,7 @@ spec:
                     readyPath:
                       type: string
                       maxLength: 1024
-                      description: Path that answers 2xx when the application is ready for items. If absent, it is ready when it accepts a connection.
+                      description: Path that answers 2xx when the application is ready for jobs. If absent, it is ready when it accepts a connection.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^/[!-~]*$')
                           message: is malformed. Write a path that begins with a slash, such as /work.
@@ -284,8 +284,8 @@ spec:
                       maximum: 1000
                       description: Most replicas.
                       format: int32
-                    itemsPerReplica:
-                      description: One replica is started for this many ready and leased items.
+                    jobsPerReplica:
+                      description: One replica is started for this many ready and leased jobs.
                       type: integer
                       minimum: 1
                       maximum: 100000
@@ -340,7 +340,7 @@ spec:
                   maximum: 1000000000000
                   format: int64
                 running:
-                  description: Items that the providers are working on.
+                  description: Jobs that the providers are working on.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
@@ -396,7 +396,7 @@ spec:
                       maximum: 1000000000000
                       format: int64
                     quiescingPods:
-                      description: Pods that take no new items because they are about to be removed.
+                      description: Pods that take no new jobs because they are about to be removed.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
@@ -486,7 +486,7 @@ spec:
         - name: Running
           type: integer
           jsonPath: .status.running
-          description: Items that are being worked on.
+          description: Jobs that are being worked on.
         - name: Replicas
           type: integer
           jsonPath: .status.scale.desiredReplicas

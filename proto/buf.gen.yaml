@@ -4,7 +4,7 @@ plugins:
   - local: [node, ../node_modules/@bufbuild/protoc-gen-es/bin/protoc-gen-es]
     out: gen
     opt: [target=ts, import_extension=ts, erasable_syntax=true]
-  # The messages that every item or session causes: runtime/protobuf/codec.ts.
+  # The messages that every job or session causes: runtime/protobuf/codec.ts.
   - local: [node, ../tools/protoc-gen-codec.ts]
     out: gen
     strategy: all
@@ -15,7 +15,7 @@ plugins:
       - spillway.app.v1.SessionsResponse
       - spillway.app.v1.WorkRequest
       - spillway.app.v1.WorkResponse
-      - spillway.queues.v1.Item
+      - spillway.queues.v1.Job
       - spillway.queues.v1.PodMessage
       - spillway.queues.v1.ToQueue
       - spillway.sessions.v1.Catalog

@@ -10,7 +10,7 @@
 export const conditionTypes = {
   Accepted: "The spec is valid. The messages of its contract, if it has one, were found.",
   Ready:
-    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes items, or there is no work and the providers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary, and a front reaches them.",
+    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes jobs, or there is no work and the providers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary, and a front reaches them.",
   Progressing: "A change is under way: sidecars get new settings, or a target is being scaled.",
   Degraded: "It works, but not as well as the spec asks for. The reason says what is missing.",
   Redundant:
@@ -38,7 +38,7 @@ export const conditionReasons = {
   BackupOnSameNode:
     "The primary and the backup of a replicated queue share a node, although pods with a sidecar run on several. The backup moves as soon as a pod on another node can take it. If it stays like this, there is no such pod, or it has no free memory.",
   BacklogTooLarge:
-    "A replicated queue has a backup, but a new pod is unlikely to copy it before the grace period of both ends. The estimate is for a busy node, and adds up all queues of the primary's pod: 10 s to start, and 3.3 MB a second for each 100m of CPU that the pod requests, up to one core, with 1 KiB added for each item. Raise `terminationGracePeriodSeconds` as the message says, or request more CPU.",
+    "A replicated queue has a backup, but a new pod is unlikely to copy it before the grace period of both ends. The estimate is for a busy node, and adds up all queues of the primary's pod: 10 s to start, and 3.3 MB a second for each 100m of CPU that the pod requests, up to one core, with 1 KiB added for each job. Raise `terminationGracePeriodSeconds` as the message says, or request more CPU.",
   DatabaseAway:
     "A pod of a Demand with durability Postgres cannot use its database, or uses another one than the others. The message names the pod, the cause and the remedy. Rows are not lost, but that pod's adds fail, and without any pod nothing is granted. While other pods serve the queue, a pod that cannot use the database only makes the Demand `Degraded`.",
   NodeLost:
@@ -68,7 +68,7 @@ export const conditionReasons = {
   SessionsMove:
     "The number of relief pods of a SessionTier is changing, or some have moved to another node or zone. Sessions are being copied.",
   ScaledToZero:
-    "There is no work, so the Capability is scaled to zero. New items start its pods again.",
+    "There is no work, so the Capability is scaled to zero. New jobs start its pods again.",
   NoProducers:
     "The selector of a Demand matches no running pod, and workers keep its queue. That is normal between the runs of a Kubernetes Job. Otherwise compare the selector with the labels of your pods.",
   Settled: "No change is under way.",
@@ -76,7 +76,7 @@ export const conditionReasons = {
   SpecInvalid:
     "The stored spec breaks a rule that is newer than the resource. Correct the fields that the message names.",
   ScheduleInvalid:
-    "A schedule of a Demand has a wrong cron expression or time zone, or a request that does not fit the contract. Such a schedule adds no items, and the rest of the spec is in use. Correct the field that the message names.",
+    "A schedule of a Demand has a wrong cron expression or time zone, or a request that does not fit the contract. Such a schedule adds no jobs, and the rest of the spec is in use. Correct the field that the message names.",
   ContractUnresolved:
     "The messages of the contract were not found where the spec says. Create the ConfigMap with `spillway contract`, and compare the names.",
   NoPods:
@@ -90,7 +90,7 @@ export const conditionReasons = {
   NoProviders:
     "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
   ApplicationNotAccepting:
-    "The application in the pod that the message names takes no items. The message says why. Look at the log of that pod, and see docs/runbooks/application-not-accepting.md.",
+    "The application in the pod that the message names takes no jobs. The message says why. Look at the log of that pod, and see docs/runbooks/application-not-accepting.md.",
   BelowDesired:
     "Fewer providers are connected than desiredProviders. Start more, or lower desiredProviders.",
   VolumeTooSmall:
@@ -103,7 +103,7 @@ export const conditionReasons = {
   ReportsMissing:
     "Some selected pods have not reported yet. Until they do, the target is scaled up only.",
   ScalingLimited:
-    "Items wait, but the target is not scaled up, because more replicas would get no work. Raise `maxProviders` of the Demand, unless the items wait for their keys or for a limit, or the Demand is paused.",
+    "Jobs wait, but the target is not scaled up, because more replicas would get no work. Raise `maxProviders` of the Demand, unless the jobs wait for their keys or for a limit, or the Demand is paused.",
   ScaleTargetNotFound:
     "The target of `spec.scale` does not exist. Correct its kind and name, or create it in this namespace.",
   ScaleTargetForbidden:

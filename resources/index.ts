@@ -42,12 +42,12 @@ export type { FieldRefusal } from "./refusal.ts";
 export type { FieldPath } from "./schema/schema-document.ts";
 export {
   isLossShown,
-  formatItemLoss,
+  formatJobLoss,
   lossShownMs,
   maxLosses,
   formatSessionLoss,
 } from "./losses.ts";
-export type { ItemLoss, SessionLoss } from "./losses.ts";
+export type { JobLoss, SessionLoss } from "./losses.ts";
 export { nearestName } from "./schema/nearest-name.ts";
 export type { NodeFile } from "./node-file.ts";
 export { formatSelector, selects } from "./schema/selector.ts";

@@ -1,4 +1,4 @@
-/** Lost items and sessions as a status records them, and the sentences that report them. */
+/** Lost jobs and sessions as a status records them, and the sentences that report them. */
 import { z } from "zod";
 import { sumField, timeField } from "./status.ts";
 
@@ -11,7 +11,7 @@ export const maxLosses = 50;
 const count = (description: string) => sumField(description).unwrap().meta({ description });
 const startId = z.string().max(96);
 
-const itemLoss = z
+const jobLoss = z
   .strictObject({
     pod: z.string().max(253).meta({ description: "The pod that had the queue." }),
     start: startId.meta({ description: "The uid of the pod, and which start of its sidecar." }),
@@ -19,16 +19,16 @@ const itemLoss = z
       .enum(["SidecarRestarted", "PodEnded", "PodUnreachable", "PairEnded", "OldReplica"])
       .meta({
         description:
-          "What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the items.",
+          "What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the jobs.",
       }),
-    items: sumField("Unfinished items in the queue, as last reported. Absent if that is unknown."),
-    deadItems: sumField("Dead items in a replicated queue, as last reported. Absent if none."),
+    jobs: sumField("Unfinished jobs in the queue, as last reported. Absent if that is unknown."),
+    deadJobs: sumField("Dead jobs in a replicated queue, as last reported. Absent if none."),
     time: timeField("When it happened."),
   })
   .meta({ description: "A queue that was lost." });
 
 /** `status.losses` of a Demand. */
-export const itemLossesField = z.array(itemLoss).max(maxLosses).optional().meta({
+export const jobLossesField = z.array(jobLoss).max(maxLosses).optional().meta({
   description: "Queues that were lost in the last hour, the latest 50.",
 });
 
@@ -57,7 +57,7 @@ export const lastInSyncField = z
       "The last time that relief pods had all sessions. The operator needs it to notice a loss, also after its own restart.",
   });
 
-export type ItemLoss = z.output<typeof itemLoss>;
+export type JobLoss = z.output<typeof jobLoss>;
 
 /** The loss of all sessions of a tier. */
 export type SessionLoss = z.output<typeof sessionLoss>;
@@ -67,39 +67,39 @@ export function isLossShown({ time }: { readonly time: string }, nowEpochMs: num
   return nowEpochMs - Date.parse(time) < lossShownMs;
 }
 
-function describeItems({ items, deadItems = 0 }: Pick<ItemLoss, "items" | "deadItems">): string {
-  if (items === undefined) return "an unknown number of items";
-  if (items + deadItems === 0)
-    return "any items that were added after its last report, which had none";
-  const unfinished = items > 0 ? [`${items.toLocaleString("en")} unfinished`] : [];
-  const dead = deadItems > 0 ? [`${deadItems.toLocaleString("en")} dead`] : [];
-  const noun = items + deadItems === 1 ? "item" : "items";
+function describeJobs({ jobs, deadJobs = 0 }: Pick<JobLoss, "jobs" | "deadJobs">): string {
+  if (jobs === undefined) return "an unknown number of jobs";
+  if (jobs + deadJobs === 0)
+    return "any jobs that were added after its last report, which had none";
+  const unfinished = jobs > 0 ? [`${jobs.toLocaleString("en")} unfinished`] : [];
+  const dead = deadJobs > 0 ? [`${deadJobs.toLocaleString("en")} dead`] : [];
+  const noun = jobs + deadJobs === 1 ? "job" : "jobs";
   return `about ${[...unfinished, ...dead].join(" and ")} ${noun}, as last reported`;
 }
 
-/** The message about lost items, for an event and for `spillway status`. */
-export function formatItemLoss(demand: string, loss: Omit<ItemLoss, "start">): string {
-  const { pod, cause, items, time } = loss;
-  const what = describeItems(loss);
-  const lost = items === undefined ? "may have lost" : "lost";
+/** The message about lost jobs, for an event and for `spillway status`. */
+export function formatJobLoss(demand: string, loss: Omit<JobLoss, "start">): string {
+  const { pod, cause, jobs, time } = loss;
+  const what = describeJobs(loss);
+  const lost = jobs === undefined ? "may have lost" : "lost";
   const messages = {
     SidecarRestarted:
       `The Demand ${demand} ${lost} ${what}: the sidecar of ${pod} ended at ${time}, and its queue ` +
-      "was only in its memory. Add the items again. With durability Replicated and a second pod, " +
+      "was only in its memory. Add the jobs again. With durability Replicated and a second pod, " +
       "they outlive a crash.",
     PodEnded:
       `The Demand ${demand} ${lost} ${what}: the pod ${pod} ended at ${time}, and its queue ` +
-      "with it. Add the items again. docs/jobs/queues.md says how to keep them.",
+      "with it. Add the jobs again. docs/jobs/queues.md says how to keep them.",
     PodUnreachable:
       `The Demand ${demand} may have lost ${what}: the pod ${pod} is not ready, and has not ` +
-      `responded since ${time}. The items are lost unless it comes back with its queue.`,
+      `responded since ${time}. The jobs are lost unless it comes back with its queue.`,
     PairEnded:
       `The Demand ${demand} ${lost} ${what}: its primary ${pod} ended at ${time}, and no backup was ` +
-      "left. Add the items again. docs/jobs/queues.md#what-still-loses-a-queue lists the causes. " +
+      "left. Add the jobs again. docs/jobs/queues.md#what-still-loses-a-queue lists the causes. " +
       "To outlive both pods, a queue needs queue.dedicated.storage or durability Postgres.",
     OldReplica:
       `The Demand ${demand} may have lost some of ${what}: its primary ${pod} ended at ${time}, ` +
-      "and no backup was left. The queue continues from an older replica, so the latest items are " +
+      "and no backup was left. The queue continues from an older replica, so the latest jobs are " +
       "missing, and finished or cancelled ones may run again.",
   };
   return messages[cause];

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * The program that `helm test` runs. It sends one item through the sidecar of its own pod,
- * processes the item, and checks the outcome. A Demand and a Capability with the same name select
+ * The program that `helm test` runs. It sends one job through the sidecar of its own pod,
+ * processes the job, and checks the outcome. A Demand and a Capability with the same name select
  * the pod. Their messages have one field, `text`.
  *
  *     node sidecar/self-test.js --socket=/run/spillway/app.sock --name=NAME [--timeout=110s]
@@ -107,15 +107,15 @@ async function untilConfigured(socket: string, name: string, signal: AbortSignal
   }
 }
 
-/** Pulls the item and completes it with its text in upper case. */
+/** Pulls the job and completes it with its text in upper case. */
 async function work(socket: string, name: string, signal: AbortSignal): Promise<void> {
   for (;;) {
     const pull = { path: `/v1/capabilities/${name}/pull`, body: { max: 1, wait: "5s" } };
     const { status, body } = await call(socket, pull, signal);
     if (status !== 200) throw new TestFailure(`pull: ${status.toString()} ${JSON.stringify(body)}`);
-    const lease = field(body, "items", 0, "lease");
+    const lease = field(body, "jobs", 0, "lease");
     if (typeof lease !== "string") continue;
-    const text = String(field(body, "items", 0, "request", "text")).toUpperCase();
+    const text = String(field(body, "jobs", 0, "request", "text")).toUpperCase();
     const done = { path: `/v1/leases/${lease}/complete`, body: { text } };
     const response = await call(socket, done, signal);
     if (response.status === 200) return;
@@ -125,13 +125,13 @@ async function work(socket: string, name: string, signal: AbortSignal): Promise<
   }
 }
 
-/** Adds the item and waits for its outcome. */
+/** Adds the job and waits for its outcome. */
 async function outcomeOf(
   socket: string,
   { name, text }: { readonly name: string; readonly text: string },
   signal: AbortSignal,
 ): Promise<unknown> {
-  const path = `/v1/demands/${name}/items`;
+  const path = `/v1/demands/${name}/jobs`;
   const headers = { prefer: "wait=300" };
   const { status, body } = await call(socket, { path, headers, body: { text } }, signal);
   if (status !== 200) throw new TestFailure(`add: ${status.toString()} ${JSON.stringify(body)}`);
@@ -140,7 +140,7 @@ async function outcomeOf(
 
 async function test(socket: string, name: string, signal: AbortSignal): Promise<string> {
   await untilConfigured(socket, name, signal);
-  const text = `item of ${name}`;
+  const text = `job of ${name}`;
   const expected = text.toUpperCase();
   const [outcome] = await Promise.all([
     outcomeOf(socket, { name, text }, signal),

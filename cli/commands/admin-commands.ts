@@ -1,13 +1,13 @@
 /** The commands `cancel`, `redrive`, `discard`, `pause`, `resume` and `lift-holds`. */
 import { type Command, Option } from "commander";
-import { cancelParent, changeTickets } from "../console/item-changes.ts";
-import { demandOfTicket, readItem } from "../console/item-views.ts";
+import { cancelParent, changeTickets } from "../console/job-changes.ts";
+import { demandOfTicket, readJob } from "../console/job-views.ts";
 import { type ConsoleSource, openSource } from "../console/source.ts";
 import { type ExitCode, parseCount, reportingErrors } from "../exit-code.ts";
 import type { HostEnvironment } from "../host-environment.ts";
 import {
   type BulkFilter,
-  bulkItems,
+  bulkJobs,
   type BulkOutcome,
   type BulkRequest,
   liftHolds,
@@ -19,21 +19,21 @@ import { formatJson, type JsonFlag, printResult } from "./command-output.ts";
 
 const changes = {
   cancel: {
-    description: "Cancel the open items that match, or one item.",
+    description: "Cancel the open jobs that match, or one job.",
     states: ["ready", "delayed", "leased"],
-    stateHelp: "only items in this state",
+    stateHelp: "only jobs in this state",
     done: "cancelled",
   },
   redrive: {
-    description: "Try dead items again, or run those now that wait for a retry.",
+    description: "Try dead jobs again, or run those now that wait for a retry.",
     states: ["dead", "delayed"],
-    stateHelp: "delayed: the items that wait for a retry (default: dead)",
+    stateHelp: "delayed: the jobs that wait for a retry (default: dead)",
     done: "redriven",
   },
   discard: {
-    description: "Delete the dead items that match, or one dead item.",
+    description: "Delete the dead jobs that match, or one dead job.",
     states: ["dead"],
-    stateHelp: "only items in this state",
+    stateHelp: "only jobs in this state",
     done: "discarded",
   },
 } as const;
@@ -76,14 +76,14 @@ export function adminCommands(program: Command, context: CommandContext): void {
 /** Adds the options of `BulkFilter`, except `--state`, whose choices depend on the command. */
 export function addFilterOptions(command: Command): Command {
   return command
-    .option("--kind <kind>", 'only items of this kind. "" means those without one')
-    .option("--batch <id>", "only the items of this batch")
-    .option("--fairness-key <key>", 'only items with this fairness key. "" means those without one')
-    .option("--idempotency-key <key>", "only items with this idempotency key")
-    .option("--unique-key <key>", "only items with this unique key")
-    .option("--ordering-key <key>", "only items with this ordering key")
-    .option("--code <code>", "only items whose last error has this code")
-    .option("--older-than <duration>", "only items at least this old, such as 1h");
+    .option("--kind <kind>", 'only jobs of this kind. "" means those without one')
+    .option("--batch <id>", "only the jobs of this batch")
+    .option("--fairness-key <key>", 'only jobs with this fairness key. "" means those without one')
+    .option("--idempotency-key <key>", "only jobs with this idempotency key")
+    .option("--unique-key <key>", "only jobs with this unique key")
+    .option("--ordering-key <key>", "only jobs with this ordering key")
+    .option("--code <code>", "only jobs whose last error has this code")
+    .option("--older-than <duration>", "only jobs at least this old, such as 1h");
 }
 
 function changeCommand(program: Command, { host, onDone }: CommandContext, action: Action): void {
@@ -92,16 +92,16 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
     .command(action)
     .description(description)
     .usage("[options] FOLDER DEMAND|TICKET | -n NAMESPACE DEMAND|TICKET")
-    .argument("[words...]", "the folder, and the name of the Demand or the ticket of one item")
+    .argument("[words...]", "the folder, and the name of the Demand or the ticket of one job")
     .addOption(new Option("--state <state>", stateHelp).choices(states));
   addFilterOptions(command)
-    .option("--all", 'needed if no option chooses items, or if the kind or fairness key is ""')
-    .option("--limit <count>", "most items to change, the oldest of each pod first", (text) =>
+    .option("--all", 'needed if no option chooses jobs, or if the kind or fairness key is ""')
+    .option("--limit <count>", "most jobs to change, the oldest of each pod first", (text) =>
       parseCount(text, maxLimit),
     )
-    .option("--dry-run", "only count the items that match");
+    .option("--dry-run", "only count the jobs that match");
   if (action === "redrive") {
-    command.option("--restart", "delete the saved steps of dead items, so that all are repeated");
+    command.option("--restart", "delete the saved steps of dead jobs, so that all are repeated");
   } else if (action === "cancel") {
     command.option("--with-batches", "with a ticket: also cancel the batches that it has added");
   }
@@ -129,22 +129,22 @@ function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): str
   const hasFilter = Object.values(filterOf(flags)).some((it) => it !== undefined);
   if (isTicket) {
     if (!hasFilter && (flags.all ?? flags.limit ?? flags.dryRun) === undefined) return undefined;
-    return "a ticket names one item. Leave out the options that choose or count items";
+    return "a ticket names one job. Leave out the options that choose or count jobs";
   }
   if (flags.withBatches) return "--with-batches needs the ticket of a parent";
   if (flags.all || flags.dryRun) return undefined;
   if (flags.kind === "" || flags.fairnessKey === "") {
     const option = flags.kind === "" ? "--kind" : "--fairness-key";
-    return `${option} is empty. Give it a value, or add --all to ${action} the items without one`;
+    return `${option} is empty. Give it a value, or add --all to ${action} the jobs without one`;
   }
   if (hasFilter) return undefined;
-  return `no option chooses items. Say which to ${action}, for example with --kind, or add --all`;
+  return `no option chooses jobs. Say which to ${action}, for example with --kind, or add --all`;
 }
 
 const onlyRetries = "Of these, a redrive runs only those that wait for a retry.";
 
 const stepsStayDone =
-  "If a failed step has ended an item, that step runs again, but later steps stay done.";
+  "If a failed step has ended a job, that step runs again, but later steps stay done.";
 
 async function changeMatching(change: Change, demand: string): Promise<Output> {
   const { action, flags } = change;
@@ -157,27 +157,27 @@ async function changeMatching(change: Change, demand: string): Promise<Output> {
     const matching = covered.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
     // A count cannot tell a retry from a sleep or a producer's delay.
     const note = action === "redrive" && flags.state === "delayed" ? [onlyRetries] : [];
-    const found = `found ${itemsText(matching)} of ${demand}, and changed nothing`;
+    const found = `found ${jobsText(matching)} of ${demand}, and changed nothing`;
     const lines = [found, ...note, ...problems];
     return { body: { matching, problems }, lines, good: problems.length === 0 };
   }
-  const { items, skipped, isFull, problems } = await bulk(change, { ...request, action }, done);
+  const { jobs, skipped, isFull, problems } = await bulk(change, { ...request, action }, done);
   const keepsSteps = action === "redrive" && !restart && flags.state !== "delayed";
   const lines = [
-    `${done} ${itemsText(items)} of ${demand}`,
-    ...(keepsSteps && items > 0 ? [stepsStayDone] : []),
+    `${done} ${jobsText(jobs)} of ${demand}`,
+    ...(keepsSteps && jobs > 0 ? [stepsStayDone] : []),
     ...(skipped > 0 ? [`${skipped} skipped, because their unique keys have newer requests.`] : []),
     ...(isFull ? ["The queue is full. Run the command again when it has room."] : []),
     ...problems,
   ];
-  const body = { changed: items, ...(action === "redrive" && { skipped, isFull }), problems };
+  const body = { changed: jobs, ...(action === "redrive" && { skipped, isFull }), problems };
   return { body, lines, good: problems.length === 0 && !isFull };
 }
 
 function bulk({ target, host }: Change, request: BulkRequest, done: string): Promise<BulkOutcome> {
   return withProgress(host, done, (onProgress) =>
     withEndpoints({ target, demand: request.demand }, host, (endpoints) =>
-      bulkItems(endpoints, request, onProgress),
+      bulkJobs(endpoints, request, onProgress),
     ),
   );
 }
@@ -186,10 +186,10 @@ function bulk({ target, host }: Change, request: BulkRequest, done: string): Pro
 function withProgress<T>(
   { isTerminal }: HostEnvironment,
   done: string,
-  act: (onProgress: (items: number) => void) => Promise<T>,
+  act: (onProgress: (jobs: number) => void) => Promise<T>,
 ): Promise<T> {
   const show = (text: string) => isTerminal && process.stdout.write(`\r\u001b[K${text}`);
-  return act((items) => show(`${done} ${itemsText(items)} so far`)).finally(() => show(""));
+  return act((jobs) => show(`${done} ${jobsText(jobs)} so far`)).finally(() => show(""));
 }
 
 async function changeTicket({ action, flags, target, host }: Change, ticket: string) {
@@ -198,11 +198,11 @@ async function changeTicket({ action, flags, target, host }: Change, ticket: str
   try {
     if (flags.withBatches) {
       const body = await withProgress(host, done, (it) => cancelParent(source, ticket, it));
-      const title = `${done} ${itemsText(body.changed)}, counting the parent`;
+      const title = `${done} ${jobsText(body.changed)}, counting the parent`;
       return { body, lines: [title, ...body.problems], good: body.problems.length === 0 };
     }
     if (action === "redrive" && !flags.restart) return await redriveTicket(source, ticket);
-    // The checkpoint ends with the item, so it is read first.
+    // The checkpoint ends with the job, so it is read first.
     const batches = action === "cancel" ? await awaitedBatches(source, ticket) : [];
     const request = { action: flags.restart ? "restart" : action, tickets: [ticket] } as const;
     const { changed, problems } = await changeTickets(source, request);
@@ -211,7 +211,7 @@ async function changeTicket({ action, flags, target, host }: Change, ticket: str
         `Its batch goes on. spillway cancel ${argumentOf(target)} ${demand} --batch ${quoted(id)} cancels it.`,
     );
     const body = { changed, problems, ...(batches.length > 0 && { batches }) };
-    const lines = [`${done} ${changed} of 1 item`, ...problems, ...offers];
+    const lines = [`${done} ${changed} of 1 job`, ...problems, ...offers];
     return { body, lines, good: changed === 1 };
   } finally {
     await source.close();
@@ -223,24 +223,24 @@ async function changeTicket({ action, flags, target, host }: Change, ticket: str
  * all the same, because a new release of its worker may no longer have that sleep.
  */
 async function redriveTicket(source: ConsoleSource, ticket: string): Promise<Output> {
-  const item = await readItem(source, ticket).catch(() => undefined);
+  const job = await readJob(source, ticket).catch(() => undefined);
   let body = await changeTickets(source, { action: "redrive", tickets: [ticket] });
-  if (body.changed === 1 && item?.waits !== undefined) {
+  if (body.changed === 1 && job?.waits !== undefined) {
     const problem =
-      `A worker looks at it now, but unless its code has changed, ${item.waits}. ` +
-      "A redrive ends neither a saved sleep nor a batch. Wait, or cancel the item.";
+      `A worker looks at it now, but unless its code has changed, ${job.waits}. ` +
+      "A redrive ends neither a saved sleep nor a batch. Wait, or cancel the job.";
     body = { changed: 0, problems: [problem] };
   }
   const good = body.changed === 1;
-  const warning = good ? item?.redriveWarning : undefined;
-  const lines = [`redriven ${body.changed} of 1 item`, ...(warning ? [warning] : body.problems)];
+  const warning = good ? job?.redriveWarning : undefined;
+  const lines = [`redriven ${body.changed} of 1 job`, ...(warning ? [warning] : body.problems)];
   return { body: { ...body, warning }, lines, good };
 }
 
-/** The batches whose end the item has not seen. If it cannot be read, its cancel says why. */
+/** The batches whose end the job has not seen. If it cannot be read, its cancel says why. */
 async function awaitedBatches(source: ConsoleSource, ticket: string) {
-  const item = await readItem(source, ticket).catch(() => undefined);
-  return (item?.checkpoint?.steps ?? []).flatMap((it) =>
+  const job = await readJob(source, ticket).catch(() => undefined);
+  return (job?.checkpoint?.steps ?? []).flatMap((it) =>
     it.type === "batch" && it.isAwaited ? { demand: it.demand, id: it.id } : [],
   );
 }
@@ -257,7 +257,7 @@ function quoted(word: string): string {
 
 const pauses = {
   pause: {
-    description: "Stop giving the items of a Demand to workers. Adds and running items go on.",
+    description: "Stop giving the jobs of a Demand to workers. Adds and running jobs go on.",
     done: "paused",
     unchanged: "was already paused",
   },
@@ -283,7 +283,7 @@ function liftHoldsCommand(program: Command, context: CommandContext): void {
   const description = "End the holds that workers have put on the fairness keys of a Demand.";
   const command = demandCommand(program, "lift-holds", description).option(
     "--key <key>",
-    'only this fairness key. "" means the items without one',
+    'only this fairness key. "" means the jobs without one',
   );
   onDemand(command, context, async (endpoints, demand) => {
     const { key: fairnessKey } = command.opts<{ key?: string }>();
@@ -323,6 +323,6 @@ function run({ json }: JsonFlag, act: () => Promise<Output>): Promise<ExitCode> 
   });
 }
 
-function itemsText(count: number): string {
-  return `${count.toLocaleString("en")} ${count === 1 ? "item" : "items"}`;
+function jobsText(count: number): string {
+  return `${count.toLocaleString("en")} ${count === 1 ? "job" : "jobs"}`;
 }

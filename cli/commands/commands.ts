@@ -9,7 +9,7 @@ import { reportingErrors, exitCode, exitCodeHelp } from "../exit-code.ts";
 import { printable } from "../printable.ts";
 import { initCommand } from "./init-command.ts";
 import { injectCommand } from "./inject-command.ts";
-import { itemsCommand } from "./items-command.ts";
+import { jobsCommand } from "./jobs-command.ts";
 import { postgresCommand } from "./postgres-command.ts";
 import { ringCommand, runCommand } from "./run-command.ts";
 import { tableCommand } from "./table-command.ts";
@@ -28,7 +28,7 @@ export function createCommands(context: CommandContext): Command {
   initCommand(program, context);
   upCommand(program, context);
   workCommands(program, context);
-  itemsCommand(program, context);
+  jobsCommand(program, context);
   adminCommands(program, context);
   consoleCommand(program, context);
   contractCommand(program, context);

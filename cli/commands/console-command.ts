@@ -17,7 +17,7 @@ export function consoleCommand(program: Command, { host, onDone }: CommandContex
     .description("Show in a browser what waits, what failed, and at which worker. Ctrl-C stops it.")
     .usage("[options] FOLDER | -n NAMESPACE")
     .argument("[folder...]")
-    .option("--read-only", "refuse to cancel, redrive or discard items, and to end sessions")
+    .option("--read-only", "refuse to cancel, redrive or discard jobs, and to end sessions")
     .option("--no-open", "only print the address, and do not open a browser");
   addTargetOptions(command).action(async (args: string[], flags: ConsoleFlags) => {
     const { target } = takeTarget(command, args, []);

@@ -3,12 +3,12 @@ import type { Command } from "commander";
 import { clusterSections } from "../cluster/index.ts";
 import {
   endSessions,
-  explainItem,
+  explainJob,
   explainSession,
   listSessions,
   searchSessions,
   assertValidJson,
-  sendItem,
+  sendJob,
   type StatusSections,
   formatStatus,
 } from "../inspect/index.ts";
@@ -98,7 +98,7 @@ async function fetchStatus(
 function sendCommand(program: Command, { host, onDone }: CommandContext): void {
   const command = program
     .command("send")
-    .description("Add an item to the queue of a Demand.")
+    .description("Add a job to the queue of a Demand.")
     .usage("[options] FOLDER DEMAND JSON | -n NAMESPACE DEMAND JSON")
     .argument("[words...]", "the folder, the name of the Demand, and the request message as JSON")
     .option(
@@ -106,7 +106,7 @@ function sendCommand(program: Command, { host, onDone }: CommandContext): void {
       `wait for the outcome (default: ${defaultWaitSeconds} s)`,
       parseWaitSeconds,
     )
-    .option("--kind <kind>", "the kind of the item");
+    .option("--kind <kind>", "the kind of the job");
   addTargetOptions(command).action(async (given: string[], flags: SendFlags) => {
     const { target, args } = takeTarget(command, given, ["DEMAND", "JSON"]);
     const [demand = "", json = ""] = args;
@@ -115,7 +115,7 @@ function sendCommand(program: Command, { host, onDone }: CommandContext): void {
       assertValidJson(json);
       return withEndpoints({ target, demand }, host, async (endpoints) => {
         const request = { demand, json, waitSeconds, kind: flags.kind };
-        const { body, good } = await sendItem(endpoints, request);
+        const { body, good } = await sendJob(endpoints, request);
         return printResult(formatJson(body), good);
       });
     });
@@ -127,7 +127,7 @@ function explainCommand(program: Command, { host, onDone }: CommandContext): voi
   const command = program
     .command("explain")
     .description(
-      "Say why an item is not moving, with its pod and attempts, or whether a session exists.",
+      "Say why a job is not moving, with its pod and attempts, or whether a session exists.",
     )
     .usage("[options] FOLDER TICKET | -n NAMESPACE TICKET")
     .argument(
@@ -144,7 +144,7 @@ function explainCommand(program: Command, { host, onDone }: CommandContext): voi
       withEndpoints({ target }, host, async (endpoints) => {
         const { body, text, good } =
           tier === undefined
-            ? await explainItem(endpoints, argument)
+            ? await explainJob(endpoints, argument)
             : await explainSession(endpoints, { tier, id: argument });
         return printResult(flags.json === true ? formatJson(body) : text, good);
       }),

@@ -11,14 +11,14 @@ export interface Reads {
   readonly target: { query: Record<string, never>; response: TargetView };
   readonly overview: { query: Record<string, never>; response: Overview };
   readonly demand: { query: { readonly name: string }; response: DemandDetail };
-  readonly items: { query: ItemFilter & { readonly cursor?: string }; response: ItemList };
-  /** It looks at every item of the Demand, so the page reads it only before a change. */
+  readonly jobs: { query: JobFilter & { readonly cursor?: string }; response: JobList };
+  /** It looks at every job of the Demand, so the page reads it only before a change. */
   readonly counts: { query: BulkFilter; response: MatchCounts };
   /** It responds when the change has ended, or after a second. */
   readonly progress: { query: { readonly id: string }; response: ChangeResult };
   /** Says whether the text of the search box is a ticket. It asks no pod. */
   readonly search: { query: { readonly text: string }; response: { readonly isTicket: boolean } };
-  readonly item: { query: { readonly ticket: string }; response: ItemDetail };
+  readonly job: { query: { readonly ticket: string }; response: JobDetail };
   readonly payloads: { query: { readonly ticket: string }; response: Payloads };
   readonly workers: { query: Record<string, never>; response: WorkerList };
   readonly tiers: { query: Record<string, never>; response: TierList };
@@ -27,32 +27,32 @@ export interface Reads {
 
 /** The routes that change something: `POST /api/NAME`, with a JSON body. */
 export interface Changes {
-  readonly "change-items": {
-    readonly action: ItemAction;
+  readonly "change-jobs": {
+    readonly action: JobAction;
     /** At most 100. */
     readonly tickets: readonly string[];
   };
-  /** Cancels an item, and then its batches that have not ended. It counts all their items too. */
+  /** Cancels a job, and then its batches that have not ended. It counts all their jobs too. */
   readonly "cancel-parent": { readonly ticket: string };
-  /** A redrive with the state `delayed` runs the items that wait for a retry. */
+  /** A redrive with the state `delayed` runs the jobs that wait for a retry. */
   readonly "change-matching": BulkFilter & {
-    readonly action: ItemAction;
+    readonly action: JobAction;
     /**
-     * The count that the person has agreed to. No more items are touched. A cancel without it, and
+     * The count that the person has agreed to. No more jobs are touched. A cancel without it, and
      * with only a batch in its filter, also seals that batch.
      */
     readonly limit?: number;
   };
   /** Its count is 0 if the Demand was already in this state, and otherwise 1. */
   readonly "set-paused": { readonly demand: string; readonly isPaused: boolean };
-  /** Without `fairnessKey`, it ends all holds. The items without a key share the empty one. */
+  /** Without `fairnessKey`, it ends all holds. The jobs without a key share the empty one. */
   readonly "lift-holds": { readonly demand: string; readonly fairnessKey?: string };
   /** Without `handle`, it ends all sessions that match. */
   readonly "end-sessions": SessionFilter & { readonly handle?: string };
 }
 
 /** `restart` is a redrive that clears the checkpoint. */
-export type ItemAction = "cancel" | "redrive" | "restart" | "discard";
+export type JobAction = "cancel" | "redrive" | "restart" | "discard";
 
 /** The response to every change. */
 export interface ChangeResult {
@@ -64,9 +64,9 @@ export interface ChangeResult {
 }
 
 export interface MatchCounts {
-  /** A state without items may be absent. */
-  readonly counts: Readonly<Partial<Record<ItemState, number>>>;
-  /** Sentences that name the pods whose items are missing. */
+  /** A state without jobs may be absent. */
+  readonly counts: Readonly<Partial<Record<JobState, number>>>;
+  /** Sentences that name the pods whose jobs are missing. */
   readonly problems: readonly string[];
 }
 
@@ -125,7 +125,7 @@ export interface DemandRow extends DemandNumbers {
   readonly failedPerSecond: number | null;
   readonly workers: number | null;
   readonly desiredWorkers: number;
-  /** The items that wait for a retry. Only set while the Demand has ATTEMPTS_FAILING. */
+  /** The jobs that wait for a retry. Only set while the Demand has ATTEMPTS_FAILING. */
   readonly retrying?: number;
   /** Finished attempts in each of the last steps, the oldest first. At most 30. */
   readonly trend: readonly (number | null)[];
@@ -140,18 +140,18 @@ export interface DemandDetail extends Coverage {
   readonly problems: readonly ProblemView[];
   /** The steps of the last hour, the oldest first, from the first one that any pod knows. */
   readonly history: readonly HistoryPoint[];
-  /** Dead items by code or by message, the most frequent first. */
+  /** Dead jobs by code or by message, the most frequent first. */
   readonly failures: readonly FailureGroup[];
-  /** The same for the items that wait for a retry. */
+  /** The same for the jobs that wait for a retry. */
   readonly retries: readonly FailureGroup[];
-  /** The waiting items that limits or held keys stop now, and the names of those limits. */
-  readonly limited?: { readonly items: number; readonly by: readonly string[] };
+  /** The waiting jobs that limits or held keys stop now, and the names of those limits. */
+  readonly limited?: { readonly jobs: number; readonly by: readonly string[] };
   readonly schedules: readonly ScheduleRow[];
   /** Only with `durability: Replicated`. It then has one queue, and `queues` is empty. */
   readonly replication?: ReplicationRow;
   readonly queues: readonly QueueRow[];
   readonly workers: readonly WorkerRow[];
-  /** By name. It is empty if no item has had a kind. */
+  /** By name. It is empty if no job has had a kind. */
   readonly kinds: readonly KindRow[];
   readonly stalledBatches: readonly StalledBatchRow[];
   readonly pauses: readonly PauseRow[];
@@ -159,7 +159,7 @@ export interface DemandDetail extends Coverage {
   readonly resumeHint: { readonly text: string; readonly command?: string };
 }
 
-/** In a filter and a row, it stands for the items without a kind. No kind has parentheses. */
+/** In a filter and a row, it stands for the jobs without a kind. No kind has parentheses. */
 export type NoKind = "(none)";
 
 export interface KindRow {
@@ -167,14 +167,14 @@ export interface KindRow {
   readonly name: string;
   /** It sums up the kinds beyond the first 100, so no filter selects it. */
   readonly isRest: boolean;
-  /** Workers give its items back, because they have no code for it. */
+  /** Workers give its jobs back, because they have no code for it. */
   readonly isUnknown: boolean;
   /** Null if it is counted in the rest. */
-  readonly counts: Readonly<Record<ItemState, number>> | null;
+  readonly counts: Readonly<Record<JobState, number>> | null;
 }
 
 export interface StalledBatchRow {
-  /** It contains a ticket, so it is absent if the person may not see items. */
+  /** It contains a ticket, so it is absent if the person may not see jobs. */
   readonly id?: string;
   /** 0 means that its next page finds no room. */
   readonly open: number;
@@ -240,7 +240,7 @@ export interface ScheduleRow {
   /** RFC 3339. Absent if there is none. */
   readonly last?: string;
   readonly next?: string;
-  /** Its latest item. */
+  /** Its latest job. */
   readonly ticket?: string;
 }
 
@@ -251,7 +251,7 @@ export interface WorkerList extends Coverage {
 
 /** One pod as a worker for one Demand. */
 export interface WorkerRow {
-  /** The name of its pod, or its node id if the pod has gone. `ItemFilter.worker` takes it. */
+  /** The name of its pod, or its node id if the pod has gone. `JobFilter.worker` takes it. */
   readonly name: string;
   readonly capability?: string;
   /** Absent for a worker that has never served a Demand. */
@@ -262,16 +262,16 @@ export interface WorkerRow {
   readonly attempts: number | null;
   readonly failed: number | null;
   readonly meanRunMs: number | null;
-  /** Why it gets no items, as a sentence. */
+  /** Why it gets no jobs, as a sentence. */
   readonly idleReason?: string;
 }
 
-export type ItemState = "ready" | "delayed" | "leased" | "done" | "dead" | "cancelled" | "expired";
+export type JobState = "ready" | "delayed" | "leased" | "done" | "dead" | "cancelled" | "expired";
 
-/** The fields by which a queue counts and changes items. */
+/** The fields by which a queue counts and changes jobs. */
 export interface BulkFilter {
   readonly demand: string;
-  readonly state?: ItemState;
+  readonly state?: JobState;
   /** A kind, or `NoKind`. */
   readonly kind?: string;
   /** The id of a batch. */
@@ -280,38 +280,38 @@ export interface BulkFilter {
   readonly code?: string;
 }
 
-export interface ItemFilter extends Partial<BulkFilter> {
+export interface JobFilter extends Partial<BulkFilter> {
   readonly olderThanMs?: number;
   readonly idempotencyKey?: string;
   readonly uniqueKey?: string;
   readonly orderingKey?: string;
-  /** Any key of an item. */
+  /** Any key of a job. */
   readonly key?: string;
-  /** A worker that has run one of the item's attempts. */
+  /** A worker that has run one of the job's attempts. */
   readonly worker?: string;
   /** A key, a kind, the name of a Demand, the end of a ticket, or a part of an error. */
   readonly search?: string;
 }
 
-export interface ItemList extends Coverage {
+export interface JobList extends Coverage {
   /** At most 100, the newest first. There may be fewer, or none, although `next` is set. */
-  readonly items: readonly ItemRow[];
+  readonly jobs: readonly JobRow[];
   /** The cursor of the next page. */
   readonly next?: string;
-  /** The items in each state, of the chosen Demand or of all. Absent with any other filter. */
-  readonly counts?: Readonly<Record<ItemState, number | null>>;
+  /** The jobs in each state, of the chosen Demand or of all. Absent with any other filter. */
+  readonly counts?: Readonly<Record<JobState, number | null>>;
   /** The names that the filters offer. */
   readonly choices: Readonly<Record<"demand" | "kind" | "worker", readonly string[]>>;
   /** Only if the filter has a Demand and a batch. */
   readonly batch?: BatchView;
 }
 
-export interface ItemRow {
+export interface JobRow {
   readonly ticket: string;
   readonly demand: string;
   /** The pod whose queue has it. */
   readonly pod: string;
-  readonly state: ItemState;
+  readonly state: JobState;
   readonly kind?: string;
   /** The id of the batch that has added it. */
   readonly batch?: string;
@@ -321,7 +321,7 @@ export interface ItemRow {
   readonly attemptCount: number;
   readonly idempotencyKey?: string;
   readonly orderingKey?: string;
-  /** A finished item loses these two and `preview` when its queue needs the memory. */
+  /** A finished job loses these two and `preview` when its queue needs the memory. */
   readonly fairnessKey?: string;
   readonly uniqueKey?: string;
   /** The worker of the last attempt. */
@@ -337,14 +337,14 @@ export interface ItemRow {
   readonly preview?: string;
 }
 
-export interface ItemDetail extends Coverage {
+export interface JobDetail extends Coverage {
   readonly ticket: string;
-  readonly state: ItemState;
+  readonly state: JobState;
   readonly pod: string;
   /** The reasons of `spillway explain`. */
   readonly reasons: readonly ProblemView[];
   /** Absent if `withheld` is set. */
-  readonly item?: ItemRow & { readonly attempts: readonly Attempt[] };
+  readonly job?: JobRow & { readonly attempts: readonly Attempt[] };
   /** Says which right the person lacks to see more than the reasons. */
   readonly withheld?: string;
   /** Absent if it has no checkpoint. Results and the cursor are in `Payloads`. */
@@ -376,8 +376,8 @@ export type StepView = { readonly name: string; readonly failure?: StepFailure }
 export interface StepFailure {
   readonly code: string;
   readonly message: string;
-  /** It has made the item dead, so a redrive forgets it. */
-  readonly hasEndedItem: boolean;
+  /** It has made the job dead, so a redrive forgets it. */
+  readonly hasEndedJob: boolean;
 }
 
 export interface BatchView {

@@ -1,7 +1,7 @@
 /** Builds the rows of Demands, queues and workers from the sidecars' reports. No I/O. */
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import {
-  itemStates,
+  jobStates,
   type ObservedSidecar,
   type ReportedActivity,
   withNames,
@@ -94,7 +94,7 @@ export const noKind: NoKind = "(none)";
 /** A queue counts this many kinds by name, and all further ones under the name of the rest. */
 const kindLimits = { counted: 100, rest: "other" } as const;
 
-/** The kinds of all queues by name, then the rest, and then the items without a kind. */
+/** The kinds of all queues by name, then the rest, and then the jobs without a kind. */
 export function kindRows(queues: readonly PodQueue[]): KindRow[] {
   const own = withQueue(queues);
   const counted = own.flatMap(({ kinds = [] }) => kinds);
@@ -110,7 +110,7 @@ export function kindRows(queues: readonly PodQueue[]): KindRow[] {
   });
   const without = sumCounts(own);
   const withKind = sumCounts(counted);
-  for (const state of itemStates) without[state] = Math.max(0, without[state] - withKind[state]);
+  for (const state of jobStates) without[state] = Math.max(0, without[state] - withKind[state]);
   const none = { name: noKind, isRest: false, isUnknown: unknown.has(""), counts: without };
   const hasNone = none.isUnknown || Object.values(without).some((count) => count > 0);
   return [...rows.sort((a, b) => Number(a.isRest) - Number(b.isRest)), ...(hasNone ? [none] : [])];
@@ -118,8 +118,7 @@ export function kindRows(queues: readonly PodQueue[]): KindRow[] {
 
 function sumCounts(parts: readonly { readonly counts?: DemandReport["counts"] | undefined }[]) {
   const sum = { ready: 0, delayed: 0, leased: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
-  for (const { counts } of parts)
-    for (const state of itemStates) sum[state] += counts?.[state] ?? 0;
+  for (const { counts } of parts) for (const state of jobStates) sum[state] += counts?.[state] ?? 0;
   return sum;
 }
 

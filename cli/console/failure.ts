@@ -10,7 +10,7 @@ const kinds: Readonly<Record<string, Failure["kind"]>> = {
   ARGUMENT_INVALID: "invalid",
   INPUT_REFUSED: "invalid",
   UNKNOWN_DEMAND: "not-found",
-  UNKNOWN_ITEM: "not-found",
+  UNKNOWN_JOB: "not-found",
   UNKNOWN_SESSION: "not-found",
   UNKNOWN_TIER: "not-found",
 };

@@ -108,7 +108,7 @@ function quantileMs(
 }
 
 /**
- * Errors without a code get a row for each message. If those rows do not cover all their items, a
+ * Errors without a code get a row for each message. If those rows do not cover all their jobs, a
  * row for the whole code is added.
  * @param messages by the codes of their groups.
  */

@@ -47,7 +47,7 @@ const securityHeaders = {
   "cross-origin-resource-policy": "same-origin",
 };
 
-const views = ["/", "/demands/:name", "/items", "/items/:ticket", "/workers", "/sessions"];
+const views = ["/", "/demands/:name", "/jobs", "/jobs/:ticket", "/workers", "/sessions"];
 
 const pageFiles = [
   { name: "index.html", type: "text/html; charset=utf-8", paths: views },

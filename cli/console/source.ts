@@ -309,7 +309,7 @@ function sourceDemands(
   const live = new Set(reported.map(({ name }) => name));
   for (const { name } of headless) live.delete(name);
   if (survey.demands !== undefined) {
-    // The operator's numbers for a pod that does not respond are old, or leave its items out.
+    // The operator's numbers for a pod that does not respond are old, or leave its jobs out.
     const failed = new Set(all.filter(({ report }) => report?.ok === false).map(nameOf));
     return summed.flatMap((demand) => {
       const declared = survey.demands?.get(demand.name);

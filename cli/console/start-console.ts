@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { z } from "zod";
 import type { HostEnvironment } from "../host-environment.ts";
-import { InspectError, itemStates } from "../inspect/index.ts";
+import { InspectError, jobStates } from "../inspect/index.ts";
 import type { Target } from "../target.ts";
 import { readDemand, readOverview, readWorkers } from "./demand-views.ts";
 import {
@@ -13,23 +13,23 @@ import {
   countMatching,
   liftDemandHolds,
   setDemandPaused,
-} from "./item-changes.ts";
+} from "./job-changes.ts";
 import {
   demandOfTicket,
   listControls,
   readBatchView,
-  readItem,
-  readItems,
+  readJob,
+  readJobs,
   readPayloads,
-} from "./item-views.ts";
+} from "./job-views.ts";
 import { LongChanges } from "./long-changes.ts";
-import { type ListPosition, listStart } from "./merge-items.ts";
+import { type ListPosition, listStart } from "./merge-jobs.ts";
 import { findQueues } from "./query-queues.ts";
 import { type ConsoleServer, type Route, type Routes, startServer } from "./server.ts";
 import { readSessions, readTiers, revokeSessions, sessionFilter } from "./session-views.ts";
 import { type ConsoleSource, openSource } from "./source.ts";
 
-const pageItems = 100;
+const pageJobs = 100;
 
 /** Enough for an hour of polling the first page, or to go back from the 50th. */
 const maxRememberedTickets = 200_000;
@@ -39,9 +39,9 @@ const ticket = z.object({ ticket: text });
 /** An empty field of a form selects nothing. */
 const optional = <T>(schema: z.ZodType<T>) =>
   z.preprocess((value) => value || undefined, schema.optional());
-const itemsQuery = z.object({
+const jobsQuery = z.object({
   demand: optional(text),
-  state: optional(z.enum(itemStates)),
+  state: optional(z.enum(jobStates)),
   kind: optional(text),
   batch: optional(text),
   fairnessKey: optional(text),
@@ -51,10 +51,10 @@ const itemsQuery = z.object({
   search: optional(text),
   cursor: optional(text),
 });
-/** An unknown or empty field is refused, because ignoring it would select more items. */
+/** An unknown or empty field is refused, because ignoring it would select more jobs. */
 const bulkFilter = z.strictObject({
   demand: text,
-  state: z.enum(itemStates).optional(),
+  state: z.enum(jobStates).optional(),
   kind: text.optional(),
   batch: text.optional(),
   fairnessKey: text.optional(),
@@ -94,13 +94,13 @@ function readRoutes(
     target: async () => ({ ...source.target, isReadOnly }),
     overview: () => readOverview(source),
     demand: route(z.object({ name: text }), ({ name }) => readDemand(source, name)),
-    items: itemsRoute(source),
+    jobs: jobsRoute(source),
     counts: route(bulkFilter, (filter) => countMatching(source, filter)),
     progress: route(z.object({ id: text }), ({ id }) => long.progress(id)),
     search: route(z.object({ text: z.string() }), async (query) => ({
       isTicket: demandOfTicket(query.text) !== undefined,
     })),
-    item: route(ticket, (query) => readItem(source, query.ticket)),
+    job: route(ticket, (query) => readJob(source, query.ticket)),
     payloads: route(ticket, (query) => readPayloads(source, query.ticket)),
     workers: () => readWorkers(source),
     tiers: () => readTiers(source),
@@ -112,8 +112,8 @@ function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes
   const action = z.enum(["cancel", "redrive", "restart", "discard"]);
   const handle = text.refine((it) => it !== "all", "Leave it out to end all").optional();
   return {
-    "change-items": route(
-      z.object({ action, tickets: z.array(text.max(256)).min(1).max(pageItems) }),
+    "change-jobs": route(
+      z.object({ action, tickets: z.array(text.max(256)).min(1).max(pageJobs) }),
       (change) => changeTickets(source, change),
     ),
     "cancel-parent": route(ticket, (change) =>
@@ -136,18 +136,18 @@ function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes
 }
 
 /** A position is too large for an address, so it stays here, and the cursor only names it. */
-function itemsRoute(source: ConsoleSource): Routes["reads"]["items"] {
+function jobsRoute(source: ConsoleSource): Routes["reads"]["jobs"] {
   const positions = new LRUCache<string, ListPosition>({
     maxSize: maxRememberedTickets,
-    sizeCalculation: ({ listed }) => listed.size + pageItems,
+    sizeCalculation: ({ listed }) => listed.size + pageJobs,
   });
-  return route(itemsQuery, async ({ cursor, ...filter }) => {
+  return route(jobsQuery, async ({ cursor, ...filter }) => {
     const from = cursor === undefined ? listStart : positions.get(cursor);
     if (from === undefined) {
       throw new InspectError("ARGUMENT_INVALID", "this page has expired", "Go to the first page.");
     }
     const queues = await findQueues(source, filter.demand);
-    const { next, ...listed } = await readItems(queues, filter, from, pageItems);
+    const { next, ...listed } = await readJobs(queues, filter, from, pageJobs);
     const batch = await readBatchView(queues, filter);
     const page = { ...listed, ...listControls(queues.status, filter), batch };
     if (next === undefined) return page;

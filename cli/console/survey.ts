@@ -123,7 +123,7 @@ function namespaceSurvey(namespace: ClusterNamespace, listed: ListedNamespace): 
     const own = pods.filter((pod) => !read.ok || isPodOfDemand(read.resource, pod));
     const declared = {
       pods: own.map(({ metadata }) => metadata.name),
-      hasCounts: read.resource.status?.items !== undefined,
+      hasCounts: read.resource.status?.jobs !== undefined,
       isPaused: spec?.paused === true,
       request,
       response,

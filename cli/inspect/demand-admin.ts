@@ -10,14 +10,14 @@
  */
 import { z } from "zod";
 import { seeStatus, InspectError } from "./inspect-error.ts";
-import { type itemStates, queryString } from "./queue-reports.ts";
+import { type jobStates, queryString } from "./queue-reports.ts";
 import type { OpsResult, SidecarEndpoint } from "./sidecar-endpoint.ts";
 import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
 
-/** Selects the items that match all given fields. */
+/** Selects the jobs that match all given fields. */
 export interface BulkFilter {
-  readonly state?: (typeof itemStates)[number] | undefined;
-  /** This field and `fairnessKey` are empty for the items without one. */
+  readonly state?: (typeof jobStates)[number] | undefined;
+  /** This field and `fairnessKey` are empty for the jobs without one. */
   readonly kind?: string | undefined;
   readonly batch?: string | undefined;
   readonly fairnessKey?: string | undefined;
@@ -35,9 +35,9 @@ export interface BulkRequest {
   readonly filter: BulkFilter;
   /** Confirms an empty filter. A count needs no confirmation. */
   readonly all?: boolean | undefined;
-  /** The most items to change, over all queues. A count has no limit. */
+  /** The most jobs to change, over all queues. A count has no limit. */
   readonly limit?: number | undefined;
-  /** Dead items are redriven without their checkpoints. */
+  /** Dead jobs are redriven without their checkpoints. */
   readonly restart?: boolean | undefined;
 }
 
@@ -47,13 +47,13 @@ interface Problems {
 }
 
 export interface BulkOutcome extends Problems {
-  /** The items that were changed or counted. */
-  readonly items: number;
-  /** Only for a count: the items by state. A state may be missing. */
+  /** The jobs that were changed or counted. */
+  readonly jobs: number;
+  /** Only for a count: the jobs by state. A state may be missing. */
   readonly counts: Readonly<Record<string, number>>;
-  /** Dead items that a newer request of their unique key keeps dead. */
+  /** Dead jobs that a newer request of their unique key keeps dead. */
   readonly skipped: number;
-  /** Dead items were not redriven for lack of room. */
+  /** Dead jobs were not redriven for lack of room. */
   readonly isFull: boolean;
 }
 
@@ -90,13 +90,13 @@ export type ReportedBatch = z.output<typeof batchResponse>;
 type Response<T> = { readonly value: T } | { readonly failure: OpsResult };
 
 /**
- * Counts, cancels, redrives or discards the items that match a filter, at one queue after another.
- * @param onProgress gets the number of items so far, about twice a second.
+ * Counts, cancels, redrives or discards the jobs that match a filter, at one queue after another.
+ * @param onProgress gets the number of jobs so far, about twice a second.
  */
-export async function bulkItems(
+export async function bulkJobs(
   endpoints: readonly SidecarEndpoint[],
   request: BulkRequest,
-  onProgress?: (items: number) => void,
+  onProgress?: (jobs: number) => void,
 ): Promise<BulkOutcome> {
   const run = new BulkRun(request, onProgress);
   const problems = await atEachQueue(endpoints, request.demand, run);
@@ -113,27 +113,27 @@ interface QueueCall {
 }
 
 class BulkRun implements QueueCall {
-  readonly sum = { items: 0, counts: noCounts(), skipped: 0, isFull: false };
+  readonly sum = { jobs: 0, counts: noCounts(), skipped: 0, isFull: false };
   hasBegun = false;
   isOver = false;
   readonly #request: BulkRequest;
-  readonly #onProgress: ((items: number) => void) | undefined;
+  readonly #onProgress: ((jobs: number) => void) | undefined;
   /** Where a replicated queue has got to, so that another pod can go on from there. */
   #sharedCursor: string | undefined;
 
-  constructor(request: BulkRequest, onProgress: ((items: number) => void) | undefined) {
+  constructor(request: BulkRequest, onProgress: ((jobs: number) => void) | undefined) {
     this.#request = request.action === "count" ? { ...request, limit: undefined } : request;
     this.#onProgress = onProgress;
   }
 
   async at(endpoint: SidecarEndpoint): ReturnType<QueueCall["at"]> {
     const { limit } = this.#request;
-    // Nobody knows how many items a failed call has changed, so with a limit it is the last one.
+    // Nobody knows how many jobs a failed call has changed, so with a limit it is the last one.
     // A call that changes nothing goes first, so that a pod which is down stops nothing.
     const probe = limit === undefined ? undefined : await this.#send(endpoint, 0, undefined);
     if (probe !== undefined && "failure" in probe) return probe;
     for (let cursor = this.#sharedCursor; ; ) {
-      const response = await this.#send(endpoint, limit && limit - this.sum.items, cursor);
+      const response = await this.#send(endpoint, limit && limit - this.sum.jobs, cursor);
       if ("failure" in response) {
         this.isOver = limit !== undefined;
         this.hasBegun ||= this.isOver;
@@ -142,7 +142,7 @@ class BulkRun implements QueueCall {
       this.#add(response.value);
       cursor = response.value.next;
       if (response.value.pod === undefined) this.#sharedCursor = cursor;
-      this.isOver = this.sum.items >= (limit ?? Infinity);
+      this.isOver = this.sum.jobs >= (limit ?? Infinity);
       if (cursor === undefined || this.isOver) return response;
     }
   }
@@ -150,17 +150,17 @@ class BulkRun implements QueueCall {
   #add(value: z.output<typeof sliceResponse>): void {
     const { sum } = this;
     if ("changed" in value) {
-      sum.items += value.changed;
+      sum.jobs += value.changed;
       sum.skipped += value.skipped;
       sum.isFull ||= value.isFull === true;
     } else {
       for (const [state, count] of Object.entries(value.counts)) {
-        sum.items += count;
+        sum.jobs += count;
         sum.counts[state] = (sum.counts[state] ?? 0) + count;
       }
     }
     this.hasBegun = true;
-    this.#onProgress?.(sum.items);
+    this.#onProgress?.(sum.jobs);
   }
 
   #send(endpoint: SidecarEndpoint, limit: number | undefined, cursor: string | undefined) {
@@ -191,7 +191,7 @@ export async function setPaused(
   return { hasChanged: values.some((it) => it.hasChanged), problems };
 }
 
-/** @param fairnessKey Empty for the items without one. If undefined, all holds end. */
+/** @param fairnessKey Empty for the jobs without one. If undefined, all holds end. */
 export async function liftHolds(
   endpoints: readonly SidecarEndpoint[],
   { demand, fairnessKey }: { readonly demand: string; readonly fairnessKey?: string | undefined },
@@ -203,7 +203,7 @@ export async function liftHolds(
 }
 
 /**
- * @param demand The Demand of the batch's items.
+ * @param demand The Demand of the batch's jobs.
  * @returns undefined if the queue has no such batch, or no longer.
  */
 export async function readBatch(

@@ -1,8 +1,8 @@
-/** The part of `spillway explain` for an item's steps. It asks the queues of its open batches. */
+/** The part of `spillway explain` for a job's steps. It asks the queues of its open batches. */
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import { type ReportedBatch, readBatch } from "./demand-admin.ts";
 import { sentence } from "./problem.ts";
-import { fetchPayloads, type ReportedItemDetail } from "./queue-reports.ts";
+import { fetchPayloads, type ReportedJobDetail } from "./queue-reports.ts";
 import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
 import { parseCheckpoint, type SavedFailure, type SavedProgress, type SavedStep } from "./steps.ts";
 
@@ -25,7 +25,7 @@ export interface ExplainedProgress extends Omit<SavedProgress, "steps"> {
   readonly problem?: string;
 }
 
-/** The step of an item's last attempt, which the checkpoint does not have. */
+/** The step of a job's last attempt, which the checkpoint does not have. */
 export interface UnsavedStep {
   readonly name: string;
   readonly isRunning: boolean;
@@ -42,16 +42,16 @@ const maxResultLength = 120;
 
 const barWidth = 20;
 
-/** @param owner The sidecar that has the item. */
+/** @param owner The sidecar that has the job. */
 export async function readProgress(
   owner: SidecarEndpoint,
-  item: { readonly ticket: string; readonly sizeBytes: number },
+  job: { readonly ticket: string; readonly sizeBytes: number },
   endpointsOf: EndpointsOf,
 ): Promise<ExplainedProgress | undefined> {
-  const fetched = await fetchPayloads(owner, item.ticket, "checkpoint");
+  const fetched = await fetchPayloads(owner, job.ticket, "checkpoint");
   if (!fetched.ok) {
     const problem = sentence(`Its steps cannot be read: ${fetched.reason}`);
-    return { sizeBytes: item.sizeBytes, problem };
+    return { sizeBytes: job.sizeBytes, problem };
   }
   if (fetched.value.checkpoint === undefined) return undefined;
   const saved = parseCheckpoint(Buffer.from(fetched.value.checkpoint, "base64"));
@@ -104,7 +104,7 @@ function lookOf(batch: Omit<ReportedBatch, "id" | "pages">): BatchLook {
 }
 
 /**
- * Says what a sleeping item waits for. The queue knows only the time of its next delivery, which is
+ * Says what a sleeping job waits for. The queue knows only the time of its next delivery, which is
  * at most 7 days ahead.
  * @returns undefined if the checkpoint has nothing to wait for, as after a snooze.
  */
@@ -118,16 +118,16 @@ export function describeWaits(
       return `at the step ${name} until ${new Date(step.untilAtMs).toISOString()}`;
     }
     const isAwaited =
-      step.type === "batch" && step.isAwaited && (step.failure?.hasEndedItem ?? true);
+      step.type === "batch" && step.isAwaited && (step.failure?.hasEndedJob ?? true);
     return isAwaited ? `until the batch ${name} has ended` : [];
   });
   return waits.length === 0 ? undefined : `it sleeps ${formatList(waits)}`;
 }
 
-/** @returns sentences about the redrive of a dead item, if a saved failure has ended it. */
+/** @returns sentences about the redrive of a dead job, if a saved failure has ended it. */
 export function redriveWarningOf(progress: ExplainedProgress | undefined): string | undefined {
   const names = (progress?.steps ?? []).flatMap((step) =>
-    step.type !== "sleep" && step.failure?.hasEndedItem ? JSON.stringify(step.name) : [],
+    step.type !== "sleep" && step.failure?.hasEndedJob ? JSON.stringify(step.name) : [],
   );
   if (names.length === 0) return undefined;
   return (
@@ -144,14 +144,14 @@ function formatList(parts: readonly string[]): string {
 
 /** The queue hears of a step up to a second late, so the checkpoint may already have its end. */
 export function unsavedStepOf(
-  { attempts, state, waitsForRetry }: ReportedItemDetail,
+  { attempts, state, waitsForRetry }: ReportedJobDetail,
   progress: ExplainedProgress | undefined,
 ): UnsavedStep | undefined {
   const { step: name, end } = attempts.at(-1) ?? {};
   const isRunning = end === "running";
   if (name === undefined || !(isRunning || waitsForRetry || state === "dead")) return undefined;
   const saved = progress?.steps?.find((it) => it.name === name);
-  const isForgotten = state !== "dead" && saved?.type === "step" && saved.failure?.hasEndedItem;
+  const isForgotten = state !== "dead" && saved?.type === "step" && saved.failure?.hasEndedJob;
   return saved === undefined || isForgotten ? { name, isRunning } : undefined;
 }
 
@@ -165,7 +165,7 @@ export function formatProgress(progress: ExplainedProgress): string[] {
 }
 
 const batchWords = {
-  adding: "adding items",
+  adding: "adding jobs",
   running: "all added",
   ended: "ended",
   cancelled: "cancelled",

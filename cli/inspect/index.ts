@@ -6,7 +6,7 @@
  * by `cli/up`, `cli/cluster` and `cli`.
  */
 export { type EndResult, endSessions } from "./end-sessions.ts";
-export { type ExplainResult, explainItem } from "./explain-item.ts";
+export { type ExplainResult, explainJob } from "./explain-job.ts";
 export { type ExplainedSession, explainSession } from "./explain-session.ts";
 export { type ExplainedProgress, lookAtBatch } from "./explain-steps.ts";
 export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
@@ -31,28 +31,28 @@ export {
   toProblemLists,
 } from "./problem.ts";
 export {
-  changeItems,
+  changeJobs,
   fetchActivity,
   fetchErrorMessages,
   type Fetched,
-  fetchItem,
-  fetchItems,
+  fetchJob,
+  fetchJobs,
   fetchPayloads,
-  itemStates,
-  type QueueItemsQuery,
+  jobStates,
+  type QueueJobsQuery,
   type ReportedActivity,
   type ReportedAttempt,
   type ReportedChanges,
-  type ReportedItem,
-  type ReportedItemDetail,
-  type ReportedItemPage,
+  type ReportedJob,
+  type ReportedJobDetail,
+  type ReportedJobPage,
   type ReportedPayloads,
   type ReportedQueueActivity,
   type ReportedStep,
 } from "./queue-reports.ts";
 export {
   type BulkFilter,
-  bulkItems,
+  bulkJobs,
   type BulkOutcome,
   type BulkRequest,
   liftHolds,
@@ -64,9 +64,9 @@ export {
   maxWaitSeconds,
   assertValidJson,
   type SendResult,
-  sendItem,
+  sendJob,
   type SendRequest,
-} from "./send-item.ts";
+} from "./send-job.ts";
 export { withQueue } from "./replication-status.ts";
 export { fetchDemands, fetchReport, type SidecarReport } from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";

@@ -7,8 +7,8 @@ export type InspectErrorCode =
   | "INPUT_REFUSED"
   /** No sidecar has the demand. */
   | "UNKNOWN_DEMAND"
-  /** No queue has the item. */
-  | "UNKNOWN_ITEM"
+  /** No queue has the job. */
+  | "UNKNOWN_JOB"
   /** No sidecar has the session tier. */
   | "UNKNOWN_TIER"
   /** No session of the tag has the handle. */

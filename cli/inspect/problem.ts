@@ -9,17 +9,17 @@ export const problemCodes = [
   "NO_PROVIDER",
   /** A queue has fewer providers than `desiredProviders`. */
   "PROVIDERS_MISSING",
-  /** New items were refused in the last minutes because a queue was full. */
+  /** New jobs were refused in the last minutes because a queue was full. */
   "QUEUE_FULL",
-  /** Attempts keep failing, or items wait for retries. The sentence has the most common error. */
+  /** Attempts keep failing, or jobs wait for retries. The sentence has the most common error. */
   "ATTEMPTS_FAILING",
-  /** Items were given up in the last minutes: a worker rejected them, or all attempts failed. */
-  "ITEMS_DEAD",
-  /** Dead items were deleted in the last minutes, because too many are kept. */
-  "DEAD_ITEMS_DROPPED",
-  /** Unfinished items were lost in the last hour, or their pod has stopped responding. */
-  "ITEMS_LOST",
-  /** A Demand was removed, or its selector changed, before all items had ended. */
+  /** Jobs were given up in the last minutes: a worker rejected them, or all attempts failed. */
+  "JOBS_DEAD",
+  /** Dead jobs were deleted in the last minutes, because too many are kept. */
+  "DEAD_JOBS_DROPPED",
+  /** Unfinished jobs were lost in the last hour, or their pod has stopped responding. */
+  "JOBS_LOST",
+  /** A Demand was removed, or its selector changed, before all jobs had ended. */
   "DEMAND_REMOVED",
   /** No pod reports as the primary of a replicated queue, so adds wait. */
   "NO_PRIMARY",
@@ -31,19 +31,19 @@ export const problemCodes = [
   "NO_BACKUP",
   /** The backup of a replicated queue does not confirm, and the primary has no new term yet. */
   "QUEUE_STALLED",
-  /** Items have idempotency, ordering or unique keys, but each pod of the Demand has its own. */
+  /** Jobs have idempotency, ordering or unique keys, but each pod of the Demand has its own. */
   "KEYS_NOT_SHARED",
   /** A queue is on a disk that no sidecar reads, such as that of a removed replica. */
   "QUEUE_STRANDED",
   /** The manifest or a call has paused a Demand: nothing is granted. */
   "DEMAND_PAUSED",
-  /** For a minute, workers have given items back, because they have no code for their kind. */
+  /** For a minute, workers have given jobs back, because they have no code for their kind. */
   "KIND_UNKNOWN",
-  /** For ten minutes, no page was added to an unfinished batch, and none of its items has ended. */
+  /** For ten minutes, no page was added to an unfinished batch, and none of its jobs has ended. */
   "BATCH_STALLED",
-  /** For a minute, items could have run, but a worker with free slots has got none of them. */
+  /** For a minute, jobs could have run, but a worker with free slots has got none of them. */
   "DELIVERY_STALLED",
-  /** The application of a Capability gets no items. The sentence says why. */
+  /** The application of a Capability gets no jobs. The sentence says why. */
   "NOT_DELIVERING",
   /** An application took longer than its leases, so its results came too late. */
   "LEASES_LOST",

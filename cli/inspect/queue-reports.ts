@@ -1,5 +1,5 @@
 /**
- * Reads and changes the queues of one sidecar: their activity and their items. A sidecar responds
+ * Reads and changes the queues of one sidecar: their activity and their jobs. A sidecar responds
  * only for its own queues. Workers are named by node id. A name that ends in `AtMs` is a time on
  * the sidecar's wall clock, in milliseconds since 1970.
  *
@@ -19,7 +19,7 @@ const step = z.object({
   done: z.number(),
   /** Failed attempts. */
   failed: z.number(),
-  /** Ready, leased and delayed items at the end of the step. */
+  /** Ready, leased and delayed jobs at the end of the step. */
   waiting: z.number(),
   running: z.number(),
   delayed: z.number(),
@@ -39,9 +39,9 @@ const queueActivity = z.object({
   demand: z.string(),
   /** Without gaps, the oldest first. The last one is still running. */
   steps: z.array(step),
-  /** Dead items by code, the most frequent first. At most 100. */
+  /** Dead jobs by code, the most frequent first. At most 100. */
   failures: failureGroups,
-  /** The same for the items that wait for a retry. */
+  /** The same for the jobs that wait for a retry. */
   retries: failureGroups,
   /** Finished attempts since the queue started, the most failures first. At most 100. */
   workers: z.array(
@@ -63,7 +63,7 @@ const activity = z.object({
   queues: z.array(queueActivity),
 });
 
-export const itemStates = [
+export const jobStates = [
   "ready",
   "delayed",
   "leased",
@@ -73,10 +73,10 @@ export const itemStates = [
   "expired",
 ] as const;
 
-const item = z.object({
+const job = z.object({
   ticket: z.string(),
   demand: z.string(),
-  state: z.enum(itemStates),
+  state: z.enum(jobStates),
   kind: z.string().optional(),
   /** The id of the batch that has added it. */
   batch: z.string().optional(),
@@ -86,12 +86,12 @@ const item = z.object({
   attemptCount: z.number(),
   idempotencyKey: z.string().optional(),
   orderingKey: z.string().optional(),
-  /** A finished item loses these two and `preview` when its queue needs the memory. */
+  /** A finished job loses these two and `preview` when its queue needs the memory. */
   fairnessKey: z.string().optional(),
   uniqueKey: z.string().optional(),
   /** The worker of the last attempt. */
   worker: z.string().optional(),
-  /** The last failure. A done item has none. */
+  /** The last failure. A done job has none. */
   code: z.string().optional(),
   message: z.string().optional(),
   waitsForRetry: z.boolean().optional(),
@@ -102,15 +102,15 @@ const item = z.object({
   preview: z.string().optional(),
 });
 
-const listedItem = item.extend({
-  /** Continues the list after this item. */
+const listedJob = job.extend({
+  /** Continues the list after this job. */
   cursor: z.string(),
 });
 
-const itemPage = z.object({
+const jobPage = z.object({
   /** The newest first. There may be fewer than the limit, or none, although `next` is set. */
-  items: z.array(listedItem),
-  /** Where the call has stopped. All further items were created at or before `createdAtMs`. */
+  jobs: z.array(listedJob),
+  /** Where the call has stopped. All further jobs were created at or before `createdAtMs`. */
   next: z.object({ cursor: z.string(), createdAtMs: z.number() }).optional(),
 });
 
@@ -129,7 +129,7 @@ const attempt = z.object({
 });
 
 /** The last 10 attempts of all runs, the oldest first. */
-const itemDetail = item.extend({ attempts: z.array(attempt) });
+const jobDetail = job.extend({ attempts: z.array(attempt) });
 
 /** `text` is compact JSON, or base64 if the contract cannot decode it. It is cut at 1 MiB. */
 const payload = z.object({
@@ -139,15 +139,15 @@ const payload = z.object({
 });
 
 const payloads = z.object({
-  /** A queue has the request of an open or dead item, and the first KiB of any other. */
+  /** A queue has the request of an open or dead job, and the first KiB of any other. */
   request: payload.optional(),
   result: payload.optional(),
   /** In base64. steps.ts reads it. */
   checkpoint: z.string().optional(),
 });
 
-/** A ticket whose item the sidecar does not have is in neither list. */
-const itemChanges = z.object({
+/** A ticket whose job the sidecar does not have is in neither list. */
+const jobChanges = z.object({
   changed: z.array(z.string()),
   refused: z.array(z.object({ ticket: z.string(), code: z.string(), detail: z.string() })),
 });
@@ -155,27 +155,27 @@ const itemChanges = z.object({
 export type ReportedStep = z.output<typeof step>;
 export type ReportedQueueActivity = z.output<typeof queueActivity>;
 export type ReportedActivity = z.output<typeof activity>;
-export type ReportedItem = z.output<typeof listedItem>;
-export type ReportedItemPage = z.output<typeof itemPage>;
+export type ReportedJob = z.output<typeof listedJob>;
+export type ReportedJobPage = z.output<typeof jobPage>;
 export type ReportedAttempt = z.output<typeof attempt>;
-export type ReportedItemDetail = z.output<typeof itemDetail>;
+export type ReportedJobDetail = z.output<typeof jobDetail>;
 export type ReportedPayloads = z.output<typeof payloads>;
-export type ReportedChanges = z.output<typeof itemChanges>;
+export type ReportedChanges = z.output<typeof jobChanges>;
 
-/** An item is listed if it matches all given fields. */
-export interface QueueItemsQuery {
+/** A job is listed if it matches all given fields. */
+export interface QueueJobsQuery {
   readonly demand?: string | undefined;
-  readonly state?: ReportedItem["state"] | undefined;
-  /** The empty string selects the items without a kind. */
+  readonly state?: ReportedJob["state"] | undefined;
+  /** The empty string selects the jobs without a kind. */
   readonly kind?: string | undefined;
   readonly batch?: string | undefined;
-  /** The empty string selects the items without a fairness key. */
+  /** The empty string selects the jobs without a fairness key. */
   readonly fairnessKey?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly orderingKey?: string | undefined;
   readonly olderThanMs?: number | undefined;
-  /** Any key of the item. */
+  /** Any key of the job. */
   readonly key?: string | undefined;
   readonly code?: string | undefined;
   /** The node id of a worker that has run one of the last attempts. */
@@ -218,45 +218,42 @@ export function fetchErrorMessages(
   return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, errorMessages);
 }
 
-/** One page of items. The sidecar looks at 10,000 items at most. */
-export function fetchItems(
+/** One page of jobs. The sidecar looks at 10,000 jobs at most. */
+export function fetchJobs(
   endpoint: Endpoint,
-  query: QueueItemsQuery,
-): Promise<Fetched<ReportedItemPage>> {
-  const path = `/v1/queues/items${queryString(query)}`;
-  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, itemPage);
+  query: QueueJobsQuery,
+): Promise<Fetched<ReportedJobPage>> {
+  const path = `/v1/queues/jobs${queryString(query)}`;
+  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, jobPage);
 }
 
-/** Ask the sidecar that the item's explanation names. Others refuse with QUEUE_LOST. */
-export function fetchItem(
-  endpoint: Endpoint,
-  ticket: string,
-): Promise<Fetched<ReportedItemDetail>> {
-  const path = `/v1/queues/items/${encodeURIComponent(ticket)}`;
-  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, itemDetail);
+/** Ask the sidecar that the job's explanation names. Others refuse with QUEUE_LOST. */
+export function fetchJob(endpoint: Endpoint, ticket: string): Promise<Fetched<ReportedJobDetail>> {
+  const path = `/v1/queues/jobs/${encodeURIComponent(ticket)}`;
+  return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, jobDetail);
 }
 
-/** The refusals are those of `fetchItem`. */
+/** The refusals are those of `fetchJob`. */
 export function fetchPayloads(
   endpoint: Endpoint,
   ticket: string,
   only?: "checkpoint",
 ): Promise<Fetched<ReportedPayloads>> {
-  const path = `/v1/queues/items/${encodeURIComponent(ticket)}/payloads${queryString({ only })}`;
+  const path = `/v1/queues/jobs/${encodeURIComponent(ticket)}/payloads${queryString({ only })}`;
   return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, payloads);
 }
 
 /**
- * Changes those of up to 100 items that this sidecar has. They may be of several Demands. `restart`
+ * Changes those of up to 100 jobs that this sidecar has. They may be of several Demands. `restart`
  * is a redrive that clears the checkpoint.
  */
-export function changeItems(
+export function changeJobs(
   endpoint: Endpoint,
   action: "cancel" | "redrive" | "restart" | "discard",
   tickets: readonly string[],
 ): Promise<Fetched<ReportedChanges>> {
   const [path, body] = ["/v1/queues/changes", JSON.stringify({ action, tickets })];
-  return fetchParsed(endpoint, { method: "POST", path, body, needsToken: true }, itemChanges);
+  return fetchParsed(endpoint, { method: "POST", path, body, needsToken: true }, jobChanges);
 }
 
 export function queryString(query: object): string {

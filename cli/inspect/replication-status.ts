@@ -93,7 +93,7 @@ function primaryProblems(
   { state, primary, database }: ReplicationStatus,
 ): Problem[] {
   if (state === "noPrimary" && database?.problem === undefined) {
-    const text = `${queue} has no primary, so its items wait. A pod takes over within seconds`;
+    const text = `${queue} has no primary, so its jobs wait. A pod takes over within seconds`;
     return [problem("NO_PRIMARY", text)];
   }
   if (state === "stalled") {

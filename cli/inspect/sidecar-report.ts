@@ -25,7 +25,7 @@ const link = z.object({
   demand: z.string(),
   node: z.string().default(""),
   state: z.string().default(""),
-  lastItemSeconds: z.number().optional(),
+  lastJobSeconds: z.number().optional(),
   reason: z.string().optional(),
 });
 
@@ -71,7 +71,7 @@ const pages = {
   peers: z.object({ peers: z.array(peer), next }),
 };
 
-/** The progress of an item. */
+/** The progress of a job. */
 export type ReportedProgress = NonNullable<DemandReport["progress"]>;
 export type ReportedCapability = z.output<typeof capability>;
 export type ReportedTier = z.output<typeof tier>;

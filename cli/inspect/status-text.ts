@@ -32,7 +32,7 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
       ...Object.entries(counts).map(([state, count]) => `${isKnown ? count : "?"} ${state}`),
       isKnown ? formatProviders(demand) : "? providers",
       ...(replication === undefined ? [] : [formatReplication(replication)]),
-      ...(limited === undefined ? [] : [`${limited.items} held back by ${limited.by.join(", ")}`]),
+      ...(limited === undefined ? [] : [`${limited.jobs} held back by ${limited.by.join(", ")}`]),
       ...(progress === undefined ? [] : [formatProgress(progress)]),
     ];
   });

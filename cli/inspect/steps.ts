@@ -1,5 +1,5 @@
 /**
- * Reads the checkpoint in which both clients save an item's steps, sleeps, batches and cursor. A
+ * Reads the checkpoint in which both clients save a job's steps, sleeps, batches and cursor. A
  * program that uses gRPC or HTTP may save any bytes, so every other form is only measured. No I/O.
  */
 import { z } from "zod";
@@ -29,8 +29,8 @@ export type SavedStep = { readonly name: string } & (
 export interface SavedFailure {
   readonly code: string;
   readonly message: string;
-  /** It has made the item dead, so a redrive forgets it. */
-  readonly hasEndedItem: boolean;
+  /** It has made the job dead, so a redrive forgets it. */
+  readonly hasEndedJob: boolean;
 }
 
 export interface SavedProgress {
@@ -51,7 +51,7 @@ const durationMs = z.number().optional();
 
 const failure = z
   .object({ code: z.string(), message: z.string(), endedRun: count.optional() })
-  .transform(({ endedRun, ...it }) => ({ ...it, hasEndedItem: endedRun !== undefined }))
+  .transform(({ endedRun, ...it }) => ({ ...it, hasEndedJob: endedRun !== undefined }))
   .optional();
 
 const finalCounts = z.object({

@@ -1,6 +1,6 @@
 /** Aggregates the sidecars' reports into sums over all queues and a list of problems. No I/O. */
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
-import { validateKind } from "../../runtime/pure/item-key.ts";
+import { validateKind } from "../../runtime/pure/job-key.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
   databaseProblems,
@@ -38,9 +38,9 @@ export interface DemandCounts {
 export interface DemandStatus {
   readonly name: string;
   readonly counts: DemandCounts;
-  /** Nothing is known of the queue, so the zeros of its items and providers mean nothing. */
+  /** Nothing is known of the queue, so the zeros of its jobs and providers mean nothing. */
   readonly countsUnknown?: true;
-  /** The maximum over all queues. 0 if no item is ready. */
+  /** The maximum over all queues. 0 if no job is ready. */
   readonly oldestReadySeconds: number;
   /** For each queue, as in the manifest. */
   readonly desiredProviders: number;
@@ -49,9 +49,9 @@ export interface DemandStatus {
   /** The minimum over all queues. */
   readonly connectedProviders: number;
   readonly providers: readonly ProviderStatus[];
-  /** The progress of the longest-running item that has reported any. */
+  /** The progress of the longest-running job that has reported any. */
   readonly progress?: ReportedProgress;
-  /** The ready items that limits or held keys stop now, if there are any. */
+  /** The ready jobs that limits or held keys stop now, if there are any. */
   readonly limited?: DemandReport["limited"];
   /** Summed over the queues whose attempts keep failing, if there are any. */
   readonly failing?: DemandReport["failing"];
@@ -131,7 +131,7 @@ export function workStatus(
           ...kindProblems(name, queues.filter(isActive), target),
           ...batchProblems(name, queues.filter(isActive), target),
           ...keyProblems(demand.name, queues.filter(isActive)),
-          // The items of a removed demand cannot be redriven.
+          // The jobs of a removed demand cannot be redriven.
           ...failingProblems(demand, target),
           ...deadProblems(demand.name, queues.filter(isActive), target),
         ];
@@ -177,7 +177,7 @@ function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {
     progress,
     ...(limited.length > 0 && {
       limited: {
-        items: sum((queue) => queue.limited?.items ?? 0),
+        jobs: sum((queue) => queue.limited?.jobs ?? 0),
         by: [...new Set(limited.flatMap(({ by }) => by))],
       },
     }),
@@ -258,7 +258,7 @@ function demandProblems(
   if (!queues.some(isActive)) return problems;
   if (providers.length === 0) {
     const verb = counts.ready === 1 ? "waits" : "wait";
-    const waiting = counts.ready === 0 ? "" : `, and ${counts.ready} of its items ${verb}`;
+    const waiting = counts.ready === 0 ? "" : `, and ${counts.ready} of its jobs ${verb}`;
     const text = `The Demand ${name} has no provider${waiting}`;
     if (!isExplained) problems.push(problem("NO_PROVIDER", text));
   } else if (connectedProviders < desiredProviders) {
@@ -276,9 +276,9 @@ function demandProblems(
 function keyProblems(name: string, queues: readonly DemandReport[]): Problem[] {
   if (queues.length < 2 || !queues.some(({ usesKeys }) => usesKeys === true)) return [];
   const text =
-    `Items of the Demand ${name} have idempotency, ordering or unique keys, but it has ` +
+    `Jobs of the Demand ${name} have idempotency, ordering or unique keys, but it has ` +
     `${queues.length} queues, and a key holds only within one of them. The same key at another ` +
-    "producer adds a second item, which does not wait for the first. Send each key to the same " +
+    "producer adds a second job, which does not wait for the first. Send each key to the same " +
     "producer every time, or create the Demand without queue.durability";
   return [problem("KEYS_NOT_SHARED", text)];
 }
@@ -286,15 +286,15 @@ function keyProblems(name: string, queues: readonly DemandReport[]): Problem[] {
 function removalProblems(name: string, queues: readonly DemandReport[]): Problem[] {
   const removed = queues.flatMap(({ droppedInSeconds, counts }) => {
     const { ready, delayed, leased, dead } = counts;
-    const items = ready + delayed + leased + dead;
-    return droppedInSeconds === undefined || items === 0 ? [] : [{ droppedInSeconds, items }];
+    const jobs = ready + delayed + leased + dead;
+    return droppedInSeconds === undefined || jobs === 0 ? [] : [{ droppedInSeconds, jobs }];
   });
   if (removed.length === 0) return [];
-  const items = removed.reduce((sum, queue) => sum + queue.items, 0);
+  const jobs = removed.reduce((sum, queue) => sum + queue.jobs, 0);
   const seconds = Math.min(...removed.map(({ droppedInSeconds }) => droppedInSeconds));
   const text =
-    `The Demand ${name} was removed, or its selector changed. Its unfinished items ` +
-    `(${items}) will be deleted in ${Math.ceil(seconds / 60)} min. Restore its manifest to ` +
+    `The Demand ${name} was removed, or its selector changed. Its unfinished jobs ` +
+    `(${jobs}) will be deleted in ${Math.ceil(seconds / 60)} min. Restore its manifest to ` +
     "keep them";
   return [problem("DEMAND_REMOVED", text)];
 }
@@ -385,7 +385,7 @@ function isSameRoute(left: Route, right: Route): boolean {
 /** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
 const shellSafe = /^\w[-\w.]{0,255}$/;
 
-/** Items and a free worker may wait for each other this long, as during a failover. */
+/** Jobs and a free worker may wait for each other this long, as during a failover. */
 const stallSeconds = 60;
 
 /** Compares what each side has measured on its own, so it needs to know no cause. */
@@ -401,16 +401,16 @@ function stallProblems(
   if (first === undefined) return [];
   const more = new Set(others.map((it) => it.worker).filter((it) => it !== first.worker)).size;
   const text =
-    `Items of the Demand ${name} could run, but ${first.worker} has had free slots for a minute ` +
+    `Jobs of the Demand ${name} could run, but ${first.worker} has had free slots for a minute ` +
     `and has got none of them${first.reason === undefined ? "" : `: ${first.reason}`}` +
     (more > 0 ? `. Other such workers: ${more}` : "");
   const commands =
-    `. spillway items ${target} ${name} --state ready lists the items, and spillway explain says ` +
+    `. spillway jobs ${target} ${name} --state ready lists the jobs, and spillway explain says ` +
     "why one waits. If that shows no cause, restart the worker with its sidecar";
   return [problem("DELIVERY_STALLED", shellSafe.test(name) ? text + commands : text)];
 }
 
-/** The free workers that may serve a queue, but have long got no item from it. */
+/** The free workers that may serve a queue, but have long got no job from it. */
 function starvedWorkers(queue: DemandReport, observed: readonly ObservedSidecar[]) {
   const owner = observed.find(({ report }) => report.ok && report.demands.includes(queue));
   const isFree = (it: ReportedCapability): boolean =>
@@ -420,9 +420,9 @@ function starvedWorkers(queue: DemandReport, observed: readonly ObservedSidecar[
     if (!report.ok || (isFull && !queue.providers.some(({ id }) => id === nodeId))) return [];
     return report.capabilities.filter(isFree).flatMap(({ demands }) => {
       const channel = demands.find((it) => it.demand === queue.name && it.node === owner?.nodeId);
-      const { state, reason, lastItemSeconds = Infinity } = channel ?? {};
+      const { state, reason, lastJobSeconds = Infinity } = channel ?? {};
       const isRefused = state === "incompatible" || state === "full";
-      return isRefused || lastItemSeconds < stallSeconds ? [] : { worker, reason };
+      return isRefused || lastJobSeconds < stallSeconds ? [] : { worker, reason };
     });
   });
 }
@@ -450,17 +450,17 @@ function kindProblems(name: string, queues: readonly DemandReport[], target: str
   const kinds = [...new Set(queues.flatMap(({ unknownKinds = [] }) => unknownKinds))].sort();
   const [first] = kinds;
   if (first === undefined) return [];
-  const names = kinds.slice(0, 10).map((kind) => kind || "items without a kind");
+  const names = kinds.slice(0, 10).map((kind) => kind || "jobs without a kind");
   const more = kinds.length > names.length ? ` and ${kinds.length - names.length} more kinds` : "";
   const text =
-    `Workers of the Demand ${name} give items back, because they have no code for ` +
+    `Workers of the Demand ${name} give jobs back, because they have no code for ` +
     `${names.join(", ")}${more}. Start a worker that has it`;
   const isSafe = shellSafe.test(name) && validateKind(first || undefined) === undefined;
   const command = `, or cancel them: spillway cancel ${target} ${name} --kind=${first}`;
   return [problem("KIND_UNKNOWN", isSafe ? text + command : text)];
 }
 
-/** A batch is left out if its items only wait for their times, as those that sleep do. */
+/** A batch is left out if its jobs only wait for their times, as those that sleep do. */
 function batchProblems(name: string, queues: readonly DemandReport[], target: string): Problem[] {
   const stalled = queues.flatMap(({ counts, stalledBatches = [] }) =>
     stalledBatches.filter(({ open }) => open === 0 || counts.ready + counts.leased > 0),
@@ -471,7 +471,7 @@ function batchProblems(name: string, queues: readonly DemandReport[], target: st
   const why =
     open === 0
       ? "its next page finds no room in the queue"
-      : `${open} of its items ${open === 1 ? "is" : "are"} open`;
+      : `${open} of its jobs ${open === 1 ? "is" : "are"} open`;
   const others =
     stalled.length > 1 ? `. Other batches that do not move: ${stalled.length - 1}` : "";
   const text =
@@ -481,7 +481,7 @@ function batchProblems(name: string, queues: readonly DemandReport[], target: st
   const [, parent] = id.split(".");
   const command =
     parent === undefined
-      ? `items ${target} ${name} shows the items with their batches`
+      ? `jobs ${target} ${name} shows the jobs with their batches`
       : `explain ${target} ${parent} shows its parent`;
   const isSafe = [name, parent ?? name].every((word) => shellSafe.test(word));
   return [problem("BATCH_STALLED", isSafe ? `${text}. spillway ${command}` : text)];
@@ -493,18 +493,18 @@ function failingProblems({ name, failing }: DemandStatus, target: string): Probl
   const facts = [
     ...(failed > 1 ? [`${failed} of the last ${failed + done} failed`] : []),
     ...(retrying > 0
-      ? [`${retrying} ${retrying === 1 ? "item waits" : "items wait"} for a retry`]
+      ? [`${retrying} ${retrying === 1 ? "job waits" : "jobs wait"} for a retry`]
       : []),
   ];
   const text = `Attempts of the Demand ${name} fail, most often with ${code}: ${facts.join(", and ")}`;
   const commands =
-    `. spillway items ${target} ${name} --state delayed shows why. After you have corrected it, ` +
+    `. spillway jobs ${target} ${name} --state delayed shows why. After you have corrected it, ` +
     `spillway redrive ${target} ${name} --state delayed --all runs them now`;
   return [problem("ATTEMPTS_FAILING", shellSafe.test(name) ? text + commands : text)];
 }
 
 /**
- * Reports items that died recently. One bad input kills one item, and a bad release kills all.
+ * Reports jobs that died recently. One bad input kills one job, and a bad release kills all.
  * @param queues The Demand's queues, one for each sidecar.
  * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
  */
@@ -520,22 +520,22 @@ export function deadProblems(
   const problems: Problem[] = [];
   if (last !== undefined) {
     const dead = queues.reduce((sum, { counts }) => sum + counts.dead, 0);
-    const [items, areDead] =
-      dead === 1 ? ["1 item", "is dead,"] : [`${dead} items`, "are dead, the last"];
+    const [jobs, areDead] =
+      dead === 1 ? ["1 job", "is dead,"] : [`${dead} jobs`, "are dead, the last"];
     // A pod names no ticket without a token.
     const why = last.ticket
       ? `explain ${target} ${last.ticket}`
-      : `items ${target} ${name} --state dead`;
+      : `jobs ${target} ${name} --state dead`;
     const commands =
       `. spillway ${why} shows why. After you have corrected it, ` +
       `spillway redrive ${target} ${name} --all tries them again`;
     const areShellSafe = [last.ticket || name, name].every((word) => shellSafe.test(word));
-    const text = `${items} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
-    problems.push(problem("ITEMS_DEAD", areShellSafe ? `${text}${commands}` : text));
+    const text = `${jobs} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
+    problems.push(problem("JOBS_DEAD", areShellSafe ? `${text}${commands}` : text));
   }
   if (dropped !== undefined) {
-    const text = `Dead items of the Demand ${name} were deleted because too many are kept: ${dropped}`;
-    problems.push(problem("DEAD_ITEMS_DROPPED", text));
+    const text = `Dead jobs of the Demand ${name} were deleted because too many are kept: ${dropped}`;
+    problems.push(problem("DEAD_JOBS_DROPPED", text));
   }
   return problems;
 }

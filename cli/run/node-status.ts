@@ -40,7 +40,7 @@ export async function nodeEndpoint(file: string, ownCommand: string): Promise<Op
   const { name, folder } = readNodeFile(file).node;
   const endpoint = socketEndpoint({ name, nodeId: name }, standaloneSockets(folder));
   const probe = await endpoint.request({ method: "GET", path: "/v1/version", timeoutMs });
-  // Another user who had made the folder would get the items and session ids of the commands.
+  // Another user who had made the folder would get the jobs and session ids of the commands.
   const why = probe.ok ? whyOthersCanChange(folder) : undefined;
   if (probe.ok && why === undefined) return endpoint;
   const text = probe.ok

@@ -98,7 +98,7 @@ export function unusedStateWarning(
   if (name === undefined || !existsSync(earlier)) return undefined;
   return (
     `"${earlier}" has the state from before this project was named ${name}. Its queues and ` +
-    "sessions are not used. To finish its items, run spillway up without `name` in apps.yaml. " +
+    "sessions are not used. To finish its jobs, run spillway up without `name` in apps.yaml. " +
     `To keep it instead of the present state, stop spillway up, delete "${persistentFolder}" and move ` +
     "it there. To give it up, delete it."
   );

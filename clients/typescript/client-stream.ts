@@ -55,7 +55,7 @@ const firstContactMs = 3_000;
 
 /**
  * Keeps one stream open, reconnecting with backoff. It warns once for each reason of failure.
- * producer.ts explains what happens to the items of a lost stream.
+ * producer.ts explains what happens to the jobs of a lost stream.
  */
 export class Reconnector<Command, Event> {
   /** Resolves when the last stream has ended. */

@@ -1,5 +1,5 @@
 /**
- * A {@link Demand} adds items (jobs) to a queue and gets their outcomes. A {@link Capability} is a
+ * A {@link Demand} adds jobs to a queue and gets their outcomes. A {@link Capability} is a
  * worker, which does them. A {@link SessionCacheManager} stores sessions. All three use the sidecar
  * of `SPILLWAY_SOCKET`, unless `CML.Config` says otherwise.
  * @module spillway
@@ -10,7 +10,7 @@ export { CML } from "./cml.ts";
 export { Capability } from "./work/capability.ts";
 export { Demand } from "./work/demand.ts";
 export { AddManyError } from "./work/add-many.ts";
-export { ItemError, WorkerError } from "./work/item-error.ts";
+export { JobError, WorkerError } from "./work/job-error.ts";
 export { SdkError } from "./sdk-error.ts";
 export { SessionCacheManager } from "./sessions/session-cache-manager.ts";
 export { InterruptedError, RejectError, RetryableError } from "./work/work-error.ts";
@@ -39,33 +39,33 @@ export type {
 } from "./work/contract-options.ts";
 export type { AcceptedAdd, FailedAdd } from "./work/add-many.ts";
 export type { HandlerContext, OutcomeHandler } from "./work/demand.ts";
-export type { ItemHandle, ResultOptions } from "./work/item-handle.ts";
+export type { JobHandle, ResultOptions } from "./work/job-handle.ts";
 export type {
-  BatchItemOptions,
+  BatchJobOptions,
   BatchPage,
   BatchSource,
-  WorkItemOptions,
-} from "./work/item-options.ts";
+  JobOptions,
+} from "./work/job-options.ts";
 export type { SqlClient } from "./work/sql-clients.ts";
 export type { DemandOptions, DemandSettingsOptions, Optional } from "./work/demand-options.ts";
 export type { DemandSettings } from "../../resources/settings/index.ts";
 export type { MessageInput } from "../../sidecar/contract/message-codec.ts";
-export type { Refusal } from "./work/item-error.ts";
+export type { Refusal } from "./work/job-error.ts";
 export type {
   BatchResult,
   BatchStatus,
   BulkOptions,
   BulkResult,
-  ItemCounts,
-  ItemFilter,
-  ItemPage,
-  ItemStatus,
-  ListItemsOptions,
+  JobCounts,
+  JobFilter,
+  JobPage,
+  JobStatus,
+  ListJobsOptions,
   RedriveOptions,
   RedriveResult,
 } from "./work/admin.ts";
-export type { ItemBatch } from "../../sidecar/work/core/item-batches.ts";
-export type { ItemState } from "../../sidecar/work/core/item.ts";
+export type { JobBatch } from "../../sidecar/work/core/job-batches.ts";
+export type { JobState } from "../../sidecar/work/core/job.ts";
 export type {
   AnyRequest,
   KindName,

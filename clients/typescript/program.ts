@@ -15,7 +15,7 @@ import { sidecarBackend } from "./sidecar-backend/index.ts";
 import type { ManagedSessions } from "./sessions/managed-sessions.ts";
 import type { ResolvedSessionOptions } from "./sessions/session-options.ts";
 import type { WarningListener } from "./warning.ts";
-import type { WorkItemOptions } from "./work/item-options.ts";
+import type { JobOptions } from "./work/job-options.ts";
 import type { Outcome } from "./work/outcome.ts";
 import { Producer } from "./work/producer.ts";
 import { UnreadRefusals } from "./work/unread-refusals.ts";
@@ -38,13 +38,13 @@ export interface TestMode extends WorkBackend {
   isInPostgres(demand: string): boolean | undefined;
   /** Records an accepted add. */
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void;
-  /** The tickets of the items that a batch has gained since the last call, in order. */
+  /** The tickets of the jobs that a batch has gained since the last call, in order. */
   newChildren(demand: string, batch: string): Promise<string[]>;
   /** The time of the test's clock. */
   nowEpochMs(): number;
   /** Whether the test wants the attempt to end, now that the result of this name is saved. */
   crashesAfter(name: string): boolean;
-  /** Lets workers take items until this outcome has come. */
+  /** Lets workers take jobs until this outcome has come. */
   awaitOutcome<T>(outcome: Promise<T>): Promise<T>;
   /** Runs what is due within this time. */
   advance(durationMs: number): Promise<void>;
@@ -60,7 +60,7 @@ export interface ObservedAdd {
   readonly demand: string;
   readonly ticket: string;
   readonly request: unknown;
-  readonly options: WorkItemOptions;
+  readonly options: JobOptions;
 }
 
 /** The state of a process, or of one `TestEnvironment`. */

@@ -53,7 +53,7 @@ export type SdkErrorCode =
 
 /**
  * The SDK throws this for a mistake in the program, such as an invalid option, and for every error
- * of sessions. Match on `code`. The errors of items are {@link ItemError}s.
+ * of sessions. Match on `code`. The errors of jobs are {@link JobError}s.
  * @example
  * try {
  *   await sessions.get(id);

@@ -5,8 +5,8 @@ import { errorChain, formatStacks } from "./error-chain.ts";
 export type WarningCode =
   /** The development mode is on, so identities are not checked. */
   | "NO_CA_MODE"
-  /** Items of `addWorkItem` were refused, and the program has read none of their tickets. */
-  | "ITEMS_REFUSED"
+  /** Jobs of `addWorkItem` were refused, and the program has read none of their tickets. */
+  | "JOBS_REFUSED"
   /** An option in the code has no effect, because the sidecar follows its manifests. */
   | "OPTION_IGNORED"
   /** A Capability has replaced an older one of its name in this process, as in a hot reload. */
@@ -17,7 +17,7 @@ export type WarningCode =
   | "REFUSED"
   /**
    * The generated code of this program does not match the contract. The message names the field. No
-   * items are sent until one of them has changed.
+   * jobs are sent until one of them has changed.
    */
   | "CONTRACT_MISMATCH"
   /** The handler of a Demand, or a listener, threw an error. The outcome counts as handled. */
@@ -26,7 +26,7 @@ export type WarningCode =
   | "ATTEMPT_FAILED"
   /** The function of a Capability still holds its slot, although its `signal` has aborted. */
   | "ATTEMPT_STUCK"
-  /** A Capability has no function for the kind of an item, and has given the item back. */
+  /** A Capability has no function for the kind of a job, and has given the job back. */
   | "UNKNOWN_KIND"
   /** The result of an attempt could not be sent, because its lease had ended. */
   | "RESULT_LOST"

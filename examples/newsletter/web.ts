@@ -12,8 +12,8 @@ async function respondTo(method = "", url = ""): Promise<[status: number, text: 
     return [202, (await newsletters.add({ title: "News of the month", readers })).id];
   }
   if (id === null) return [method === "GET" ? 200 : 400, "Send POST /?readers=20000"];
-  const item = await newsletters.lookup(id);
-  return item === undefined ? [404, "There is no such newsletter."] : [200, item.state];
+  const job = await newsletters.lookup(id);
+  return job === undefined ? [404, "There is no such newsletter."] : [200, job.state];
 }
 
 const server = createServer(({ method, url }, response) => {

@@ -16,5 +16,5 @@ spec:
   lease:
     maxRuntime: 30s
   retry:
-    # A worker may be killed with an item in hand, and the next one too.
+    # A worker may be killed with a job in hand, and the next one too.
     maxAttempts: 8

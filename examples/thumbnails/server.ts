@@ -1,9 +1,9 @@
-/** A process of the web program: takes images over HTTP and sends each out as a work item. */
+/** A process of the web program: takes images over HTTP and sends each out as a job. */
 import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import fastify, { type FastifyReply, type FastifyRequest } from "fastify";
-import { CML, Demand, ItemError, SdkError, WorkerError, type WorkItemOptions } from "spillway";
+import { CML, Demand, JobError, SdkError, WorkerError, type JobOptions } from "spillway";
 import { type Thumbnail, ThumbnailRequestSchema, ThumbnailSchema } from "./gen/thumbnail_pb.ts";
 import { droppedLimitBytes, fileLimitBytes, waitLimitMs, widthRange } from "./limits.ts";
 import { graceMs, requiredVariable, runUntilSignal } from "./program.ts";
@@ -105,7 +105,7 @@ app.post<{ Querystring: { width?: string; name?: string } }>(
       return refuse(reply, 400, "NO_IMAGE", "The body is empty; send the bytes of an image file.");
     }
     const name = (request.query.name ?? "").slice(0, 200);
-    // An upload that is sent again, with the key that it had, is the same item.
+    // An upload that is sent again, with the key that it had, is the same job.
     const idempotencyKey = request.headers["idempotency-key"];
     const options = typeof idempotencyKey === "string" ? { idempotencyKey } : {};
     const over = new AbortController();
@@ -137,19 +137,19 @@ app.get("/thumbnails", (_request, reply) =>
   ),
 );
 
-/** Adds the item; again when its queue was lost with a sidecar: making it twice harms nobody. */
+/** Adds the job; again when its queue was lost with a sidecar: making it twice harms nobody. */
 async function thumbnailOf(
   request: { image: Buffer; width: number; name: string },
-  options: WorkItemOptions,
+  options: JobOptions,
   signal: AbortSignal,
 ): Promise<Thumbnail> {
   for (;;) {
-    const item = await demand.add(request, options);
+    const job = await demand.add(request, options);
     try {
-      return await item.result({ signal });
+      return await job.result({ signal });
     } catch (error) {
-      if (signal.aborted) await item.cancel();
-      if (!(error instanceof ItemError && error.code === "QUEUE_LOST")) throw error;
+      if (signal.aborted) await job.cancel();
+      if (!(error instanceof JobError && error.code === "QUEUE_LOST")) throw error;
     }
   }
 }
@@ -168,8 +168,8 @@ app.setErrorHandler((error: Error, _request, reply) => {
   if (error instanceof WorkerError) {
     return refuse(reply, statusByCode[error.code] ?? 502, error.code, error.message);
   }
-  // The queue has refused the item, or the table of sessions is missing or busy.
-  if (error instanceof ItemError || error instanceof SdkError) {
+  // The queue has refused the job, or the table of sessions is missing or busy.
+  if (error instanceof JobError || error instanceof SdkError) {
     return refuse(reply, 503, error.code, error.message);
   }
   console.error(error);

@@ -4,7 +4,7 @@ kind: Demand
 metadata:
   name: welcome-mails
 spec:
-  # What the items are. Workers with the same contract find this queue.
+  # What the jobs are. Workers with the same contract find this queue.
   contract:
     json: welcome-mails
   # Every program of apps.yaml with this label is a producer. They share one queue.

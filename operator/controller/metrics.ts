@@ -17,11 +17,11 @@ export type ControllerHandles = Handles<(typeof controllerMetrics)["declarations
 
 /** The losses and risks that the statuses of Demands and SessionTiers report. */
 export const lossMetrics = declareMetrics("operator/controller", {
-  items: {
+  jobs: {
     kind: "gauge",
-    name: "spillway_operator_items_lost",
+    name: "spillway_operator_jobs_lost",
     help:
-      "Unfinished items that were lost in the last hour, or are in a pod that has stopped " +
+      "Unfinished jobs that were lost in the last hour, or are in a pod that has stopped " +
       "responding, as their sidecars last reported. Only the leader counts them.",
     labels: ["namespace", "demand"],
   },

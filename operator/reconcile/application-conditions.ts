@@ -1,4 +1,4 @@
-/** Conditions for applications that accept no items although their sidecars are connected. */
+/** Conditions for applications that accept no jobs although their sidecars are connected. */
 import type { ConditionValue } from "./conditions.ts";
 import type { StalledProvider } from "./observed.ts";
 import { formatPodNames } from "./sidecar-conditions.ts";
@@ -31,6 +31,6 @@ function stalledCondition(
   if (first === undefined) return undefined;
   const why = first.why.replace(/\.$/, "");
   const rest = others.length === 0 ? "" : ` Also affected: ${formatPodNames(others)}.`;
-  const message = `The application of pod ${first.pod.name} takes no items: ${why}.${rest}`;
+  const message = `The application of pod ${first.pod.name} takes no jobs: ${why}.${rest}`;
   return { status, reason: "ApplicationNotAccepting", message };
 }

@@ -70,7 +70,7 @@ export function stableTime(previous: string | undefined, atMs: number): string {
 
 /**
  * Reasons that occur during a first start, a rollout, scaling to zero or a deletion. They cause no
- * events, because nobody has to act and the conditions show them. An alert fires if items wait too
+ * events, because nobody has to act and the conditions show them. An alert fires if jobs wait too
  * long.
  */
 const routineReasons: ReadonlySet<ConditionReason> = new Set([

@@ -41,7 +41,7 @@ export type {
   BlockedPort,
   ContractState,
   FrontReport,
-  ItemCounts,
+  JobCounts,
   MulticastReport,
   Observed,
   ObservedMember,

@@ -4,7 +4,7 @@
 export type Action =
   /** Send this spec to the selected sidecars. Without this action they retain the last one. */
   | { readonly type: "serve" }
-  /** The complete set of pods that must accept no more items. All other pods of the object work. */
+  /** The complete set of pods that must accept no more jobs. All other pods of the object work. */
   | { readonly type: "quiesce"; readonly podUids: readonly string[] }
   /** Set a pod's deletion cost to −1000, so that it is removed first, or undo that. */
   | { readonly type: "markPod"; readonly podName: string; readonly removedFirst: boolean }
@@ -28,9 +28,9 @@ export const eventReasons = {
   ScaledUp: "The target was scaled up.",
   ScaledDown: "The target was scaled down.",
   ScaleInUndone: "A pod that should have been removed still exists, and takes work again.",
-  ItemsLost: "A queue ended with unfinished items, and no other pod took it over.",
-  ItemsUnreachable: "A pod with unfinished items is not ready, and does not respond.",
-  Failover: "The primary of a replicated queue failed, and its backup continues with all items.",
+  JobsLost: "A queue ended with unfinished jobs, and no other pod took it over.",
+  JobsUnreachable: "A pod with unfinished jobs is not ready, and does not respond.",
+  Failover: "The primary of a replicated queue failed, and its backup continues with all jobs.",
   QueueLost:
     "The primary and the backup of a replicated queue have both ended, and the primary did not report an empty queue when it stopped.",
   ReliefPodReplaced:

@@ -64,18 +64,18 @@ export function isOlder(
 export interface QueuePod extends SelectedPod<QueueReport> {
   /** When the pod was removed. Absent while it exists. */
   readonly removedAtMs?: number;
-  /** The Demand's limit of items in one queue. */
-  readonly maxItems: number;
+  /** The Demand's limit of jobs in one queue. */
+  readonly maxJobs: number;
   /** The Demand's limit of providers for one queue. */
   readonly maxProviders: number;
 }
 
 /** The work of one queue that has reported. */
 export interface QueueWork {
-  /** Ready and leased items, or 0 if all of them are blocked. */
-  readonly items: number;
-  /** The items that are not blocked, and so could be worked on at the same time. */
-  readonly unblockedItems: number;
+  /** Ready and leased jobs, or 0 if all of them are blocked. */
+  readonly jobs: number;
+  /** The jobs that are not blocked, and so could be worked on at the same time. */
+  readonly unblockedJobs: number;
   readonly maxProviders: number;
   /** Node ids of the connected providers. A provider's node id is the uid of its pod. */
   readonly providers: readonly string[];
@@ -83,8 +83,8 @@ export interface QueueWork {
 
 /** The work of a route, as far as it is known. */
 export interface RouteWork {
-  /** The sum of the items of `queues`. */
-  readonly items: number;
+  /** The sum of the jobs of `queues`. */
+  readonly jobs: number;
   /** Every running queue that has reported, also the empty ones. */
   readonly queues: readonly QueueWork[];
   /** The names of the pods whose queues have not reported, and so may hold any amount of work. */
@@ -99,20 +99,20 @@ export const removedPodGraceMs = 60_000;
 /**
  * Sums the work of a route. *Unknown is not zero*: a pod that has not reported to this leader is
  * unknown, even for a minute after its removal. A pod that has stopped reporting counts with its
- * last report. No pod counts for more items than its queue may hold.
+ * last report. No pod counts for more jobs than its queue may hold.
  */
 export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork {
   const queues: QueueWork[] = [];
   let changesAfterMs = Number.POSITIVE_INFINITY;
   const unreported = new Set<string>();
-  for (const { pod, report, removedAtMs, maxItems, maxProviders } of pods) {
+  for (const { pod, report, removedAtMs, maxJobs, maxProviders } of pods) {
     const queue = report?.part;
     if (queue !== undefined) {
       if (removedAtMs !== undefined || pod.terminated) continue;
-      const { ready, leased } = queue.items;
-      const unblockedItems = Math.min(Math.max(0, ready - queue.blockedItems) + leased, maxItems);
-      const items = unblockedItems === 0 ? 0 : Math.min(ready + leased, maxItems);
-      queues.push({ items, unblockedItems, maxProviders, providers: queue.providers });
+      const { ready, leased } = queue.jobs;
+      const unblockedJobs = Math.min(Math.max(0, ready - queue.blockedJobs) + leased, maxJobs);
+      const jobs = unblockedJobs === 0 ? 0 : Math.min(ready + leased, maxJobs);
+      queues.push({ jobs, unblockedJobs, maxProviders, providers: queue.providers });
       continue;
     }
     if (pod.pending || pod.terminated) continue;
@@ -121,6 +121,6 @@ export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork
     unreported.add(pod.name);
     changesAfterMs = Math.min(changesAfterMs, leftMs ?? Number.POSITIVE_INFINITY);
   }
-  const items = queues.reduce((sum, queue) => sum + queue.items, 0);
-  return { items, queues, unreported: [...unreported].sort(), changesAfterMs };
+  const jobs = queues.reduce((sum, queue) => sum + queue.jobs, 0);
+  return { jobs, queues, unreported: [...unreported].sort(), changesAfterMs };
 }

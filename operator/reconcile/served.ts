@@ -56,7 +56,7 @@ export interface ServedKind<
     },
   ) => ConditionUpdates;
   readonly statusOf: (counts: Counts | undefined, common: CommonStatus) => Status;
-  /** Adds lost items or sessions to the outcome. */
+  /** Adds lost jobs or sessions to the outcome. */
   readonly withLosses: (
     outcome: Outcome<Status>,
     observed: State,

@@ -27,7 +27,7 @@ const scaleState = z
     desiredReplicas: countField(
       "Replicas that the work needs, within minReplicas and maxReplicas. Replicas that would get no work are not counted.",
     ),
-    quiescingPods: countField("Pods that take no new items because they are about to be removed."),
+    quiescingPods: countField("Pods that take no new jobs because they are about to be removed."),
     idleSince: timeField(
       "Since when there is no work. Absent while there is work, or while that is not known.",
     ).optional(),
@@ -41,7 +41,7 @@ export const capabilityStatus = z
     selectedPods: countField("Pods that the selector matches."),
     providers: countField("Selected pods whose sidecar uses this generation of the spec."),
     connections: countField("Connections from providers to queues, in all."),
-    running: countField("Items that the providers are working on."),
+    running: countField("Jobs that the providers are working on."),
     multicast: multicast.optional(),
     scale: scaleState.optional(),
     conditions: conditionsField,

@@ -1,4 +1,4 @@
-/** The Capability: work that a program can do, and how the items are delivered to it. */
+/** The Capability: work that a program can do, and how the jobs are delivered to it. */
 import { z } from "zod";
 import { capabilityStatus } from "./capability-status.ts";
 import { contractField, objectNameFormat } from "./contract.ts";
@@ -22,16 +22,16 @@ const deliver = z
         "Port on which the application listens. With `spillway up`, write the same port into apps.yaml.",
     }),
     path: formattedField(pathFormat, {
-      description: "Path to which each item is sent, as a POST.",
+      description: "Path to which each job is sent, as a POST.",
     }).default("/"),
     readyPath: formattedField(pathFormat, {
       description:
-        "Path that answers 2xx when the application is ready for items. If absent, it is ready when it accepts a connection.",
+        "Path that answers 2xx when the application is ready for jobs. If absent, it is ready when it accepts a connection.",
     }).optional(),
   })
   .meta({
     description:
-      "Send each item to the application over HTTP. If absent, the application asks for items itself.",
+      "Send each job to the application over HTTP. If absent, the application asks for jobs itself.",
   });
 
 const targetRef = z
@@ -65,12 +65,12 @@ const scale = z
         description: "Most replicas.",
         [exampleKeyword]: "`maxReplicas: 10`, or another bound",
       }),
-    itemsPerReplica: z
+    jobsPerReplica: z
       .int()
       .min(1)
       .max(100_000)
       .default(10)
-      .meta({ description: "One replica is started for this many ready and leased items." }),
+      .meta({ description: "One replica is started for this many ready and leased jobs." }),
     idleAfter: durationField(
       "After this long without work, the target is scaled down to minReplicas.",
       {
@@ -102,13 +102,13 @@ export const capabilitySpec = z
       .min(1)
       .max(1_000)
       .default(1)
-      .meta({ description: "Most items that one pod works on at once." }),
+      .meta({ description: "Most jobs that one pod works on at once." }),
     maxDemands: z
       .int()
       .min(1)
       .max(1_000)
       .default(8)
-      .meta({ description: "Most queues from which one pod takes items." }),
+      .meta({ description: "Most queues from which one pod takes jobs." }),
     deliver: deliver.optional(),
     scale: scale.optional(),
   })

@@ -133,7 +133,7 @@ const immutableJson = {
 /** The name of a JSON contract, or two messages and where they are defined. */
 export const contractField = z
   .strictObject({
-    // Queued items and open connections depend on these names.
+    // Queued jobs and open connections depend on these names.
     json: formattedField(jsonNameForm, {
       description:
         "Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.",

@@ -3,7 +3,7 @@
  * that has a queue in each. A cluster and `spillway up` refuse that.
  */
 import { z } from "zod";
-import { kindForm } from "../../runtime/pure/item-key.ts";
+import { kindForm } from "../../runtime/pure/job-key.ts";
 import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
 import { formattedField, type StringFormat } from "../schema/string-format.ts";
 
@@ -13,14 +13,14 @@ const count = (description: string) => z.int().min(1).max(1_000_000).meta({ desc
 
 export const maxRunningField = z
   .strictObject({
-    demand: count("Most items of the whole queue that run at once.").optional(),
+    demand: count("Most jobs of the whole queue that run at once.").optional(),
     perKey: count(
-      "Most items of one fairness key that run at once. Items without one share a key.",
+      "Most jobs of one fairness key that run at once. Jobs without one share a key.",
     ).optional(),
   })
-  .meta({ description: `How many items may run at once. ${needs}` });
+  .meta({ description: `How many jobs may run at once. ${needs}` });
 
-/** One item in 1,000 s. */
+/** One job in 1,000 s. */
 const minRate = 0.001;
 
 const rate = (description: string) =>
@@ -31,7 +31,7 @@ const rate = (description: string) =>
         .min(minRate)
         .max(1_000_000)
         .meta({
-          description: "Items given to providers per second, on average.",
+          description: "Jobs given to providers per second, on average.",
           // For an integer value, the API server truncates the minimum too, so 0 would pass.
           "x-kubernetes-validations": [
             celRule(`self >= ${minRate}`, {
@@ -40,17 +40,17 @@ const rate = (description: string) =>
             }),
           ],
         }),
-      burst: count("Items that may be given out at once after a pause.").default(1),
+      burst: count("Jobs that may be given out at once after a pause.").default(1),
     })
     .meta({ description });
 
 export const rateLimitField = z
   .strictObject({
     demand: rate("The rate of the whole queue.").optional(),
-    perKey: rate("The rate of each fairness key. Items without one share a key.").optional(),
+    perKey: rate("The rate of each fairness key. Jobs without one share a key.").optional(),
   })
   .meta({
-    description: `How fast items are given to providers. Every attempt counts. ${needs}`,
+    description: `How fast jobs are given to providers. Every attempt counts. ${needs}`,
   });
 
 export const scheduleNameFormat: StringFormat = {
@@ -78,9 +78,9 @@ const schedule = z
     timeZone: text(64, "The time zone of `cron`, such as `Europe/Berlin`.").default("UTC"),
     request: text(
       2_048,
-      "The request of each item, as a string of JSON that fits the contract.",
+      "The request of each job, as a string of JSON that fits the contract.",
     ).default("{}"),
-    kind: formattedField(kindFormat, { description: "The kind of each item." }).optional(),
+    kind: formattedField(kindFormat, { description: "The kind of each job." }).optional(),
   })
   .meta({ description: "One schedule." });
 
@@ -90,7 +90,7 @@ export const schedulesField = z
   .refine(hasUniqueNames, refusedWith(sameNames))
   .meta({
     description:
-      "Each adds an item at the times of a cron expression. A time is skipped while the item " +
+      "Each adds a job at the times of a cron expression. A time is skipped while the job " +
       "before it waits for its first attempt or runs, and replaces one that waits for a retry. " +
       `Of missed times only the last one is added. ${needs}`,
     "x-kubernetes-validations": [uniqueNames],

@@ -1,6 +1,6 @@
 /** The status of a Demand, which the operator aggregates from the sidecars' reports. */
 import { z } from "zod";
-import { itemLossesField } from "../losses.ts";
+import { jobLossesField } from "../losses.ts";
 import {
   conditionsField,
   countField,
@@ -10,18 +10,18 @@ import {
   type WithConditions,
 } from "../status.ts";
 
-const items = z
+const jobs = z
   .strictObject({
-    ready: countField("Items that wait for a provider."),
-    delayed: countField("Items that wait for their start time or for the next attempt."),
-    leased: countField("Items that a provider is working on."),
-    done: countField("Finished items whose result is kept."),
-    dead: countField("Dead items that are kept: they were given up."),
-    cancelled: countField("Cancelled items whose outcome is kept."),
-    expired: countField("Items whose deadline passed and whose outcome is kept."),
+    ready: countField("Jobs that wait for a provider."),
+    delayed: countField("Jobs that wait for their start time or for the next attempt."),
+    leased: countField("Jobs that a provider is working on."),
+    done: countField("Finished jobs whose result is kept."),
+    dead: countField("Dead jobs that are kept: they were given up."),
+    cancelled: countField("Cancelled jobs whose outcome is kept."),
+    expired: countField("Jobs whose deadline passed and whose outcome is kept."),
   })
   .meta({
-    description: "Number of items in each state, in all queues. Updated every 30 s at most.",
+    description: "Number of jobs in each state, in all queues. Updated every 30 s at most.",
   });
 
 const whole = (description: string) => sumField(description).unwrap().meta({ description });
@@ -43,7 +43,7 @@ const term = z
     backup: member("The pod that has its replica. Absent while the primary is alone.").optional(),
     primarySince: whole("The number of the term in which this pod became the primary."),
     queueId: whole("Changes only when another queue begins."),
-    finishedSince: whole("The queues that have ended since this id had no items left.").optional(),
+    finishedSince: whole("The queues that have ended since this id had no jobs left.").optional(),
     standbys: z
       .array(z.strictObject(namedPod).meta({ description: "A worker's pod." }))
       .max(16)
@@ -73,9 +73,9 @@ export const demandStatus = z
       "Number of queues: selected pods whose sidecar uses this generation of the spec. With durability Replicated or Postgres it is 1 while there is a primary.",
     ),
     term: term.optional(),
-    items: items.optional(),
+    jobs: jobs.optional(),
     oldestReadySince: timeField(
-      "Since when the oldest ready item waits. Absent if no item is ready.",
+      "Since when the oldest ready job waits. Absent if no job is ready.",
     ).optional(),
     connectedProviders: countField(
       "Connected providers. A provider of several queues counts once.",
@@ -83,7 +83,7 @@ export const demandStatus = z
     providerDeficit: countField(
       "How many providers are missing to reach desiredProviders, in all queues together.",
     ),
-    losses: itemLossesField,
+    losses: jobLossesField,
     conditions: conditionsField,
   })
   .meta({ description: "The state of the resource. Only the operator writes it." });

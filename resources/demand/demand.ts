@@ -80,7 +80,7 @@ const retry = z
   .strictObject({
     maxAttempts: z.int().min(1).max(100).default(35).meta({
       description:
-        "After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.",
+        "After this many failed attempts a job is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.",
     }),
     backoff: backoff.prefault({}),
   })
@@ -89,15 +89,15 @@ const retry = z
 const queue = (defaultDurability: "Replicated" | "Disk") =>
   z
     .strictObject({
-      maxItems: z.int().min(1).max(1_000_000).default(100_000).meta({
-        description: "Most items that the queue may have at once: ready, delayed and leased.",
+      maxJobs: z.int().min(1).max(1_000_000).default(100_000).meta({
+        description: "Most jobs that the queue may have at once: ready, delayed and leased.",
       }),
-      maxItemsPerKey: z.int().min(1).max(1_000_000).optional().meta({
+      maxJobsPerKey: z.int().min(1).max(1_000_000).optional().meta({
         description:
-          "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
+          "Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
       }),
       maxBytes: quantityField(
-        "Most bytes that these items may take. With Postgres, it limits only those that the primary has in memory.",
+        "Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory.",
         {
           min: "1Ki",
           max: "16Gi",
@@ -105,10 +105,10 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
       ).default("256Mi"),
       overflow: z.enum(["Refuse", "Wait"]).default("Refuse").meta({
         description:
-          "What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room.",
+          "What happens to a new job when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room.",
       }),
       deadline: durationField(
-        "Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire.",
+        "Deadline of jobs that are added without one. It is counted from the moment the job can start. If absent, such jobs never expire.",
         { min: "1s", max: "168h" },
       ).optional(),
       durability: z
@@ -116,7 +116,7 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
         .default(defaultDurability)
         .meta({
           description:
-            "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose items are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
+            "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose jobs are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later.",
           "x-kubernetes-validations": [immutable],
         }),
       standbys: z.boolean().default(true).meta({
@@ -133,19 +133,19 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
 
 const deadLetter = z
   .strictObject({
-    maxItems: z.int().min(0).max(1_000_000).optional().meta({
+    maxJobs: z.int().min(0).max(1_000_000).optional().meta({
       description:
-        "Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`.",
+        "Most dead jobs that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxJobs`.",
     }),
-    maxAge: durationField("How long a dead item is kept.", { min: "1s", max: "720h" }).default(
+    maxAge: durationField("How long a dead job is kept.", { min: "1s", max: "720h" }).default(
       "24h",
     ),
   })
-  .meta({ description: "How many dead items are kept, and for how long." });
+  .meta({ description: "How many dead jobs are kept, and for how long." });
 
 const keys = z
   .strictObject({
-    maxItems: z
+    maxJobs: z
       .int()
       .min(0)
       .max(1_000_000)
@@ -163,7 +163,7 @@ const keys = z
 
 const retention = z
   .strictObject({
-    maxItems: z
+    maxJobs: z
       .int()
       .min(0)
       .max(1_000_000)
@@ -214,7 +214,7 @@ const fields = z.strictObject({
   paused: z
     .boolean()
     .default(false)
-    .meta({ description: "If true, providers get no items. Items can still be added." }),
+    .meta({ description: "If true, providers get no jobs. Jobs can still be added." }),
 });
 
 function withMaxProviders(spec: z.output<typeof fields>) {

@@ -27,13 +27,13 @@ const unsupported = {
 
 /** Each field, and the value that it has if it is not written. */
 const fields: readonly (readonly [path: string, unwritten?: string | number])[] = [
-  ["queue.maxItems", 100_000],
-  ["queue.maxItemsPerKey"],
+  ["queue.maxJobs", 100_000],
+  ["queue.maxJobsPerKey"],
   ["queue.overflow", "Refuse"],
-  ["deadLetter.maxItems"],
-  ["retention.maxItems", 10_000],
+  ["deadLetter.maxJobs"],
+  ["retention.maxJobs", 10_000],
   ["retention.maxBytes", "64Mi"],
-  ["retention.keys.maxItems", 100_000],
+  ["retention.keys.maxJobs", 100_000],
 ];
 
 /** These rules of a spec, for zod's `superRefine` and in CEL. */

@@ -112,7 +112,7 @@ function limitSeries(labelNames: readonly string[]) {
   const other = Object.fromEntries(labelNames.map((name) => [name, "other"]));
   const limit = (labels: AnyLabels): AnyLabels => {
     if (first === undefined) return labels;
-    // With one label, no string is allocated. Histograms run this twice for each item.
+    // With one label, no string is allocated. Histograms run this twice for each job.
     let key = labels[first] ?? "";
     for (const name of rest) key += `\u0000${labels[name] ?? ""}`;
     if (known.has(key)) return labels;

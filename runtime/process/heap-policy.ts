@@ -3,7 +3,7 @@
  *
  * **Busy.** In a container, V8 lets a heap grow only a little between two major collections, and it
  * counts new buffers against that allowance. A queue then spends a third of its CPU time on marking
- * the same items, and three quarters with payloads of 1 MiB. So the heap of a busy process may
+ * the same jobs, and three quarters with payloads of 1 MiB. So the heap of a busy process may
  * triple, while the process uses less than half of its memory limit.
  *
  * **At rest.** A process would retain more garbage than live data, and glibc retains what is freed.

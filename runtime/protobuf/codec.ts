@@ -1,6 +1,6 @@
 /**
- * The codec of the messages that every item or session causes. protobuf-es interprets the schema,
- * which takes longer than all other work on an item. So `npm run proto` compiles the messages that
+ * The codec of the messages that every job or session causes. protobuf-es interprets the schema,
+ * which takes longer than all other work on a job. So `npm run proto` compiles the messages that
  * proto/buf.gen.yaml lists into plain functions (tools/protoc-gen-codec.ts), in proto/gen/codecs.
  *
  * Tests compare the result with protobuf-es. The differences: groups and a uint32 that overflows

@@ -28,7 +28,7 @@ export const apiLimits = {
   pendingCalls: 32,
   /** Characters of a heartbeat's progress. */
   progressLength: 256,
-  /** Items that one call adds, or leases that one call settles. */
+  /** Jobs that one call adds, or leases that one call settles. */
   maxBulkEntries: 1_000,
   /**
    * The adds that the bulk adds of one Demand have in flight, and their JSON. The windows of 64
@@ -36,8 +36,8 @@ export const apiLimits = {
    */
   bulkWindowAdds: 250,
   bulkWindowBytes: 1024 * 1024,
-  pullItems: 100,
-  /** Bytes of JSON after which a pull takes no further item. */
+  pullJobs: 100,
+  /** Bytes of JSON after which a pull takes no further job. */
   pullJsonLength: 16 * 1024 * 1024,
   /** `Prefer: wait`, `?wait=`, the wait of a pull, and how long a call waits for capacity. */
   waitMs: 300_000,
@@ -68,9 +68,9 @@ export const apiLimits = {
   /** Entries of one page. */
   maxPageSize: 1_000,
   defaultPageSize: 100,
-  /** The results on one page of items. A page always has at least one item. */
+  /** The results on one page of jobs. A page always has at least one job. */
   pageResultBytes: 4 * 1024 * 1024,
-  /** JSON of one page of items. The page ends with the item that exceeds it. */
+  /** JSON of one page of jobs. The page ends with the job that exceeds it. */
   pageJsonBytes: 16 * 1024 * 1024,
   /** Length of a ticket or lease in a path. */
   tokenLength: 512,

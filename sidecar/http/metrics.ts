@@ -22,13 +22,13 @@ export const apiMetrics = declareMetrics("sidecar/http", {
   pushed: {
     kind: "counter",
     name: "spillway_push_deliveries_total",
-    help: "Items that were pushed to the application. `verb` says what happened to them.",
+    help: "Jobs that were pushed to the application. `verb` says what happened to them.",
     labels: ["capability", "verb"],
   },
   pushAccepting: {
     kind: "gauge",
     name: "spillway_push_accepting",
-    help: "1 while the application accepts pushed items, else 0.",
+    help: "1 while the application accepts pushed jobs, else 0.",
     labels: ["capability"],
   },
 });

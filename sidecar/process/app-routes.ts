@@ -7,7 +7,7 @@ import { capabilityRoutes, pullRoute } from "../work/api/http/capability-routes.
 import { contractRoutes } from "../work/api/http/contract-routes.ts";
 import { adminRoutes } from "../work/api/http/admin-routes.ts";
 import { demandRoutes } from "../work/api/http/demand-routes.ts";
-import { addRoute, itemRoutes } from "../work/api/http/item-routes.ts";
+import { addRoute, jobRoutes } from "../work/api/http/job-routes.ts";
 import {
   checkpointRoutes,
   completeRoute,
@@ -59,7 +59,7 @@ export function appRoutes(
     });
     await app.register(async (others) => {
       acceptJson(others, context);
-      itemRoutes(others, context);
+      jobRoutes(others, context);
       demandRoutes(others, context);
       adminRoutes(others, context);
       capabilityRoutes(others, context, presences);

@@ -122,7 +122,7 @@ class FileSource implements ConfigSource {
     const path = this.#config.listeners?.unsavedFile ?? "";
     if (path === "" || node === undefined) return;
     this.#unsavedFile = maintainUnsavedFile(path, node, { timers: realTimers, logger });
-    shutdown.add({ name: "count of unsaved items", timeoutMs: 100, end: this.#unsavedFile.end });
+    shutdown.add({ name: "count of unsaved jobs", timeoutMs: 100, end: this.#unsavedFile.end });
   }
 
   #follow(loader: ConfigLoader): void {
@@ -190,25 +190,25 @@ interface UnsavedFile {
 }
 
 /**
- * Without an operator, nobody would know how many items a crash has lost. So the sidecar writes the
+ * Without an operator, nobody would know how many jobs a crash has lost. So the sidecar writes the
  * counts to a file, which `spillway up` reads after the process has ended.
  */
 export function maintainUnsavedFile(
   path: string,
-  node: Pick<RunningNode, "incarnation" | "unsavedItems">,
+  node: Pick<RunningNode, "incarnation" | "unsavedJobs">,
   { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
 ): UnsavedFile {
-  const textOf = (items: object) => JSON.stringify({ incarnation: node.incarnation, items });
+  const textOf = (jobs: object) => JSON.stringify({ incarnation: node.incarnation, jobs });
   let written = textOf({});
   const write = (): void => {
-    const text = textOf(Object.fromEntries(node.unsavedItems()));
+    const text = textOf(Object.fromEntries(node.unsavedJobs()));
     if (text === written) return;
     written = text;
     try {
       writeFileSync(`${path}.new`, text, { mode: 0o600 });
       renameSync(`${path}.new`, path);
     } catch (err) {
-      logger.debug({ err }, "cannot record how many items a crash would lose");
+      logger.debug({ err }, "cannot record how many jobs a crash would lose");
     }
   };
   let isIdle = false;

@@ -9,8 +9,8 @@ import {
   listenOn,
   type ServerComponents,
 } from "../http/server/http-server.ts";
-import { addRoute, explainRoute } from "../work/api/http/item-routes.ts";
-import { activityRoute, ownItemRoutes } from "../work/api/http/own-queue-routes.ts";
+import { addRoute, explainRoute } from "../work/api/http/job-routes.ts";
+import { activityRoute, ownJobRoutes } from "../work/api/http/own-queue-routes.ts";
 import { refuseUnconfigured, sendProblem } from "../http/problems/problem.ts";
 import type { BudgetContext } from "../http/server/program-budget.ts";
 import { apiLimits } from "../http/limits.ts";
@@ -40,13 +40,13 @@ const sharingHeaders = ["Idempotency-Key", "Spillway-Unique-Key", "Spillway-Orde
 
 /**
  * The operations listener, for administrators and the command `spillway`. It lists peers, demands,
- * capabilities and tiers, drains the node, adds one item and waits for it, explains why an item
+ * capabilities and tiers, drains the node, adds one job and waits for it, explains why a job
  * waits, administers Demands, and shows when sessions were used and when they expire.
  *
  * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
- * `spillway up` it is a unix socket. Showing or changing items, the tickets of others, workers'
+ * `spillway up` it is a unix socket. Showing or changing jobs, the tickets of others, workers'
  * errors and search results therefore need a token from the application's listener
- * (`ops-tokens.ts`). Even with it, nobody can pull or settle items here, or read sessions.
+ * (`ops-tokens.ts`). Even with it, nobody can pull or settle jobs here, or read sessions.
  */
 export class OpsServer {
   /** For tests that inject calls. */
@@ -95,7 +95,7 @@ export class OpsServer {
       requireOpsToken(guarded, components.opsTokens);
       refuseUnconfigured(guarded, components.node);
       acceptJson(guarded, components);
-      ownItemRoutes(guarded, components);
+      ownJobRoutes(guarded, components);
       adminRoutes(guarded, components);
       searchRoute(guarded, components, false);
     });
@@ -104,8 +104,8 @@ export class OpsServer {
       acceptPayloads(payloads, components);
       refuseSharingKeys(payloads);
       // The error texts of attempts and the names of batches need a token.
-      addRoute(payloads, components, (item) => ({
-        ...item,
+      addRoute(payloads, components, (job) => ({
+        ...job,
         lastAttempts: undefined,
         batches: undefined,
       }));
@@ -185,7 +185,7 @@ function withoutTickets({ lastDead, progress, schedules, ...report }: DemandRepo
 
 /**
  * A client that guessed such a key would get another client's ticket, replace its request, or hold
- * up its items.
+ * up its jobs.
  */
 function refuseSharingKeys(app: FastifyInstance): void {
   app.addHook("onRequest", async ({ headers }, reply) => {

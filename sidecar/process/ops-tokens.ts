@@ -1,5 +1,5 @@
 /**
- * Tokens for the routes of the operations listener that show or change items, or search.
+ * Tokens for the routes of the operations listener that show or change jobs, or search.
  *
  * Whoever can call the application's listener may read all that anyway, and gets a token there. It
  * is its own expiry with an HMAC (RFC 2104), so the sidecar stores only one key, however many it

@@ -51,7 +51,7 @@ export interface SidecarOptions {
   readonly redisDescriptor?: number | undefined;
   /**
    * Whether its loopback is that of a pod, whose containers it trusts. Otherwise its sockets, its
-   * Redis port and its pushed items are only for this process's user. @default false
+   * Redis port and its pushed jobs are only for this process's user. @default false
    */
   readonly isInPod?: boolean;
   /** Whether it runs inside a user's program, whose process it must not measure. @default false */
@@ -150,7 +150,7 @@ export class Sidecar {
 
   /**
    * Starts the node with its first configuration. Call it only once.
-   * @param onStarted Runs before the push deliveries start to take items.
+   * @param onStarted Runs before the push deliveries start to take jobs.
    */
   async startNode(
     config: NodeConfig,

@@ -1,4 +1,4 @@
-/** Makes a sidecar refuse new items when memory is short, and return memory when it is idle. */
+/** Makes a sidecar refuse new jobs when memory is short, and return memory when it is idle. */
 import { type Logger, realClock, realTimers } from "../../runtime/index.ts";
 import {
   type MemoryAlarm,
@@ -52,7 +52,7 @@ export function watchMemory(logger: Logger): MemoryAlarm {
     warnAtMs = realClock.nowMs() + warnEveryMs;
     logger.warn(
       { usedBytes: Math.round(share * limitBytes), limitBytes },
-      "memory is short. Queues refuse new items, and may drop old outcomes and dead items. " +
+      "memory is short. Queues refuse new jobs, and may drop old outcomes and dead jobs. " +
         "Start more providers, or raise the annotation spillway.dev/memory-limit",
     );
   });

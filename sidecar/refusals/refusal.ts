@@ -64,7 +64,7 @@ export interface Refusal {
   readonly code: ProblemCode;
   /** One or two sentences for a person, the last of them saying what to do. */
   readonly detail: string;
-  /** Path of the field in the body that was refused, for example `items[2].request.width`. */
+  /** Path of the field in the body that was refused, for example `jobs[2].request.width`. */
   readonly fieldPath?: string;
   /** The limit that was exceeded. */
   readonly bound?: number | string;
@@ -75,7 +75,7 @@ export interface Refusal {
 }
 
 const selectedKinds = {
-  Demand: ["UNKNOWN_DEMAND", "A pod, also a worker's, can add items only to"],
+  Demand: ["UNKNOWN_DEMAND", "A pod, also a worker's, can add jobs only to"],
   Capability: ["UNKNOWN_CAPABILITY", "A pod can work only for"],
   SessionTier: ["UNKNOWN_TIER", "A pod can use only"],
 } as const;

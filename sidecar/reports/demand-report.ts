@@ -12,7 +12,7 @@ export type Plain<T> = T extends readonly (infer Element)[]
 
 /** proto/spillway/queues/v1/report.proto describes the fields. */
 export interface DemandReport extends Omit<Plain<Message>, RareList>, RareLists {
-  readonly counts: ItemCounts;
+  readonly counts: JobCounts;
 }
 
 /** These lists are absent if they are empty. */
@@ -20,7 +20,7 @@ const rareLists = ["schedules", "pauses", "kinds", "unknownKinds", "stalledBatch
 type RareList = (typeof rareLists)[number];
 type RareLists = { readonly [Name in RareList]?: Plain<Message[Name]> | undefined };
 
-export type ItemCounts = NonNullable<Plain<Message>["counts"]>;
+export type JobCounts = NonNullable<Plain<Message>["counts"]>;
 export type DatabaseReport = NonNullable<DemandReport["database"]>;
 export type ReplicationReport = NonNullable<DemandReport["replication"]>;
 

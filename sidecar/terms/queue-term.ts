@@ -25,7 +25,7 @@ export interface Term {
   readonly backup: Member | undefined;
   /** The queue has ended in this term, and any loss was reported. Only the authority knows it. */
   readonly isClosed?: boolean;
-  /** A queue id. No queue from it on has lost items. Absent if the last one may have. */
+  /** A queue id. No queue from it on has lost jobs. Absent if the last one may have. */
   readonly finishedSince?: number | undefined;
   /** The workers that have the Demand (standbys.ts). Only the authority knows them. */
   readonly standbys?: readonly NodeId[] | undefined;
@@ -81,8 +81,8 @@ export interface PodReport {
   readonly hasDisk?: boolean;
   /** The pod has drained. It counts as ended, unless a term `recalls` it. */
   readonly hasLeft?: boolean;
-  /** The dead items of the queue that the pod closed when it left. It had no unfinished ones. */
-  readonly deadItems?: number;
+  /** The dead jobs of the queue that the pod closed when it left. It had no unfinished ones. */
+  readonly deadJobs?: number;
 }
 
 /** A term to store, and why. */
@@ -95,8 +95,8 @@ export interface TermDecision {
   readonly cause:
     | ("requested" | "first" | "recovered" | "proposedBackup" | "finished" | "standbys")
     | ("oldReplica" | "empty" | "abandoned");
-  /** Set if the primary has closed the queue itself, so that only these items are lost. */
-  readonly deadItems?: number;
+  /** Set if the primary has closed the queue itself, so that only these jobs are lost. */
+  readonly deadJobs?: number;
 }
 
 /** Whether a decision needs a warning. The end of a queue gets at most one. */

@@ -113,7 +113,7 @@ export class TermAuthority {
   #reviewSinceMs: number | undefined;
   #facts: DemandFacts = {};
   /** The last report of a primary that has left. It outlasts the pod. */
-  #farewell: { readonly from: Member; readonly deadItems: number } | undefined;
+  #farewell: { readonly from: Member; readonly deadJobs: number } | undefined;
 
   /** @param patientUntilMs until then a review waits for every pod, which may still reconnect. */
   constructor(patientUntilMs = -Infinity) {
@@ -182,7 +182,7 @@ export class TermAuthority {
    */
   heard(from: Member, status: PodStatus): void {
     if (this.#hasLeft(from, status.report) && isSameMember(from, this.#term?.primary)) {
-      this.#farewell = { from, deadItems: status.report.deadItems ?? 0 };
+      this.#farewell = { from, deadJobs: status.report.deadJobs ?? 0 };
     }
     this.#statuses.set(from.nodeId, { ...status, from });
   }
@@ -261,11 +261,11 @@ export class TermAuthority {
   #close(current: Term, nowMs: number): TermDecision | undefined {
     if (current.isClosed === true) return undefined;
     const { finishedSince = current.queueId, ...term } = { ...current, isClosed: true };
-    const { from, deadItems = 0 } = this.#farewell ?? {};
+    const { from, deadJobs = 0 } = this.#farewell ?? {};
     // With a backup, the pod may have left unaware that its partner had handed the queue to it.
     if (isSameMember(from, current.primary) && current.backup === undefined) {
-      if (deadItems > 0) return { term, cause: "abandoned", deadItems };
-      return { term: { ...term, finishedSince }, cause: "finished", deadItems };
+      if (deadJobs > 0) return { term, cause: "abandoned", deadJobs };
+      return { term: { ...term, finishedSince }, cause: "finished", deadJobs };
     }
     const mayContinue =
       this.#facts.hasDisks === true ||

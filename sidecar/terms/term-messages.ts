@@ -39,7 +39,7 @@ export function statusToMessage(demandUid: string, { report, request }: PodStatu
 
 /** The caller must have checked the numbers and node ids. */
 export function statusFromMessage(message: QueueStatus): PodStatus {
-  const { term, replica, isCurrent, isFinal, isStopping, hasDisk, hasLeft, deadItems, request } =
+  const { term, replica, isCurrent, isFinal, isStopping, hasDisk, hasLeft, deadJobs, request } =
     message;
   const report = {
     term: term && termFromMessage(term),
@@ -49,7 +49,7 @@ export function statusFromMessage(message: QueueStatus): PodStatus {
     isStopping,
     hasDisk,
     ...(message.isFilling && { isFilling: true }),
-    ...(hasLeft && { hasLeft, deadItems }),
+    ...(hasLeft && { hasLeft, deadJobs }),
   };
   if (request?.primary === undefined) return { report };
   const after = { number: request.afterNumber, queueId: request.afterQueueId };

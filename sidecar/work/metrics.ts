@@ -1,6 +1,6 @@
 /** The metrics of a node's queues, pools and peers. */
-import type { ScheduleStatus } from "./items/schedules.ts";
-import type { DemandSnapshot, DemandTotals, ItemTimes } from "./core/snapshot.ts";
+import type { ScheduleStatus } from "./jobs/schedules.ts";
+import type { DemandSnapshot, DemandTotals, JobTimes } from "./core/snapshot.ts";
 import type { DatabaseReport, ReplicationReport } from "../reports/demand-report.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
 import type { Node } from "./node.ts";
@@ -12,52 +12,52 @@ const timeBuckets = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 30, 120, 600, 3_600];
 
 /** They are registered where the node is started. */
 export const nodeMetrics = declareMetrics("sidecar/node", {
-  items: {
+  jobs: {
     kind: "gauge",
-    name: "spillway_demand_items",
-    help: "Items of a Demand, by state. Ended items count while their outcome is kept.",
+    name: "spillway_demand_jobs",
+    help: "Jobs of a Demand, by state. Ended jobs count while their outcome is kept.",
     labels: ["demand", "state"],
   },
-  kindItems: {
+  kindJobs: {
     kind: "gauge",
-    name: "spillway_kind_items",
-    help: "Items of a kind, by state. A Demand's first 100 kinds are named, and the rest are `other`.",
+    name: "spillway_kind_jobs",
+    help: "Jobs of a kind, by state. A Demand's first 100 kinds are named, and the rest are `other`.",
     labels: ["demand", "kind", "state"],
   },
   kindDone: {
     kind: "counter",
-    name: "spillway_kind_items_done_total",
-    help: "Items of a kind that got their result.",
+    name: "spillway_kind_jobs_done_total",
+    help: "Jobs of a kind that got their result.",
     labels: ["demand", "kind"],
   },
   kindFailed: {
     kind: "counter",
     name: "spillway_kind_attempts_failed_total",
-    help: "Attempts at items of a kind that failed.",
+    help: "Attempts at jobs of a kind that failed.",
     labels: ["demand", "kind"],
   },
   unknownKinds: {
     kind: "gauge",
     name: "spillway_demand_unknown_kinds",
-    help: "Kinds whose items workers have given back for a minute, because they lack the code.",
+    help: "Kinds whose jobs workers have given back for a minute, because they lack the code.",
     labels: demand,
   },
-  pendingItems: {
+  pendingJobs: {
     kind: "gauge",
-    name: "spillway_demand_pending_items",
-    help: "Items that are ready, delayed or leased.",
+    name: "spillway_demand_pending_jobs",
+    help: "Jobs that are ready, delayed or leased.",
     labels: demand,
   },
-  maxPendingItems: {
+  maxPendingJobs: {
     kind: "gauge",
-    name: "spillway_demand_max_pending_items",
-    help: "Most items that are allowed: queue.maxItems.",
+    name: "spillway_demand_max_pending_jobs",
+    help: "Most jobs that are allowed: queue.maxJobs.",
     labels: demand,
   },
   pendingBytes: {
     kind: "gauge",
     name: "spillway_demand_pending_bytes",
-    help: "Bytes that the requests of these items take.",
+    help: "Bytes that the requests of these jobs take.",
     labels: demand,
   },
   maxPendingBytes: {
@@ -74,8 +74,8 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   },
   limited: {
     kind: "gauge",
-    name: "spillway_demand_limited_items",
-    help: "Ready items that maxRunning, rateLimit or a held fairness key stops now.",
+    name: "spillway_demand_limited_jobs",
+    help: "Ready jobs that maxRunning, rateLimit or a held fairness key stops now.",
     labels: demand,
   },
   scheduleTimes: {
@@ -93,13 +93,13 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   oldestReady: {
     kind: "gauge",
     name: "spillway_demand_oldest_ready_seconds",
-    help: "How long the oldest ready item has waited. 0 if there is none.",
+    help: "How long the oldest ready job has waited. 0 if there is none.",
     labels: demand,
   },
   waited: {
     kind: "histogram",
-    name: "spillway_demand_item_wait_seconds",
-    help: "Time from when an item became ready until a provider first got it. Retries do not count.",
+    name: "spillway_demand_job_wait_seconds",
+    help: "Time from when a job became ready until a provider first got it. Retries do not count.",
     labels: demand,
     buckets: timeBuckets,
   },
@@ -124,26 +124,26 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   },
   added: {
     kind: "counter",
-    name: "spillway_demand_items_added_total",
-    help: "Items that were added.",
+    name: "spillway_demand_jobs_added_total",
+    help: "Jobs that were added.",
     labels: demand,
   },
   refused: {
     kind: "counter",
-    name: "spillway_demand_items_refused_total",
-    help: "Items that were refused when they were added.",
+    name: "spillway_demand_jobs_refused_total",
+    help: "Jobs that were refused when they were added.",
     labels: demand,
   },
   refusedFull: {
     kind: "counter",
-    name: "spillway_demand_items_refused_full_total",
-    help: "Refused items, only those that were refused because the queue was full.",
+    name: "spillway_demand_jobs_refused_full_total",
+    help: "Refused jobs, only those that were refused because the queue was full.",
     labels: demand,
   },
   granted: {
     kind: "counter",
     name: "spillway_demand_leases_granted_total",
-    help: "Items that were given to providers. Each attempt counts.",
+    help: "Jobs that were given to providers. Each attempt counts.",
     labels: demand,
   },
   failed: {
@@ -160,8 +160,8 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   },
   dead: {
     kind: "counter",
-    name: "spillway_demand_items_dead_total",
-    help: "Items that were given up: a worker rejected them, or all attempts failed.",
+    name: "spillway_demand_jobs_dead_total",
+    help: "Jobs that were given up: a worker rejected them, or all attempts failed.",
     labels: demand,
   },
   staleSettlements: {
@@ -173,7 +173,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   primary: {
     kind: "gauge",
     name: "spillway_demand_primary",
-    help: "1 at the primary of a Replicated queue, and 0 at its other pods, which count no items.",
+    help: "1 at the primary of a Replicated queue, and 0 at its other pods, which count no jobs.",
     labels: demand,
   },
   term: {
@@ -203,7 +203,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   deadLettersDropped: {
     kind: "counter",
     name: "spillway_demand_dead_letters_dropped_total",
-    help: "Dead items that were deleted because too many were kept, or because they were too old.",
+    help: "Dead jobs that were deleted because too many were kept, or because they were too old.",
     labels: demand,
   },
   outcomesDropped: {
@@ -215,13 +215,13 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   running: {
     kind: "gauge",
     name: "spillway_capability_running",
-    help: "Items that the application is working on.",
+    help: "Jobs that the application is working on.",
     labels: ["capability"],
   },
   slots: {
     kind: "gauge",
     name: "spillway_capability_slots",
-    help: "Most items that the application may work on at once.",
+    help: "Most jobs that the application may work on at once.",
     labels: ["capability"],
   },
   neighbours: {
@@ -265,10 +265,10 @@ const countedTotals = [
   "outcomesDropped",
 ] as const satisfies readonly (keyof DemandTotals)[];
 
-/** The gauges of a Demand, apart from its items by state. */
+/** The gauges of a Demand, apart from its jobs by state. */
 const demandGauges = [
-  "pendingItems",
-  "maxPendingItems",
+  "pendingJobs",
+  "maxPendingJobs",
   "pendingBytes",
   "maxPendingBytes",
   "paused",
@@ -281,8 +281,8 @@ const demandGauges = [
 
 const replicationGauges = ["primary", "term", "redundant", "databaseUp", "countsAge"] as const;
 
-/** @returns a listener that records the times of a Demand's items in the histograms. */
-export function observeItemTimes(handles: NodeHandles): (name: string, times: ItemTimes) => void {
+/** @returns a listener that records the times of a Demand's jobs in the histograms. */
+export function observeJobTimes(handles: NodeHandles): (name: string, times: JobTimes) => void {
   return (name, { waitedMs, ranMs }) => {
     const labels = { demand: name };
     for (const ms of waitedMs) handles.waited.observe(labels, ms / 1_000);
@@ -296,8 +296,8 @@ export function observeItemTimes(handles: NodeHandles): (name: string, times: It
 export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHandles): void {
   const previous = new Map<string, Counted>();
   metrics.onCollect(() => {
-    handles.items.reset();
-    handles.kindItems.reset();
+    handles.jobs.reset();
+    handles.kindJobs.reset();
     handles.scheduleTimes.reset();
     handles.scheduleNext.reset();
     for (const key of [...demandGauges, ...replicationGauges]) handles[key].reset();
@@ -310,11 +310,11 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
       if (replication !== undefined) setReplication(handles, name, replication);
       if (replication !== undefined && replication.role !== "primary") continue;
       for (const [state, count] of Object.entries(snapshot.counts)) {
-        handles.items.set({ demand: name, state }, count);
+        handles.jobs.set({ demand: name, state }, count);
       }
       for (const { name: kind, counts = {} } of snapshot.kinds ?? []) {
         for (const [state, count] of Object.entries<number>(counts)) {
-          handles.kindItems.set({ demand: name, kind, state }, count);
+          handles.kindJobs.set({ demand: name, kind, state }, count);
         }
       }
       setSchedules(handles, name, host.queue.schedules());
@@ -357,16 +357,16 @@ function setSchedules(handles: NodeHandles, name: string, schedules: ScheduleSta
 
 function gaugesOf(
   snapshot: DemandSnapshot,
-  limits: { readonly maxItems: number; readonly maxBytes: number },
+  limits: { readonly maxJobs: number; readonly maxBytes: number },
 ): Readonly<Record<(typeof demandGauges)[number], number>> {
   return {
-    pendingItems: snapshot.pendingItems,
-    maxPendingItems: limits.maxItems,
+    pendingJobs: snapshot.pendingJobs,
+    maxPendingJobs: limits.maxJobs,
     pendingBytes: snapshot.pendingBytes,
     maxPendingBytes: limits.maxBytes,
     paused: snapshot.paused ? 1 : 0,
     unknownKinds: snapshot.unknownKinds?.length ?? 0,
-    limited: snapshot.limited?.items ?? 0,
+    limited: snapshot.limited?.jobs ?? 0,
     oldestReady: snapshot.oldestReadySeconds,
     providers: snapshot.providers.length,
     deficit: snapshot.deficit,
@@ -381,9 +381,9 @@ function count(handles: NodeHandles, name: string, now: Counted, before: Counted
     handles[key].inc({ demand: name }, increaseOf(now.totals[key], before?.totals[key]));
   }
   const earlier = new Map(before?.kinds?.map((it) => [it.name, it]));
-  for (const { name: kind, doneItems, failedAttempts } of now.kinds ?? []) {
+  for (const { name: kind, doneJobs, failedAttempts } of now.kinds ?? []) {
     const [labels, last] = [{ demand: name, kind }, earlier.get(kind)];
-    handles.kindDone.inc(labels, increaseOf(doneItems, last?.doneItems));
+    handles.kindDone.inc(labels, increaseOf(doneJobs, last?.doneJobs));
     handles.kindFailed.inc(labels, increaseOf(failedAttempts, last?.failedAttempts));
   }
 }

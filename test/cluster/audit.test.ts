@@ -114,7 +114,7 @@ async function applyRoutes(): Promise<void> {
         targetRef: { kind, name },
         minReplicas: 1,
         maxReplicas: 3,
-        itemsPerReplica: 1,
+        jobsPerReplica: 1,
         idleAfter: "1s",
         stabilization: "1s",
       };
@@ -181,13 +181,13 @@ async function scaledTo(replicas: number): Promise<void> {
   );
 }
 
-/** Adds items to both queues. @returns their tickets. */
-async function addItems(count: number): Promise<string[]> {
+/** Adds jobs to both queues. @returns their tickets. */
+async function addJobs(count: number): Promise<string[]> {
   const tickets: string[] = [];
   for (const { name } of routes) {
     for (let index = 0; index < count; index++) {
       const headers = { "content-type": "application/json" };
-      const call = { method: "POST", path: `/v1/demands/${name}/items`, headers, body: "{}" };
+      const call = { method: "POST", path: `/v1/demands/${name}/jobs`, headers, body: "{}" };
       const { status, text } = await socketCall(web.appSocket, call);
       expect([status, text]).toEqual([202, text]);
       tickets.push((JSON.parse(text) as { ticket: string }).ticket);
@@ -196,9 +196,9 @@ async function addItems(count: number): Promise<string[]> {
   return tickets;
 }
 
-async function cancelItems(tickets: readonly string[]): Promise<void> {
+async function cancelJobs(tickets: readonly string[]): Promise<void> {
   for (const ticket of tickets) {
-    await socketCall(web.appSocket, { method: "DELETE", path: `/v1/items/${ticket}` });
+    await socketCall(web.appSocket, { method: "DELETE", path: `/v1/jobs/${ticket}` });
   }
 }
 
@@ -313,9 +313,9 @@ async function provokeAll(mode: Mode): Promise<void> {
   await scaledTo(1);
   // Twice, since the same event said again is a patch.
   for (let round = 0; round < 2; round++) {
-    const tickets = await addItems(3);
+    const tickets = await addJobs(3);
     await scaledTo(3);
-    await cancelItems(tickets);
+    await cancelJobs(tickets);
     await scaledTo(1);
   }
   await eventually(

@@ -199,7 +199,7 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
 
 let ticket = "";
 
-test("send adds an item, and explain reports that the application is not listening", async () => {
+test("send adds a job, and explain reports that the application is not listening", async () => {
   const sent = await spillway(ann, "send", "-n", namespace, "texts", '"hello"');
   expect(sent).toMatchObject({ code: 0, stderr: "" });
   ticket = ticketOf(sent);

@@ -43,13 +43,13 @@ async function capabilitiesOf(sidecar: SidecarProcess): Promise<string[] | undef
 /** What the two sidecars have of the Demand and the Capability. */
 async function held() {
   const { body: queues } = await ask(web, "/v1/demands");
-  const { body: item } = await ask(web, `/v1/items/${ticket}/explain`);
+  const { body: job } = await ask(web, `/v1/jobs/${ticket}/explain`);
   return {
     demands: (queues["demands"] as { name: string; providers: { id: string }[] }[]).map(
       ({ name, providers }) => ({ name, providers: providers.map(({ id }) => id).toSorted() }),
     ),
     capabilities: await capabilitiesOf(worker),
-    item: item["state"],
+    job: job["state"],
   };
 }
 
@@ -59,7 +59,7 @@ function whole(...others: readonly SidecarProcess[]) {
   return {
     demands: [{ name: "thumbnails", providers }],
     capabilities: ["thumbnailer"],
-    item: "ready",
+    job: "ready",
   };
 }
 
@@ -119,10 +119,10 @@ afterAll(async () => {
 /** Worker pods have a sidecar and no program. */
 const waiting = { status: "False", reason: "ApplicationNotAccepting" } as const;
 
-test("a Demand is not Ready while its item waits for the application", async () => {
+test("a Demand is not Ready while its job waits for the application", async () => {
   await condition(demand, "Ready", waiting);
   await condition(capability, "Ready", waiting);
-  const added = await ask(web, "/v1/demands/thumbnails/items", { width: 1 });
+  const added = await ask(web, "/v1/demands/thumbnails/jobs", { width: 1 });
   expect(added).toMatchObject({ status: 202 });
   ticket = String(added.body["ticket"]);
   await eventually(async () => expect(await held()).toEqual(whole()));
@@ -149,14 +149,14 @@ test("a new operator reports a deleted contract, and withdraws nothing from side
   });
 });
 
-test("items are still accepted and counted while the contract is missing", async () => {
+test("jobs are still accepted and counted while the contract is missing", async () => {
   await wholeDuring(async () => {
-    const added = await ask(web, "/v1/demands/thumbnails/items", { width: 2 });
+    const added = await ask(web, "/v1/demands/thumbnails/jobs", { width: 2 });
     expect(added).toMatchObject({ status: 202 });
     // The status counts it once the sidecar has reported to this operator.
     await eventually(
-      async () => expect((await cluster.admin.api.get(demand))["status"]?.items?.ready).toBe(2),
-      { intervalMs: 200, what: "both items in the status" },
+      async () => expect((await cluster.admin.api.get(demand))["status"]?.jobs?.ready).toBe(2),
+      { intervalMs: 200, what: "both jobs in the status" },
     );
   });
 });

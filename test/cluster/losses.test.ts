@@ -1,5 +1,5 @@
 /**
- * Lost items and sessions, from real sidecars to the event, the metric and `spillway status`. Each
+ * Lost jobs and sessions, from real sidecars to the event, the metric and `spillway status`. Each
  * test has its own namespace, so they run at the same time.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -69,9 +69,9 @@ async function startProducers(namespace: string, names: readonly string[], durab
 /** @returns the last ticket. */
 async function add(sidecar: SidecarProcess, count: number): Promise<string> {
   const headers = { "content-type": "application/x-protobuf" };
-  const call = { method: "POST", path: "/v1/demands/jobs/items", headers, body: "" } as const;
+  const call = { method: "POST", path: "/v1/demands/jobs/jobs", headers, body: "" } as const;
   let ticket = "";
-  for (let item = 0; item < count; item++) {
+  for (let job = 0; job < count; job++) {
     ticket = await eventually(async () => {
       const { text } = await socketCall(sidecar.appSocket, call);
       return (JSON.parse(text) as { ticket?: string }).ticket;
@@ -80,11 +80,11 @@ async function add(sidecar: SidecarProcess, count: number): Promise<string> {
   return ticket;
 }
 
-/** Adds one item, and waits until the operator has heard of it. */
+/** Adds one job, and waits until the operator has heard of it. */
 async function addReported(sidecar: SidecarProcess): Promise<string> {
   const ticket = await add(sidecar, 1);
   const { namespace } = sidecar.pod;
-  await eventually(async () => (await statusOf(namespace, "demands")).items?.ready > 0, patient);
+  await eventually(async () => (await statusOf(namespace, "demands")).jobs?.ready > 0, patient);
   return ticket;
 }
 
@@ -109,29 +109,29 @@ async function problemsOf(namespace: string, code: string): Promise<string[]> {
 }
 
 test(
-  "the items of a queue in memory are reported with their count after a crash",
+  "the jobs of a queue in memory are reported with their count after a crash",
   options,
   async () => {
     const [web] = await startProducers("crash", ["web-1"]);
     if (web === undefined) expect.fail("no pod");
     await add(web, 30);
-    const isReported = async () => (await statusOf("crash", "demands")).items?.ready === 30;
+    const isReported = async () => (await statusOf("crash", "demands")).jobs?.ready === 30;
     await eventually(isReported, patient);
     await web.process.kill();
     await web.start();
     const told = [withFacts("jobs", "about 30", "web-1")];
-    expect(await warningsOf("crash", "ItemsLost")).toEqual(told);
-    expect(await problemsOf("crash", "ITEMS_LOST")).toEqual(told);
-    expect(await operator.metrics()).toContain('items_lost{namespace="crash",demand="jobs"} 30');
+    expect(await warningsOf("crash", "JobsLost")).toEqual(told);
+    expect(await problemsOf("crash", "JOBS_LOST")).toEqual(told);
+    expect(await operator.metrics()).toContain('jobs_lost{namespace="crash",demand="jobs"} 30');
   },
 );
 
 test(
-  "ItemsLost is reported for a Kubernetes Job that leaves items, not a finished Kubernetes Job or a Disk restart",
+  "JobsLost is reported for a Kubernetes Job that leaves jobs, not a finished Kubernetes Job or a Disk restart",
   options,
   async () => {
     const succeed = async ({ process, pod }: SidecarProcess): Promise<void> => {
-      // With unfinished items it waits 25 s for them.
+      // With unfinished jobs it waits 25 s for them.
       await process.stop(60_000);
       const ended = { status: { phase: "Succeeded" } };
       await cluster.admin.api.merge(`/api/v1/namespaces/job/pods/${pod.name}/status`, ended);
@@ -140,7 +140,7 @@ test(
     if (finished === undefined) expect.fail("no pod");
     const ticket = await addReported(finished);
     // Only the report that the sidecar sends as it ends can say that nothing is left.
-    await socketCall(finished.appSocket, { method: "DELETE", path: `/v1/items/${ticket}` });
+    await socketCall(finished.appSocket, { method: "DELETE", path: `/v1/jobs/${ticket}` });
     await succeed(finished);
     await eventually(async () => (await statusOf("job", "demands")).selectedPods === 0, patient);
     const job = await startPod("job", "job-1", { app: "web" });
@@ -149,7 +149,7 @@ test(
     await job.start();
     await add(job, 4);
     await succeed(job);
-    expect(await warningsOf("job", "ItemsLost")).toEqual([withFacts("about 5", "pod job-1")]);
+    expect(await warningsOf("job", "JobsLost")).toEqual([withFacts("about 5", "pod job-1")]);
   },
 );
 

@@ -151,7 +151,7 @@ test("resources become Ready once the sidecars of their pods have received them"
   tell(await cluster.admin.kubectl(["get", "spillway", "-n", namespace, "-o", "wide"]));
 });
 
-test("an item flows from the web program through both sidecars to a worker and back", async () => {
+test("a job flows from the web program through both sidecars to a worker and back", async () => {
   const answer = await eventually(upload, { what: "a thumbnail" });
   const { width } = await sharp(Buffer.from(await answer.arrayBuffer())).metadata();
   expect(width).toBe(128);
@@ -186,7 +186,7 @@ test("what kubectl apply changed is served", async () => {
   tell(`a changed Demand is served ${tookMs} ms after kubectl apply`);
 });
 
-test("a new leader serves applied changes, and items keep flowing", async () => {
+test("a new leader serves applied changes, and jobs keep flowing", async () => {
   const leader = await leaderOf(operators);
   await leader.stop();
   const startedMs = performance.now();

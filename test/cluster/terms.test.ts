@@ -107,7 +107,7 @@ test("of two writers only one stores the next term, and no ordinary write touche
   await client.close();
 });
 
-test("a backup takes over with all items, and the loss of the last pod is counted", {
+test("a backup takes over with all jobs, and the loss of the last pod is counted", {
   timeout: 300_000,
 }, async () => {
   const namespace = "failover";
@@ -123,7 +123,7 @@ test("a backup takes over with all items, and the loss of the last pod is counte
   );
   if (term === undefined || primary === undefined || backup === undefined) expect.fail("no pair");
   const headers = { "content-type": "application/x-protobuf" };
-  const add = { method: "POST", path: "/v1/demands/jobs/items", headers, body: "" } as const;
+  const add = { method: "POST", path: "/v1/demands/jobs/jobs", headers, body: "" } as const;
   for (const { appSocket } of [primary, backup, backup]) {
     expect((await socketCall(appSocket, add)).status).toBe(202);
   }
@@ -139,7 +139,7 @@ test("a backup takes over with all items, and the loss of the last pod is counte
   await deletePod(api, primary.pod);
   const alone = await statusWith(
     namespace,
-    (it) => redundancyOf(it) === "PrimaryAlone" && it.items?.ready === 3,
+    (it) => redundancyOf(it) === "PrimaryAlone" && it.jobs?.ready === 3,
   );
   expect(alone.term).toMatchObject({ queueId: term.queueId, primary: term.backup });
   expect([alone.term?.backup, alone.losses]).toEqual([undefined, undefined]);
@@ -147,7 +147,7 @@ test("a backup takes over with all items, and the loss of the last pod is counte
   await backup.process.kill();
   await backup.start();
   const lost = await statusWith(namespace, (it) => it.losses !== undefined);
-  expect(lost.losses).toMatchObject([{ pod: backup.pod.name, cause: "PairEnded", items: 3 }]);
+  expect(lost.losses).toMatchObject([{ pod: backup.pod.name, cause: "PairEnded", jobs: 3 }]);
   expect(lost.term?.queueId).toBeGreaterThan(term.queueId);
   await eventually(async () => {
     const events = await api.list(`/api/v1/namespaces/${namespace}/events`);

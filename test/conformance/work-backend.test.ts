@@ -65,7 +65,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     return made;
   }
 
-  test("gets its item's result and the name of the provider", async () => {
+  test("gets its job's result and the name of the provider", async () => {
     capability(({ value }) => ({ value: `${value}!` }));
     const { outcome } = demand().addWorkItem({ value: "a" });
     expect(await outcome).toMatchObject({
@@ -76,7 +76,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     });
   });
 
-  test("looks up an item by its ticket, without waiting", async () => {
+  test("looks up a job by its ticket, without waiting", async () => {
     const queue = demand();
     const { id, outcome } = queue.addWorkItem({ value: "a" });
     const ticket = await id;
@@ -93,7 +93,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
   });
 
   test("sends and receives empty and large messages", async () => {
-    capability((item) => item);
+    capability((job) => job);
     const queue = demand();
     const large = "x".repeat(12 * 2 ** 20);
     const outcomes = ["", large].map((value) => queue.addWorkItem({ value }).outcome);
@@ -103,8 +103,8 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(values).toEqual([0, large.length]);
   });
 
-  test("sends large results while large items arrive", async () => {
-    capability((item) => item, 8);
+  test("sends large results while large jobs arrive", async () => {
+    capability((job) => job, 8);
     const queue = demand();
     const value = "x".repeat(2 ** 20);
     const outcomes = Array.from({ length: 16 }, () => queue.addWorkItem({ value }).outcome);
@@ -112,7 +112,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(new Set(kinds)).toEqual(new Set(["result"]));
   });
 
-  test("gets 200 outcomes for 200 items, each once", async () => {
+  test("gets 200 outcomes for 200 jobs, each once", async () => {
     capability(({ value }) => ({ value }), 8);
     const told: string[] = [];
     const queue = demand().handler(({ value }) => void told.push(value));
@@ -135,7 +135,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
 
   test("gets errors truncated to their size limits", async () => {
     const message = `${"m".repeat(4_095)}😀`;
-    capability((_item, { attempt }) => {
+    capability((_job, { attempt }) => {
       const details = "d".repeat(20_000);
       if (attempt === 1) throw Object.assign(new Error(message), { code: "C".repeat(100) });
       throw new RejectError("N".repeat(100), message, { details });
@@ -158,15 +158,15 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
   });
 
   test("sees a failed attempt retried", async () => {
-    capability((item, { attempt }) => {
+    capability((job, { attempt }) => {
       if (attempt < 3) throw new RetryableError("NOT_YET", "Again.");
-      return item;
+      return job;
     });
     const { outcome } = demand().addWorkItem({ value: "a" });
     expect(await outcome).toMatchObject({ kind: "result" });
   });
 
-  test("passes an item's options to the queue", async () => {
+  test("passes a job's options to the queue", async () => {
     const options = {
       priority: 9,
       delayMs: 10,
@@ -181,9 +181,9 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
 
   test("passes the remaining deadline and the trace context to the function", async () => {
     const seen: unknown[] = [];
-    capability((item, { deadlineMs, traceparent, ticket }) => {
+    capability((job, { deadlineMs, traceparent, ticket }) => {
       seen.push({ deadlineMs, traceparent, ticket });
-      return item;
+      return job;
     });
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     const ticket = demand().addWorkItem({ value: "a" }, { deadlineMs: 60_000, traceparent });
@@ -195,18 +195,18 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     const goOn = Promise.withResolvers<void>();
     const said = Promise.withResolvers<void>();
     let aborted = false;
-    capability(async (item, { heartbeat, signal }) => {
+    capability(async (job, { heartbeat, signal }) => {
       await heartbeat("120 of 500 pages");
       said.resolve();
       await goOn.promise;
       await heartbeat("x".repeat(300));
       aborted = signal.aborted;
-      return item;
+      return job;
     });
     const ticket = demand().addWorkItem({ value: "a" });
     await said.promise;
     await eventually(async () => {
-      expect(await node.item(await ticket.id)).toMatchObject({
+      expect(await node.job(await ticket.id)).toMatchObject({
         value: { progress: { text: "120 of 500 pages" } },
       });
       return true;
@@ -219,10 +219,10 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
 
   test("aborts the function's signal when the producer cancels", async () => {
     const aborted = Promise.withResolvers<string>();
-    capability(async (item, { signal }) => {
+    capability(async (job, { signal }) => {
       signal.addEventListener("abort", () => aborted.resolve(String(signal.reason)));
       await aborted.promise;
-      return item;
+      return job;
     });
     const ticket = demand().addWorkItem({ value: "a" });
     await eventually(() => expect(node.listenedLeases).toBe(1));
@@ -231,17 +231,17 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(await aborted.promise).toContain("cancelled");
   });
 
-  test("works on the next item at once when the one in its only slot is cancelled", async () => {
+  test("works on the next job at once when the one in its only slot is cancelled", async () => {
     node.slots = 1;
     const begun: string[] = [];
-    capability(async (item, { signal }) => {
-      begun.push(item.value);
-      if (item.value === "a") {
+    capability(async (job, { signal }) => {
+      begun.push(job.value);
+      if (job.value === "a") {
         await new Promise((_resolve, reject) => {
           signal.addEventListener("abort", () => reject(signal.reason as Error));
         });
       }
-      return item;
+      return job;
     });
     const queue = demand();
     const first = queue.addWorkItem({ value: "a" });
@@ -254,7 +254,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(node.settled.map(({ verb }) => verb.kind)).toEqual(["release", "complete"]);
   });
 
-  test("cancels no shared item by giving up on an add that has no ticket yet", async () => {
+  test("cancels no shared job by giving up on an add that has no ticket yet", async () => {
     const [queue, options] = [demand(), { idempotencyKey: "order-1" }];
     const acknowledged = queue.addWorkItem({ value: "a" }, options);
     await acknowledged.id;
@@ -264,11 +264,11 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     givenUp.cancel();
     await givenUp.id;
     await queue.addWorkItem({ value: "behind any cancellation" }).id;
-    capability((item) => item);
+    capability((job) => job);
     expect(await acknowledged.outcome).toMatchObject({ kind: "result" });
   });
 
-  test("gets the outcome of an item that another Demand object added with the same key", async () => {
+  test("gets the outcome of a job that another Demand object added with the same key", async () => {
     const options = { idempotencyKey: "order-1" };
     const first = demand().addWorkItem({ value: "a" }, options);
     const firstId = await first.id;
@@ -280,15 +280,15 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     other.announce();
     const second = other.addWorkItem({ value: "a" }, options);
     expect(await second.id).toBe(firstId);
-    capability((item) => item);
+    capability((job) => job);
     expect(await first.outcome).toMatchObject({ kind: "result" });
     expect(await second.outcome).toMatchObject({ kind: "result" });
     const third = other.addWorkItem({ value: "a" }, options);
     expect(await third.outcome).toMatchObject({ kind: "result" });
   });
 
-  test("gets the queue's error code when the queue refuses an item", async () => {
-    node.maxItems = 0;
+  test("gets the queue's error code when the queue refuses a job", async () => {
+    node.maxJobs = 0;
     const { outcome } = demand().addWorkItem({ value: "a" });
     expect(await outcome).toMatchObject({ run: 0, system: { code: "QUEUE_FULL" } });
   });
@@ -301,12 +301,12 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
       refusals += 1;
       return { ok: false, refusal: { code: "TOO_MANY_WAITERS", detail: "Pull less often." } };
     };
-    capability((item) => item);
+    capability((job) => job);
     expect(await demand().addWorkItem({ value: "a" }).outcome).toMatchObject({ kind: "result" });
     expect(refusals).toBe(3);
   });
 
-  test("releases its item without using an attempt when it closes a Capability", async () => {
+  test("releases its job without using an attempt when it closes a Capability", async () => {
     const begun = Promise.withResolvers<void>();
     const never = capability(() => {
       begun.resolve();
@@ -316,7 +316,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     // One that is granted and has not arrived yet is lost with the presence, as the node tells.
     await begun.promise;
     await never.close({ graceMs: 0 });
-    capability((item, { attempt }) => ({ value: `${item.value}${attempt}` }));
+    capability((job, { attempt }) => ({ value: `${job.value}${attempt}` }));
     expect(await outcome).toMatchObject({ result: { value: "a1" } });
   });
 });

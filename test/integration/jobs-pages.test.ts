@@ -136,7 +136,7 @@ for (const { ending, isAvailable, program } of languages) {
       ["imports", { rows: 3_000 }, "imported 3000 rows"],
       ["albums", { photos: 1_200 }, "1199 scanned, 1 failed"],
     ])("do a job of %s", async (demand, request, result) => {
-      expect((await post(`${demand}/items`, request, 60)).outcome).toEqual({ run: 1, result });
+      expect((await post(`${demand}/jobs`, request, 60)).outcome).toEqual({ run: 1, result });
     });
 
     test("hold the key of a webhook that gets a 429", async () => {
@@ -144,7 +144,7 @@ for (const { ending, isAvailable, program } of languages) {
       await once(server.listen(0, "127.0.0.1"), "listening");
       onTestFinished(() => void server.close());
       const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-      await post("webhooks/items", { url });
+      await post("webhooks/jobs", { url });
       const liftsOne = async () =>
         (await post("webhooks/lift-holds", {})).lifted === 1 || undefined;
       await eventually(liftsOne, { what: "the hold" });

@@ -50,25 +50,25 @@ async function start() {
 
 function send(folder: string, width: number): Json {
   const sent = runCli(["send", folder, "thumbnails", JSON.stringify({ width }), "--wait"]);
-  return { ...sent, item: sent.stdout === "" ? undefined : JSON.parse(sent.stdout) };
+  return { ...sent, job: sent.stdout === "" ? undefined : JSON.parse(sent.stdout) };
 }
 
 describe("push delivery", () => {
-  it("posts an item to the application's port, and uses the response as the result", async () => {
+  it("posts a job to the application's port, and uses the response as the result", async () => {
     const { folder } = await start();
-    const { item, stderr } = send(folder, 640);
+    const { job, stderr } = send(folder, 640);
     expect(stderr).toBe("");
-    expect(item.state).toBe("done");
-    const image = Buffer.from(item.outcome.result.image, "base64").toString();
+    expect(job.state).toBe("done");
+    const image = Buffer.from(job.outcome.result.image, "base64").toString();
     expect(image).toBe("640 by attempt 1");
   });
 
   it("treats a 4xx response as a permanent failure", async () => {
     const { folder } = await start();
-    const { item } = send(folder, 13);
-    expect(item.state).toBe("dead");
-    expect(item.attempts).toEqual({ acquired: 1, failed: 1 });
-    expect(item.outcome.error).toMatchObject({ code: "HTTP_422", retryable: false });
+    const { job } = send(folder, 13);
+    expect(job.state).toBe("dead");
+    expect(job.attempts).toEqual({ acquired: 1, failed: 1 });
+    expect(job.outcome.error).toMatchObject({ code: "HTTP_422", retryable: false });
   });
 
   it("applies a changed manifest without a restart", async () => {
@@ -86,6 +86,6 @@ describe("push delivery", () => {
       { intervalMs: 300, what: "7 slots" },
     );
     expect(running.status().programs.map(({ sidecar }) => sidecar.pid)).toEqual(pidsBefore);
-    expect(send(folder, 320).item.state).toBe("done");
+    expect(send(folder, 320).job.state).toBe("done");
   });
 });

@@ -10,7 +10,7 @@ function usedHeapBytes(rig: PodsRig): number {
   return process.memoryUsage().heapUsed;
 }
 
-test("two replicas of an item together take less heap than one is charged", () => {
+test("two replicas of a job together take less heap than one is charged", () => {
   const rig = new PodsRig();
   rig.carry = (message) => decodePodMessage(encodePodMessage(message));
   const options = { kind: "mail", delayMs: 5e9, deadlineMs: 5.1e9, traceparent: "0".repeat(55) };

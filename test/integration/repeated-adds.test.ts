@@ -19,7 +19,7 @@ async function starter() {
     contract: { request: "echo.v1.Ask", response: "echo.v1.Answer", descriptorSet: "echo" },
     settings: settingsOf(demandSettings, {
       queue: { durability: "disk" },
-      retention: { maxItems: 1 },
+      retention: { maxJobs: 1 },
     }),
   };
   const descriptorSets = [{ hash: "echo", content: echoDescriptorSet() }];
@@ -68,7 +68,7 @@ function readyAt({ service }: RunningNode): number | undefined {
   return service.work.demands()[0]?.counts.ready;
 }
 
-test("after restarts from disk, a repeated add gets the ticket of an item that was dropped", async () => {
+test("after restarts from disk, a repeated add gets the ticket of a job that was dropped", async () => {
   const start = await starter();
   let node = await start("a");
   const tickets = await addAll(node, 5, false);

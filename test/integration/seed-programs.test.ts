@@ -61,7 +61,7 @@ function start(program: string, ...args: string[]): () => string {
   return () => output;
 }
 
-/** Waits until the producer has printed its item and the provider's result. */
+/** Waits until the producer has printed its job and the provider's result. */
 async function printsResult(output: () => string): Promise<void> {
   const printed = /received results.*foo: 'bar'.*retries: 3.*status: 'OK'.*message: 'success'/s;
   await eventually(() => expect(output()).toMatch(printed) ?? true);

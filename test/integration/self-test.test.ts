@@ -57,12 +57,12 @@ async function sidecarSocket(): Promise<string> {
   return running.status().programs[0]?.sidecar.socketPath ?? "";
 }
 
-test("the self-test sends an item through a sidecar and gets its result, on every run", async () => {
+test("the self-test sends a job through a sidecar and gets its result, on every run", async () => {
   const args = [`--socket=${await sidecarSocket()}`, `--name=${name}`];
   for (let run = 1; run <= 2; run += 1) {
     const { code, stdout, stderr } = await selfTest(args);
     expect(stderr).toBe("");
-    expect(stdout).toBe(`"item of ${name}" came back as "ITEM OF SPILLWAY-HELM-TEST"\n`);
+    expect(stdout).toBe(`"job of ${name}" came back as "JOB OF SPILLWAY-HELM-TEST"\n`);
     expect(code).toBe(0);
   }
 });

@@ -88,17 +88,17 @@ function callsOf(running: RunningFolder): Call {
 
 const addSome = (call: Call): Promise<Json[]> =>
   Promise.all(
-    Array.from({ length: 8 }, () => call("web", "demands/digests/items", '{"text": "hello"}')),
+    Array.from({ length: 8 }, () => call("web", "demands/digests/jobs", '{"text": "hello"}')),
   );
 
 async function pullByHand(call: Call): Promise<Json> {
-  let items: Json;
+  let jobs: Json;
   const pulling = call("by-hand", "capabilities/digests/pull", "{}").then((answer) => {
-    ({ items } = answer);
+    ({ jobs } = answer);
   });
   // The other workers take most of them.
-  while (items === undefined) await Promise.race([pulling, addSome(call)]);
-  return items;
+  while (jobs === undefined) await Promise.race([pulling, addSome(call)]);
+  return jobs;
 }
 
 test("all workers in the docs return results, and each call responds as documented", async () => {
@@ -124,16 +124,16 @@ test("all workers in the docs return results, and each call responds as document
   const [shownPull = "", shownSettled = ""] = textsOf("json");
   expect(calls.map(({ verb }) => verb)).toHaveLength(5);
   for (const { verb, body = "", state } of calls) {
-    const items = await pullByHand(call);
-    const [shown] = JSON.parse(shownPull).items;
-    // The item that failed here may come back.
+    const jobs = await pullByHand(call);
+    const [shown] = JSON.parse(shownPull).jobs;
+    // The job that failed here may come back.
     const attempt = expect.toBeOneOf([shown.attempt, shown.attempt + 1]);
     const ids = { ticket: expect.any(String), lease: expect.any(String) };
-    expect(items).toEqual([{ ...shown, ...ids, attempt, createdAt: expect.any(String) }]);
+    expect(jobs).toEqual([{ ...shown, ...ids, attempt, createdAt: expect.any(String) }]);
     const message = /`(\{.*?\})`/.exec(body)?.[1] ?? "{}";
-    const answer = await call("by-hand", `leases/${items[0].lease}/${verb}`, message);
+    const answer = await call("by-hand", `leases/${jobs[0].lease}/${verb}`, message);
     expect(answer, verb).toEqual({ ...JSON.parse(shownSettled), state });
-    if (state === "leased") await call("by-hand", `leases/${items[0].lease}/release`, "{}");
+    if (state === "leased") await call("by-hand", `leases/${jobs[0].lease}/release`, "{}");
   }
 
   // A repeated call gets the same response, and a different one comes too late.

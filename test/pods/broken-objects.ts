@@ -32,8 +32,8 @@ const workers = {
   unplugged: "does",
 } as const;
 
-/** Items that are added to the queues, once their first figures were read. */
-export const addedItems: Readonly<Record<string, number>> = {
+/** Jobs that are added to the queues, once their first figures were read. */
+export const addedJobs: Readonly<Record<string, number>> = {
   unserved: 1,
   "too-few": 3,
   overloaded: 3,
@@ -120,7 +120,7 @@ const deployment = {
 const targetRef = { kind: "Deployment", name: "first-scaler" } as const;
 const scale = { targetRef, minReplicas: 0, maxReplicas: 2 } as const;
 const held = { lease: { duration: "1h", maxRuntime: "2h" } } as const;
-/** Such items are not dead before their row was looked at. */
+/** Such jobs are not dead before their row was looked at. */
 const triedLong = { maxAttempts: 100, backoff: { initial: "2s", max: "5s" } } as const;
 const triedSoon = { maxAttempts: 100, backoff: { initial: "10ms", max: "100ms" } } as const;
 
@@ -148,8 +148,8 @@ export const firstObjects: readonly object[] = [
   ...both("too-slow", { lease: { duration: "1s" }, retry: triedSoon }),
   ...both("failing", { retry: triedLong }),
   ...both("given-up"),
-  ...both("overflowing", { queue: { ...ownQueue, maxItems: 1 }, ...held }),
-  ...both("filling", { queue: { ...ownQueue, maxItems: 10 }, ...held }),
+  ...both("overflowing", { queue: { ...ownQueue, maxJobs: 1 }, ...held }),
+  ...both("filling", { queue: { ...ownQueue, maxJobs: 10 }, ...held }),
   ...both("halted", { paused: true }),
   ...both("alone", { queue: { durability: "Replicated", standbys: false } }),
   { ...demand("left-alone"), metadata: { name: "left-alone", ...pausing } },

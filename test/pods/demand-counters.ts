@@ -6,8 +6,8 @@ import { kubectlAside } from "./pod-cluster.ts";
 const counters = {
   failed: "spillway_demand_attempts_failed_total",
   lapsed: "spillway_demand_leases_lapsed_total",
-  dead: "spillway_demand_items_dead_total",
-  added: "spillway_demand_items_added_total",
+  dead: "spillway_demand_jobs_dead_total",
+  added: "spillway_demand_jobs_added_total",
 } as const;
 
 /** Sums over queues. */

@@ -19,7 +19,7 @@ export type Firing = Readonly<Record<string, string>>;
 /** Minutes that everything goes on: longer than any rule looks back, and waits. */
 const minutes = 60;
 
-/** It grows by itself: each minute an item waits for a minute more, s. */
+/** It grows by itself: each minute a job waits for a minute more, s. */
 const waits = { metric: "spillway_demand_oldest_ready_seconds", growth: 60 } as const;
 
 const read = new Set(alertRules().flatMap(({ expr }) => metricsIn(expr)));

@@ -1,10 +1,10 @@
-/** Pods that add items to the Demand `asks`, and pods that work on them. */
+/** Pods that add jobs to the Demand `asks`, and pods that work on them. */
 import { kubectl, kubectlAside, read } from "./pod-cluster.ts";
 import { podTemplate, programPod } from "./program-pods.ts";
 import type { ProviderLine } from "./programs/provider.ts";
 import { ends } from "./route.ts";
 
-/** Pods that add items. */
+/** Pods that add jobs. */
 export function asksDeployment(replicas: number, graceSeconds = 90, node?: string): object {
   const pod = { run: ["facts.ts", "stay"], labels: ends.asks, graceSeconds, ...(node && { node }) };
   return {
@@ -15,7 +15,7 @@ export function asksDeployment(replicas: number, graceSeconds = 90, node?: strin
   };
 }
 
-/** A pod that works on items one by one. */
+/** A pod that works on jobs one by one. */
 export function worker(name: string, workMs: number): object {
   const env = { CAPABILITY: "does", WORK_MS: String(workMs) };
   return programPod(name, { run: ["provider.ts"], labels: ends.does, env, graceSeconds: 5 });
@@ -54,7 +54,7 @@ export class Producers {
     return found;
   }
 
-  /** Adds items. @returns tickets of those that were accepted, also when the pod ends meanwhile. */
+  /** Adds jobs. @returns tickets of those that were accepted, also when the pod ends meanwhile. */
   async add(pod: string, count: number): Promise<readonly string[]> {
     const args = [...this.#program(pod), "add", String(count)];
     const told = await kubectlAside(args, { mayFail: true });
@@ -62,14 +62,14 @@ export class Producers {
     return told.split("\n").slice(0, -1);
   }
 
-  /** How many items are how, as one pod knows. */
+  /** How many jobs are how, as one pod knows. */
   look(pod: string, tickets: readonly string[]): Readonly<Record<string, number>> {
     const told = kubectl([...this.#program(pod), "look"], { input: tickets.join("\n") });
     return JSON.parse(told) as Record<string, number>;
   }
 
   #program(pod: string): string[] {
-    const command = ["node", "/programs/items.ts"];
+    const command = ["node", "/programs/jobs.ts"];
     return ["-n", this.#namespace, "exec", "-i", pod, "-c", "app-0", "--", ...command];
   }
 }
@@ -79,7 +79,7 @@ export interface WorkerLine extends ProviderLine {
   readonly worker: string;
 }
 
-/** What a worker told of items. */
+/** What a worker told of jobs. */
 export function workerLines(namespace: string, name: string): readonly WorkerLine[] {
   const lines = kubectl(["-n", namespace, "logs", name, "-c", "app-0"]).split("\n");
   return lines

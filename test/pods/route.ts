@@ -48,7 +48,7 @@ export function demandOf(pod: PodName): DemandReport | undefined {
   return demands.find(({ name }) => name === "asks");
 }
 
-/** Adds an item as a person does. @returns its ticket. */
+/** Adds a job as a person does. @returns its ticket. */
 export function send(namespace: string): string {
   const sent = spillway(["send", "-n", namespace, "asks", "{}"]);
   return (JSON.parse(sent) as { ticket: string }).ticket;

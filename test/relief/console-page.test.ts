@@ -43,12 +43,12 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     ["mouse", byMouse],
     ["keyboard", byKeyboard],
   ] as const)(
-    "by %s, a failing worker is found, and its items are grouped, read, redriven and done",
+    "by %s, a failing worker is found, and its jobs are grouped, read, redriven and done",
     async ([, use]) => {
       shop.setRepaired(false);
       const dead = await shop.killMails(5);
       const other = await shop.add("order-mails", { to: "x", rejectWith: "BAD_ADDRESS" });
-      await shop.item(other, "30s");
+      await shop.job(other, "30s");
       const page = await shop.open();
 
       await use(link(page, "Workers"));
@@ -58,8 +58,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await expectText(group, new RegExp(`^SMTP_AUTH\\s+${dead.length}\\s`));
 
       await use(link(group, "SMTP_AUTH"));
-      await eventually(async () => expect(await rows(page, "Items").count()).toBe(dead.length));
-      await use(link(rows(page, "Items"), /^…/));
+      await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(dead.length));
+      await use(link(rows(page, "Jobs"), /^…/));
       await expectText(page.locator(".timeline"), /at mailer-eu-0[^]*refused the password/);
       expect(await page.content()).not.toContain("@example.com");
       await use(button(page, "Show request and result"));
@@ -68,29 +68,29 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       shop.setRepaired(true);
       await use(link(page, "order-mails"));
       await use(button(page, "Try these again: SMTP_AUTH"));
-      await use(button(page.getByRole("dialog"), `Try ${dead.length} items again`));
-      await expectText(page.getByRole("status"), `${dead.length} of ${dead.length} items`);
-      for (const ticket of dead) expect((await shop.item(ticket, "30s")).state).toBe("done");
-      expect((await shop.item(other)).state).toBe("dead");
+      await use(button(page.getByRole("dialog"), `Try ${dead.length} jobs again`));
+      await expectText(page.getByRole("status"), `${dead.length} of ${dead.length} jobs`);
+      for (const ticket of dead) expect((await shop.job(ticket, "30s")).state).toBe("done");
+      expect((await shop.job(other)).state).toBe("dead");
       await group.filter({ hasText: "SMTP_AUTH" }).waitFor({ state: "detached" });
     },
   );
 
-  test("plain errors have a row for each message, which lists only its own items", async () => {
+  test("plain errors have a row for each message, which lists only its own jobs", async () => {
     const messages = ["Order 17 has no address", "Order 4711 has no address", "No template"];
     const tickets = await Promise.all(
       messages.map((throwWith) => shop.add("order-mails", { to: "x", throwWith })),
     );
-    for (const ticket of tickets) await shop.item(ticket, "30s");
+    for (const ticket of tickets) await shop.job(ticket, "30s");
     const page = await openAt("/demands/order-mails");
     await link(rows(page, "Errors"), "Error: No template").waitFor();
     await link(rows(page, "Errors"), "Error: Order * has no address").click();
-    await eventually(async () => expect(await rows(page, "Items").count()).toBe(2));
-    await page.getByLabel("Select all items").check();
-    await button(page, "Discard 2 items").click();
-    await button(page.getByRole("dialog"), "Discard 2 items").click();
-    await expectText(page.getByRole("status"), "2 of 2 items");
-    expect((await shop.item(tickets[2] ?? "")).state).toBe("dead");
+    await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(2));
+    await page.getByLabel("Select all jobs").check();
+    await button(page, "Discard 2 jobs").click();
+    await button(page.getByRole("dialog"), "Discard 2 jobs").click();
+    await expectText(page.getByRole("status"), "2 of 2 jobs");
+    expect((await shop.job(tickets[2] ?? "")).state).toBe("dead");
   });
 
   test("sessions can be found by tag or query and revoked, and no id or value is sent", async () => {
@@ -178,9 +178,9 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       };
       const headers = { authorization, "content-type": "application/json" };
       expect(await attempt("/api/overview", { headers })).toBe("");
-      await attempt("/api/change-items", { ...cancel, headers });
-      await attempt("/api/change-items", { ...cancel, mode: "no-cors", credentials: "include" });
-      expect((await shop.item(ticket)).state).toBe("ready");
+      await attempt("/api/change-jobs", { ...cancel, headers });
+      await attempt("/api/change-jobs", { ...cancel, mode: "no-cors", credentials: "include" });
+      expect((await shop.job(ticket)).state).toBe("ready");
       expect(await page.evaluate("localStorage.length")).toBe(0);
 
       await page.setContent(`<iframe src="${shop.origin}/"></iframe>`);
@@ -192,7 +192,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       shop.setRepaired(true);
       const dead = await shop.add("order-mails", { to: markup, rejectWith: markup }, markup);
       const done = await shop.add("order-mails", { to: markup });
-      for (const ticket of [dead, done]) await shop.item(ticket, "30s");
+      for (const ticket of [dead, done]) await shop.job(ticket, "30s");
       const page = await shop.open();
       const expectOnlyText = async (count: number): Promise<void> => {
         await eventually(async () => {
@@ -213,7 +213,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
         [dead, 4],
         [done, 1],
       ] as const) {
-        await page.goto(`${shop.origin}/items/${ticket}`);
+        await page.goto(`${shop.origin}/jobs/${ticket}`);
         await button(page, "Show request and result").click();
         await expectOnlyText(count);
       }
@@ -221,9 +221,9 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await page.getByRole("alert").waitFor();
       await expectOnlyText(1);
 
-      await page.goto(`${shop.origin}/items/${dead}`);
-      await button(page, "Discard 1 item").click();
-      await button(page.getByRole("dialog"), "Discard 1 item").click();
+      await page.goto(`${shop.origin}/jobs/${dead}`);
+      await button(page, "Discard 1 job").click();
+      await button(page.getByRole("dialog"), "Discard 1 job").click();
       await page.getByRole("status").waitFor();
     });
 
@@ -239,7 +239,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await expectText(page.getByRole("banner"), "Read-only");
       await page.getByRole("searchbox").fill(ticket);
       await page.keyboard.press("Enter");
-      expect(await button(page, "Cancel 1 item").isDisabled()).toBe(true);
+      expect(await button(page, "Cancel 1 job").isDisabled()).toBe(true);
     });
   });
 });

@@ -1,8 +1,8 @@
-/** What the console's routes, `spillway items` and `spillway explain` say about real sidecars. */
+/** What the console's routes, `spillway jobs` and `spillway explain` say about real sidecars. */
 import { existsSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { isPortFree } from "../../cli/up/supervise/port-plan.ts";
-import type { ItemFilter, ItemRow } from "../../cli/console/api.ts";
+import type { JobFilter, JobRow } from "../../cli/console/api.ts";
 import type { ConsoleClient } from "../support/console-client.ts";
 import { type ConsoleFolder, startConsoleFolder } from "../support/console-folder.ts";
 import { eventually } from "../support/eventually.ts";
@@ -38,31 +38,31 @@ beforeAll(async () => {
 afterAll(() => up.remove());
 
 async function add(pod: string, length: number, options = {}): Promise<string[]> {
-  const items = Array.from({ length }, () => ({ request: { width: 7 }, options }));
-  const added = await up.call(pod, `/v1/demands/${demand}/items/bulk`, { items });
-  return added.items.map(({ ticket }: Json) => ticket);
+  const jobs = Array.from({ length }, () => ({ request: { width: 7 }, options }));
+  const added = await up.call(pod, `/v1/demands/${demand}/jobs/bulk`, { jobs });
+  return added.jobs.map(({ ticket }: Json) => ticket);
 }
 
-/** Works as `worker-0`, until `count` items are settled. */
+/** Works as `worker-0`, until `count` jobs are settled. */
 async function settle(count: number, outcome: Json): Promise<void> {
   let left = count;
   await eventually(async () => {
     const pull = { max: Math.min(100, left), wait: "1s" };
-    const { items } = await up.call("worker-0", "/v1/capabilities/thumbnailer/pull", pull);
-    const entries = items.map(({ lease }: Json) => ({ lease, ...outcome }));
+    const { jobs } = await up.call("worker-0", "/v1/capabilities/thumbnailer/pull", pull);
+    const entries = jobs.map(({ lease }: Json) => ({ lease, ...outcome }));
     if (entries.length > 0) await up.call("worker-0", "/v1/leases/settle", { settle: entries });
     left -= entries.length;
     return left === 0;
   });
 }
 
-async function listAll(filter: ItemFilter, from?: string): Promise<ItemRow[]> {
-  const { items, next } = await client.read("items", { ...filter, ...(from && { cursor: from }) });
-  expect(items.length).toBeLessThanOrEqual(100);
-  return [...items, ...(next === undefined ? [] : await listAll(filter, next))];
+async function listAll(filter: JobFilter, from?: string): Promise<JobRow[]> {
+  const { jobs, next } = await client.read("jobs", { ...filter, ...(from && { cursor: from }) });
+  expect(jobs.length).toBeLessThanOrEqual(100);
+  return [...jobs, ...(next === undefined ? [] : await listAll(filter, next))];
 }
 
-const ticketsOf = (items: readonly ItemRow[]) => items.map(({ ticket }) => ticket).sort();
+const ticketsOf = (jobs: readonly JobRow[]) => jobs.map(({ ticket }) => ticket).sort();
 
 test("the overview, Demand and workers routes aggregate all pods, and name them", async () => {
   const row = { name: demand, dead: 1_030, waiting: 0, isPartial: false, workers: 1 };
@@ -82,7 +82,7 @@ test("the overview, Demand and workers routes aggregate all pods, and name them"
     ],
     workers: [worker],
   });
-  expect(detail.problems.map(({ code }) => code)).toContain("ITEMS_DEAD");
+  expect(detail.problems.map(({ code }) => code)).toContain("JOBS_DEAD");
   expect(detail.history.some(({ runP50Ms }) => runP50Ms !== null)).toBe(true);
   expect(detail.demand.failedPerSecond).toBeGreaterThan(0);
   expect((await client.read("workers", {})).workers).toMatchObject([
@@ -91,36 +91,36 @@ test("the overview, Demand and workers routes aggregate all pods, and name them"
   await expect(client.read("demand", { name: "other" })).rejects.toThrow(/^404 /);
 });
 
-test("a paginated list has each item of each pod once, newest first", async () => {
-  const items = await listAll({ state: "dead", worker: "worker-0", search: error.code });
-  expect(ticketsOf(items)).toEqual(dead.toSorted());
-  expect([items[0], items.at(-1)]).toMatchObject([
+test("a paginated list has each job of each pod once, newest first", async () => {
+  const jobs = await listAll({ state: "dead", worker: "worker-0", search: error.code });
+  expect(ticketsOf(jobs)).toEqual(dead.toSorted());
+  expect([jobs[0], jobs.at(-1)]).toMatchObject([
     { pod: "web-1", worker: "worker-0", ...error },
     { pod: "web-0" },
   ]);
   expect(await listAll({ worker: "web-0" })).toEqual([]);
 });
 
-test("an item has its pod, attempts and payloads, and search recognizes tickets", async () => {
+test("a job has its pod, attempts and payloads, and search recognizes tickets", async () => {
   const ticket = dead.at(-1) ?? "";
-  expect(await client.read("item", { ticket })).toMatchObject({
+  expect(await client.read("job", { ticket })).toMatchObject({
     state: "dead",
     pod: "web-1",
-    item: { attempts: [{ worker: "worker-0", end: "failed", ...error }] },
+    job: { attempts: [{ worker: "worker-0", end: "failed", ...error }] },
   });
   expect(await client.read("payloads", { ticket })).toEqual({ request: '{\n  "width": 7\n}' });
   const found = [ticket, error.code, "order-17"].map((text) => client.read("search", { text }));
   expect((await Promise.all(found)).map(({ isTicket }) => isTicket)).toEqual([true, false, false]);
 });
 
-test("spillway items and explain print the same data, with untrusted text escaped", () => {
-  const all = runCli(["items", up.folder, "--code", error.code, "--limit", "2000", "--json"]);
+test("spillway jobs and explain print the same data, with untrusted text escaped", () => {
+  const all = runCli(["jobs", up.folder, "--code", error.code, "--limit", "2000", "--json"]);
   expect(JSON.parse(all.stdout)).toMatchObject({ hasMore: false, problems: [] });
-  expect(ticketsOf(JSON.parse(all.stdout).items)).toEqual(dead.toSorted());
+  expect(ticketsOf(JSON.parse(all.stdout).jobs)).toEqual(dead.toSorted());
   const escaped = "NO_IMAGE: first\\nsecond \\u001b[2J";
-  const { code, stdout } = runCli(["items", up.folder, demand, "--limit", "1"]);
+  const { code, stdout } = runCli(["jobs", up.folder, demand, "--limit", "1"]);
   const [title, , row = "", end] = stdout.split("\n");
-  expect([code, title, end]).toEqual([0, expect.stringContaining("the newest 1 item"), ""]);
+  expect([code, title, end]).toEqual([0, expect.stringContaining("the newest 1 job"), ""]);
   const [ticket = "", ...cells] = row.trim().split(/ {2,}/);
   expect(cells).toEqual([
     demand,
@@ -139,18 +139,18 @@ test("spillway items and explain print the same data, with untrusted text escape
   expect(explained).toContain('{"width":7}');
 });
 
-test("an action reports how many items it changed, and why it skipped the others", async () => {
+test("an action reports how many jobs it changed, and why it skipped the others", async () => {
   const [delayed = ""] = await add("web-1", 1, { delay: "1h" });
   const tickets = [...dead.splice(0, 1), ...dead.splice(-1), delayed];
-  expect(await client.change("change-items", { action: "discard", tickets })).toEqual({
+  expect(await client.change("change-jobs", { action: "discard", tickets })).toEqual({
     changed: 2,
-    problems: [expect.stringMatching(/^1 of the items: .*delayed/)],
+    problems: [expect.stringMatching(/^1 of the jobs: .*delayed/)],
   });
-  expect(await client.change("change-items", { action: "cancel", tickets })).toMatchObject({
+  expect(await client.change("change-jobs", { action: "cancel", tickets })).toMatchObject({
     changed: 1,
-    problems: [expect.stringMatching(/^2 of the items: /)],
+    problems: [expect.stringMatching(/^2 of the jobs: /)],
   });
-  await expect(client.read("item", { ticket: tickets[0] ?? "" })).rejects.toThrow(/^404 /);
+  await expect(client.read("job", { ticket: tickets[0] ?? "" })).rejects.toThrow(/^404 /);
 });
 
 test("a change by filter counts all pods, and touches no more than the confirmed count", async () => {
@@ -201,7 +201,7 @@ test("nobody can take the Redis port while its sidecar restarts", async () => {
   redis.close();
 });
 
-test("pagination neither skips nor repeats items when a queue gets another primary", async () => {
+test("pagination neither skips nor repeats jobs when a queue gets another primary", async () => {
   await up.remove();
   up = await startConsoleFolder();
   client = up.client;
@@ -213,12 +213,12 @@ test("pagination neither skips nor repeats items when a queue gets another prima
     const isSettled = [found?.primary, found?.backup].every((pod) => pod?.startsWith("web-"));
     return found?.state === "redundant" && isSettled ? found : undefined;
   });
-  const first = await client.read("items", { demand });
+  const first = await client.read("jobs", { demand });
   process.kill(up.sidecar(primary).pid ?? NaN, "SIGKILL");
   const state = expect.not.stringMatching("noPrimary");
   await eventually(async () =>
     expect(await replication()).toMatchObject({ primary: backup, state }),
   );
-  const listed = [...first.items, ...(await listAll({ demand }, first.next))];
+  const listed = [...first.jobs, ...(await listAll({ demand }, first.next))];
   expect(ticketsOf(listed)).toEqual(tickets.toSorted());
 });

@@ -1,6 +1,6 @@
 /** A parent, and the children that it adds to its own Demand. */
 import { expect } from "vitest";
-import type { BatchItemOptions } from "../../clients/typescript/work/item-options.ts";
+import type { BatchJobOptions } from "../../clients/typescript/work/job-options.ts";
 import type { Task } from "./rig/driver.ts";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
 
@@ -8,7 +8,7 @@ export const batches = new Subject("batches", ["steps"]);
 
 const none = { added: 0, done: 0, dead: 0, cancelled: 0, expired: 0, wasCancelled: false };
 
-function parentOf(tasks: readonly Task[], options: BatchItemOptions = {}): Task {
+function parentOf(tasks: readonly Task[], options: BatchJobOptions = {}): Task {
   return { steps: [{ batch: "send", tasks, options }] };
 }
 

@@ -1,37 +1,34 @@
-/** The calls that change many items, and pauses. */
+/** The calls that change many jobs, and pauses. */
 import { expect } from "vitest";
 import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 
 export const changes = new Subject("changes");
 
-changes.scenario(
-  "cancelMany ends the open items of its filter, the oldest first",
-  async (queue) => {
-    await queue.addEnded({ reject }, { kind: "mail" });
-    await queue.pause();
-    const add = () => queue.add({}, { kind: "mail" });
-    const [first, second, third, fourth] = [await add(), await add(), await add(), await add()];
-    const delayed = await queue.add({}, { delayMs: hourMs });
-    await queue.add();
-    expect(await queue.cancelMany({ kind: "mail" }, { limit: 0 })).toEqual({ changed: 0 });
-    expect(await queue.cancelMany({ kind: "mail" }, { limit: 2 })).toEqual({ changed: 2 });
-    expect(await queue.cancelMany({ ids: [first, fourth] })).toEqual({ changed: 1 });
-    expect(await queue.cancelMany({ state: "delayed" })).toEqual({ changed: 1 });
-    expect(await queue.ids({ state: "cancelled" })).toEqual([first, second, fourth, delayed]);
-    expect(await queue.cancelMany({ kind: "", all: true })).toEqual({ changed: 1 });
-    expect(await queue.cancelMany({ all: true })).toEqual({ changed: 1 });
-    expect(await queue.result(third)).toEqual({ system: "CANCELLED" });
-  },
-);
+changes.scenario("cancelMany ends the open jobs of its filter, the oldest first", async (queue) => {
+  await queue.addEnded({ reject }, { kind: "mail" });
+  await queue.pause();
+  const add = () => queue.add({}, { kind: "mail" });
+  const [first, second, third, fourth] = [await add(), await add(), await add(), await add()];
+  const delayed = await queue.add({}, { delayMs: hourMs });
+  await queue.add();
+  expect(await queue.cancelMany({ kind: "mail" }, { limit: 0 })).toEqual({ changed: 0 });
+  expect(await queue.cancelMany({ kind: "mail" }, { limit: 2 })).toEqual({ changed: 2 });
+  expect(await queue.cancelMany({ ids: [first, fourth] })).toEqual({ changed: 1 });
+  expect(await queue.cancelMany({ state: "delayed" })).toEqual({ changed: 1 });
+  expect(await queue.ids({ state: "cancelled" })).toEqual([first, second, fourth, delayed]);
+  expect(await queue.cancelMany({ kind: "", all: true })).toEqual({ changed: 1 });
+  expect(await queue.cancelMany({ all: true })).toEqual({ changed: 1 });
+  expect(await queue.result(third)).toEqual({ system: "CANCELLED" });
+});
 
-changes.scenario("cancelMany stops a running item", { needs: ["running items"] }, async (queue) => {
+changes.scenario("cancelMany stops a running job", { needs: ["running jobs"] }, async (queue) => {
   const id = await queue.add({ hang: true });
   await queue.seen("started", id);
   expect(await queue.cancelMany({ all: true })).toEqual({ changed: 1 });
   await queue.seen("cancelled", id);
 });
 
-changes.scenario("redriveMany runs dead items again, with all their attempts", async (queue) => {
+changes.scenario("redriveMany runs dead jobs again, with all their attempts", async (queue) => {
   await queue.addEnded();
   await queue.addEnded({ reject });
   const id = await queue.addEnded({ failures: 2 }, { maxAttempts: 2 });
@@ -56,7 +53,7 @@ changes.scenario(
   },
 );
 
-changes.scenario("discardMany deletes dead items, and no others", async (queue) => {
+changes.scenario("discardMany deletes dead jobs, and no others", async (queue) => {
   const kept = [await queue.addEnded({}, { kind: "mail" }), await queue.addEnded({ reject })];
   const id = await queue.addEnded({ reject }, { kind: "mail" });
   expect(await queue.discardMany({ kind: "mail" })).toEqual({ changed: 1 });
@@ -89,7 +86,7 @@ changes.scenario("a doubtful change is refused, and changes nothing", async (que
   expect(await queue.counts()).toEqual({ dead: 1, delayed: 1 });
 });
 
-changes.scenario("a pause holds an item back until it is lifted", async (queue) => {
+changes.scenario("a pause holds a job back until it is lifted", async (queue) => {
   await queue.addEnded();
   expect([await queue.pause(), await queue.pause()]).toEqual([true, false]);
   const id = await queue.add();

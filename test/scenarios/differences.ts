@@ -123,7 +123,7 @@ export const differences = {
     },
     {
       subject: "running jobs",
-      lacks: "running items",
+      lacks: "running jobs",
       text:
         "Functions run one at a time, inside `run`, `advance` or a wait for a result. The test " +
         "itself never sees a job that runs.",

@@ -19,19 +19,19 @@ failover.scenario("outcomes, delays and deadlines outlive their pod", async (que
   const done = await queue.addEnded({ result: 1 });
   await queue.addEnded({ reject });
   await queue.reaches(await queue.add({ failures: 1, retryMs: hourMs }), "delayed");
-  const before = (await queue.list()).items;
+  const before = (await queue.list()).jobs;
   const due = await queue.add({}, { delayMs: 60_000 });
   const overdue = await queue.add({ name: "overdue" }, { delayMs: 60_000, deadlineMs: 120_000 });
   await queue.restart(hourMs / 2);
   await queue.result(due);
-  expect((await queue.list({}, { limit: 3 })).items).toEqual(before);
+  expect((await queue.list({}, { limit: 3 })).jobs).toEqual(before);
   expect(await queue.result(done)).toEqual({ result: 1 });
   expect(await queue.result(overdue)).toEqual({ system: "DEADLINE_EXCEEDED" });
   expect(queue.started).toEqual([]);
 });
 
 failover.scenario(
-  "an item whose worker died runs again, before the next of its key",
+  "a job whose worker died runs again, before the next of its key",
   async (queue) => {
     const id = await queue.add({ name: "first", hang: true }, { orderingKey: "account" });
     await queue.add({ name: "second" }, { orderingKey: "account" });
@@ -63,7 +63,7 @@ failover.scenario("a hold goes on for the rest of its time", async (queue) => {
 });
 
 failover.scenario(
-  "a schedule adds the last time that it missed, and none while its item waits",
+  "a schedule adds the last time that it missed, and none while its job waits",
   { spec: { schedules: [{ name: "tidy", cron: "@hourly", request: '{"result":7}' }] } },
   async (queue) => {
     await queue.pause();
@@ -81,7 +81,7 @@ failover.scenario(
 );
 
 failover.scenario(
-  "a primary that was replaced stores no result and starts no item, and the next one does",
+  "a primary that was replaced stores no result and starts no job, and the next one does",
   { needs: ["sql"], concurrency: 2 },
   async (queue) => {
     const id = await queue.add({ name: "running", hang: true, result: 1 });
@@ -92,7 +92,7 @@ failover.scenario(
     const next = await queue.add({ name: "next" });
     await queue.wait(1_500);
     const rows = await queue.sql(
-      `select state from spillway.items
+      `select state from spillway.jobs
         where demand = (select id from spillway.demands where name = $1) order by id`,
       queue.name,
     );
@@ -104,7 +104,7 @@ failover.scenario(
 );
 
 failover.scenario(
-  "an item starts within 8 s after the term has gone to a dead pod",
+  "a job starts within 8 s after the term has gone to a dead pod",
   { needs: ["sql", "clock"] },
   async (queue) => {
     await loseTerm(queue, 5_000);
@@ -121,7 +121,7 @@ failover.scenario(
     const id = await queue.add({ hang: true });
     await queue.seen("started", id);
     await queue.sql(
-      "delete from spillway.items where spillway.ticket($1, id, secret) = $2",
+      "delete from spillway.jobs where spillway.ticket($1, id, secret) = $2",
       queue.name,
       id,
     );

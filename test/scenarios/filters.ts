@@ -1,18 +1,18 @@
 /** The one filter, in lists and counts. */
 import { expect } from "vitest";
-import type { ItemFilter } from "../../clients/typescript/index.ts";
+import type { JobFilter } from "../../clients/typescript/index.ts";
 import type { Json } from "../support/manifests.ts";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 
 export const filters = new Subject("filters");
 
-async function expectSelected(queue: Queue, filter: ItemFilter, ids: string[]): Promise<void> {
+async function expectSelected(queue: Queue, filter: JobFilter, ids: string[]): Promise<void> {
   const count = Object.values(await queue.counts(filter)).reduce((sum, it) => sum + it, 0);
   expect([await queue.ids(filter), count], JSON.stringify(filter)).toEqual([ids, ids.length]);
 }
 
-filters.scenario("each field selects the same items in a list and in a count", async (queue) => {
+filters.scenario("each field selects the same jobs in a list and in a count", async (queue) => {
   const done = await queue.addEnded({ failures: 1 }, { fairnessKey: "ann" });
   const dead = await queue.addEnded({ reject }, { kind: "mail", fairnessKey: "ann" });
   const retried = await queue.add({ failures: 1, retryMs: hourMs }, { kind: "mail" });
@@ -23,7 +23,7 @@ filters.scenario("each field selects the same items in a list and in a count", a
   const cancelled = await queue.add({}, { kind: "report", fairnessKey: "bob" });
   await queue.cancel(cancelled);
   expect(await queue.counts()).toEqual({ done: 1, dead: 1, delayed: 2, ready: 1, cancelled: 1 });
-  const cases: [ItemFilter, string[]][] = [
+  const cases: [JobFilter, string[]][] = [
     [{}, [done, dead, retried, delayed, ready, cancelled]],
     [{ state: "delayed" }, [retried, delayed]],
     [{ state: "ready" }, [ready]],
@@ -40,12 +40,12 @@ filters.scenario("each field selects the same items in a list and in a count", a
   for (const [filter, ids] of cases) await expectSelected(queue, filter, ids);
 });
 
-filters.scenario("a list has the request, the labels and the failure of an item", async (queue) => {
+filters.scenario("a list has the request, the labels and the failure of a job", async (queue) => {
   const labels = { kind: "mail", fairnessKey: "ann" };
   await queue.addEnded({ reject }, labels);
   const task = { failures: 1, retryMs: hourMs };
   await queue.reaches(await queue.add(task, labels), "delayed");
-  expect((await queue.list()).items).toMatchObject([
+  expect((await queue.list()).jobs).toMatchObject([
     { ...labels, state: "dead", request: { reject }, failure: { code: "NO", message: "No." } },
     { ...labels, state: "delayed", request: task, failure: { code: "NOT_YET" }, failedAttempts: 1 },
   ]);
@@ -57,12 +57,12 @@ filters.scenario("an error without a code is found by the name of its class", as
   await expectSelected(queue, { code: "Error" }, [id]);
 });
 
-filters.scenario("a list comes in pages, the oldest item first", async (queue) => {
+filters.scenario("a list comes in pages, the oldest job first", async (queue) => {
   const ids = [];
   for (const hours of [3, 1, 4, 2]) ids.push(await queue.add({}, { delayMs: hours * hourMs }));
   const first = await queue.list({}, { limit: 2 });
   const second = await queue.list({}, { limit: 2, cursor: first.next });
-  const pages = [first, second].map(({ items }) => items.map(({ id }) => id));
+  const pages = [first, second].map(({ jobs }) => jobs.map(({ id }) => id));
   expect([...pages, second.next]).toEqual([ids.slice(0, 2), ids.slice(2), undefined]);
 });
 
@@ -86,7 +86,7 @@ filters.scenario(
 );
 
 filters.scenario(
-  "a redriven item keeps the code and the time of its last failure",
+  "a redriven job keeps the code and the time of its last failure",
   { needs: ["clock"] },
   async (queue) => {
     const id = await queue.addEnded({ reject });

@@ -1,4 +1,4 @@
-/** Where and how long a key holds, and which items it selects in a filter. */
+/** Where and how long a key holds, and which jobs it selects in a filter. */
 import { expect } from "vitest";
 import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 
@@ -24,8 +24,8 @@ keyScopes.scenario(
 
 for (const ifExists of ["replace", "keep"] as const) {
   keyScopes.scenario(
-    `a unique key with ${ifExists} neither merges nor blocks items of different kinds`,
-    { needs: ["running items"], concurrency: 3 },
+    `a unique key with ${ifExists} neither merges nor blocks jobs of different kinds`,
+    { needs: ["running jobs"], concurrency: 3 },
     async (queue) => {
       const options = { uniqueKey: "order-7", ifExists };
       await queue.pause();
@@ -63,7 +63,7 @@ for (const field of ["idempotencyKey", "uniqueKey", "orderingKey"] as const) {
     },
   );
 
-  keyScopes.scenario(`a dead item is redriven and discarded by its ${field}`, async (queue) => {
+  keyScopes.scenario(`a dead job is redriven and discarded by its ${field}`, async (queue) => {
     const ids = [await queue.add({ reject }, key), await queue.add({ reject })];
     for (const id of ids) await queue.result(id);
     expect(await queue.redriveMany(key)).toMatchObject({ changed: 1 });

@@ -4,7 +4,7 @@ import { hourMs, refusalOf, Subject } from "./rig/scenario.ts";
 
 export const keys = new Subject("keys", ["merged adds"]);
 
-keys.scenario("an idempotency key gives the same id, and the item runs once", async (queue) => {
+keys.scenario("an idempotency key gives the same id, and the job runs once", async (queue) => {
   const again = () => queue.add({ result: 1 }, { idempotencyKey: "same" });
   const [id, second] = await Promise.all([again(), again()]);
   await queue.result(id);

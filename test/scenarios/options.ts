@@ -1,13 +1,13 @@
 /** The options of an add: those that reach the worker, and those that every queue refuses. */
 import { expect } from "vitest";
-import type { WorkItemOptions } from "../../clients/typescript/index.ts";
+import type { JobOptions } from "../../clients/typescript/index.ts";
 import { hourMs, refusalOf, Subject } from "./rig/scenario.ts";
 
 export const options = new Subject("options");
 
 const dayMs = 24 * hourMs;
 
-function invalidOptions(nowEpochMs: number): WorkItemOptions[] {
+function invalidOptions(nowEpochMs: number): JobOptions[] {
   const keys = ["idempotencyKey", "orderingKey", "fairnessKey", "uniqueKey"];
   const inDays = (days: number) => new Date(nowEpochMs + days * dayMs);
   return [
@@ -32,7 +32,7 @@ function invalidOptions(nowEpochMs: number): WorkItemOptions[] {
 for (const add of ["add", "addInSql"] as const) {
   const plan = { needs: add === "add" ? [] : (["sql"] as const) };
 
-  options.scenario(`${add}: a worker learns the options of its item`, plan, async (queue) => {
+  options.scenario(`${add}: a worker learns the options of its job`, plan, async (queue) => {
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     const given = { kind: "mail", traceparent };
     expect(await queue.seen("started", await queue[add]({}, given))).toMatchObject(given);
@@ -47,7 +47,7 @@ for (const add of ["add", "addInSql"] as const) {
     }
   });
 
-  options.scenario(`${add}: an item has its own number of attempts`, plan, async (queue) => {
+  options.scenario(`${add}: a job has its own number of attempts`, plan, async (queue) => {
     const id = await queue[add]({ failures: 2 }, { maxAttempts: 2 });
     expect(await queue.result(id)).toMatchObject({ error: { code: "NOT_YET" } });
     expect(queue.events("started")).toHaveLength(2);
@@ -73,8 +73,8 @@ for (const add of ["add", "addInSql"] as const) {
 }
 
 options.scenario(
-  "a full queue refuses an item, and accepts one when it has capacity again",
-  { needs: ["a full queue"], spec: { queue: { maxItems: 1 } } },
+  "a full queue refuses a job, and accepts one when it has capacity again",
+  { needs: ["a full queue"], spec: { queue: { maxJobs: 1 } } },
   async (queue) => {
     const id = await queue.add({}, { delayMs: hourMs });
     expect(await refusalOf(queue.add())).toBe("QUEUE_FULL");

@@ -1,4 +1,4 @@
-/** The order in which items start: priorities, fairness, ordering keys, holds and limits. */
+/** The order in which jobs start: priorities, fairness, ordering keys, holds and limits. */
 import { expect } from "vitest";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
@@ -7,7 +7,7 @@ export const order = new Subject("order", ["scheduling"]);
 
 const account = { orderingKey: "account" };
 
-/** Resumes the queue once it can choose among all items. @returns the first names that start. */
+/** Resumes the queue once it can choose among all jobs. @returns the first names that start. */
 async function resumed(queue: Queue, count: number): Promise<string> {
   await queue.wait(200);
   await queue.resume();
@@ -18,7 +18,7 @@ for (const add of ["add", "addInSql"] as const) {
   const needs = add === "add" ? (["clock"] as const) : (["clock", "sql"] as const);
 
   order.scenario(
-    `${add}: the most urgent item starts first, then the oldest`,
+    `${add}: the most urgent job starts first, then the oldest`,
     { needs },
     async (queue) => {
       await queue.pause();
@@ -49,7 +49,7 @@ for (const add of ["add", "addInSql"] as const) {
   );
 }
 
-order.scenario("an urgent item passes one that waits", { needs: ["settling"] }, async (queue) => {
+order.scenario("an urgent job passes one that waits", { needs: ["settling"] }, async (queue) => {
   await queue.pause();
   await queue.add({ name: "usual" });
   await queue.add({ name: "urgent", hang: true }, { priority: 5 });
@@ -57,7 +57,7 @@ order.scenario("an urgent item passes one that waits", { needs: ["settling"] }, 
 });
 
 order.scenario(
-  "the items of an ordering key run one at a time, across retries, deaths and cancels",
+  "the jobs of an ordering key run one at a time, across retries, deaths and cancels",
   { concurrency: 4 },
   async (queue) => {
     const first = await queue.add({ name: "first", hang: true }, account);
@@ -75,7 +75,7 @@ order.scenario(
   },
 );
 
-order.scenario("an item that waits holds up its ordering key until it ends", async (queue) => {
+order.scenario("a job that waits holds up its ordering key until it ends", async (queue) => {
   const retried = await queue.add({ failures: 1, retryMs: hourMs }, account);
   const delayed = await queue.add({}, { ...account, delayMs: hourMs });
   const next = await queue.add({ name: "next" }, account);
@@ -91,7 +91,7 @@ order.scenario("an item that waits holds up its ordering key until it ends", asy
   expect(await queue.ids({ state: "delayed" })).toEqual([later]);
 });
 
-order.scenario("a redriven item goes behind the others of its ordering key", async (queue) => {
+order.scenario("a redriven job goes behind the others of its ordering key", async (queue) => {
   await queue.addEnded({ name: "dead", reject }, account);
   const delayed = await queue.add({}, { ...account, delayMs: hourMs });
   await queue.add({ name: "waiting" }, account);
@@ -102,7 +102,7 @@ order.scenario("a redriven item goes behind the others of its ordering key", asy
 });
 
 order.scenario(
-  "an item that was delayed, slept or was redriven goes behind those that were ready before",
+  "a job that was delayed, slept or was redriven goes behind those that were ready before",
   { needs: ["clock"] },
   async (queue) => {
     await queue.addEnded({ name: "redriven", reject });
@@ -132,7 +132,7 @@ order.scenario(
   },
 );
 
-order.scenario("a worker sees how often its item was held", async (queue) => {
+order.scenario("a worker sees how often its job was held", async (queue) => {
   const id = await queue.add({ holdKeyMs: 20 });
   const third = await queue.until(() => queue.events("started")[2]);
   await queue.cancel(id);
@@ -140,7 +140,7 @@ order.scenario("a worker sees how often its item was held", async (queue) => {
 });
 
 order.scenario(
-  "no more items run than the limits of the Demand and of each key allow",
+  "no more jobs run than the limits of the Demand and of each key allow",
   { concurrency: 4, spec: { maxRunning: { demand: 2, perKey: 1 } } },
   async (queue) => {
     const add = (name: string) => queue.add({ name, hang: true }, { fairnessKey: name });

@@ -1,4 +1,4 @@
-/** The ways in which an item ends, and what its producer and its worker learn. */
+/** The ways in which a job ends, and what its producer and its worker learn. */
 import { expect } from "vitest";
 import { forged, hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 
@@ -11,13 +11,13 @@ outcomes.scenario("a result comes back, also an empty or a large one", async (qu
 });
 
 outcomes.scenario(
-  "each of 100 items runs once, and the handler gets its outcome once",
+  "each of 100 jobs runs once, and the handler gets its outcome once",
   { needs: ["handler"], concurrency: 4 },
   async (queue) => {
     const tasks = Array.from({ length: 100 }, (_, result) => ({ result }));
     const ids = await Promise.all(tasks.map((task) => queue.add(task)));
     expect(await Promise.all(ids.map((id) => queue.result(id)))).toEqual(tasks);
-    // Outcomes are reported in order, so a duplicate would come before that of a later item.
+    // Outcomes are reported in order, so a duplicate would come before that of a later job.
     const last = await queue.add();
     await queue.seen("outcome", last);
     for (const type of ["started", "outcome"] as const) {
@@ -40,7 +40,7 @@ outcomes.scenario("a failed attempt is retried, and the attempt number grows", a
   expect(queue.events("started").map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
 });
 
-outcomes.scenario("cancel ends a waiting item, and no worker gets it", async (queue) => {
+outcomes.scenario("cancel ends a waiting job, and no worker gets it", async (queue) => {
   const id = await queue.add({}, { delayMs: hourMs });
   expect([await queue.cancel(id), await queue.cancel(id)]).toEqual([true, true]);
   expect(await queue.result(id)).toEqual({ system: "CANCELLED" });
@@ -49,8 +49,8 @@ outcomes.scenario("cancel ends a waiting item, and no worker gets it", async (qu
 });
 
 outcomes.scenario(
-  "cancel ends a running item, and its worker is notified",
-  { needs: ["running items"] },
+  "cancel ends a running job, and its worker is notified",
+  { needs: ["running jobs"] },
   async (queue) => {
     const id = await queue.add({ hang: true });
     await queue.seen("started", id);
@@ -78,7 +78,7 @@ outcomes.scenario("cancel changes nothing after the end", async (queue) => {
 });
 
 outcomes.scenario(
-  "a lookup has the state, the attempts, and a dead item's request",
+  "a lookup has the state, the attempts, and a dead job's request",
   async (queue) => {
     const dead = await queue.addEnded({ reject }, { kind: "mail" });
     const done = await queue.addEnded({ failures: 1 });

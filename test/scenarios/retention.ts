@@ -1,11 +1,11 @@
-/** How long items stay after their end. keys.ts says how long their keys stay. */
+/** How long jobs stay after their end. keys.ts says how long their keys stay. */
 import { expect } from "vitest";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
 
 export const retention = new Subject("retention", ["clock"]);
 
 retention.scenario(
-  "outcomes and dead items each stay for their own time, which counts from their end",
+  "outcomes and dead jobs each stay for their own time, which counts from their end",
   { spec: { retention: { maxAge: "2s" }, deadLetter: { maxAge: "5s" } } },
   async (queue) => {
     const cancelled = await queue.add({}, { delayMs: hourMs });
@@ -32,7 +32,7 @@ retention.scenario(
 );
 
 retention.scenario(
-  "a dead item may leave before the outcomes",
+  "a dead job may leave before the outcomes",
   { spec: { deadLetter: { maxAge: "1s" } } },
   async (queue) => {
     const dead = await queue.addEnded({ reject });

@@ -179,14 +179,14 @@ timedRule(
     const add = async () =>
       (await table.call("add_all", described({ receipt: "same" }), request, false)).id;
     const id = await add();
-    await table.update("items", since("done", "0"));
+    await table.update("jobs", since("done", "0"));
     const addAfter = async (minutes: number) => {
       await queue.restart(minutes * 60_000);
       await table.call("sweep", 0, 0, 0, 0, 0);
       return add();
     };
     expect(await addAfter(9)).toBe(id);
-    expect(await table.column("items", "request")).toEqual([null]);
+    expect(await table.column("jobs", "request")).toEqual([null]);
     expect(await addAfter(2)).not.toBe(id);
   },
 );
@@ -202,14 +202,14 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
     const states = "ready ready ready conflict delayed ready ready";
     expect(rows.map(({ state }) => state)).toEqual(states.split(" "));
     expect([rows[1], rows[5]]).toEqual([old, rows[2]]);
-    const stored = await table.column("items", "jsonb_build_object('id', id, 'secret', secret)");
+    const stored = await table.column("jobs", "jsonb_build_object('id', id, 'secret', secret)");
     expect([old, rows[0], rows[2], rows[4], rows[6]]).toMatchObject(stored.slice(-5));
   }
-  expect(new Set(await table.column("items", "secret::text")).size).toBe(10);
+  expect(new Set(await table.column("jobs", "secret::text")).size).toBe(10);
   const isInOrder = "rank() over (order by ready_at, id) = rank() over (order by id)";
-  await table.update("items", "ready_at = recorded_at", "unique_key is not null");
-  expect(await table.column("items", isInOrder)).not.toContain(false);
-  expect(await table.column("items", "position = id")).not.toContain(false);
+  await table.update("jobs", "ready_at = recorded_at", "unique_key is not null");
+  expect(await table.column("jobs", isInOrder)).not.toContain(false);
+  expect(await table.column("jobs", "position = id")).not.toContain(false);
 });
 
 rule("a poll names a Demand exactly if a survey has something to do", async (table, queue) => {
@@ -229,7 +229,7 @@ rule("a poll names a Demand exactly if a survey has something to do", async (tab
     "state = 'dead'": false,
   };
   for (const [change, hasWork] of Object.entries(cases)) {
-    await table.update("items", change, `id = ${id}`);
+    await table.update("jobs", change, `id = ${id}`);
     const [{ poll }] = await queue.sql("select spillway.poll($1)", [0, table.id]);
     expect(poll, change).toEqual(hasWork ? [table.id] : []);
   }
@@ -238,9 +238,9 @@ rule("a poll names a Demand exactly if a survey has something to do", async (tab
 rule("only an open or a dead row keeps its request", async (table) => {
   const states = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"];
   for (const _ of states) await table.add();
-  const ids = await table.column("items", "id");
+  const ids = await table.column("jobs", "id");
   await table.write(await table.claim(), ids, states);
-  expect(await table.column("items", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
+  expect(await table.column("jobs", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
 });
 
 rule("a new primary reads the leases, and the last outcomes that fit", async (table) => {
@@ -264,7 +264,7 @@ rule("a load reads the first unknown rows of its lane, within its bytes", async 
   const first = await table.add("", `ready_at = ${ago("1 hour")}`);
   const load = (maxBytes: number) => table.rows("load", [4], [""], [0], [3], [known], maxBytes);
   expect(idsOf(await load(4))).toEqual([first, second, third]);
-  expect((await load(4)).map((it) => it.has_item)).toEqual([true, true, false]);
+  expect((await load(4)).map((it) => it.has_job)).toEqual([true, true, false]);
   expect((await load(0)).map((it) => it.request !== null)).toEqual([true, false, false]);
 });
 
@@ -277,12 +277,12 @@ rule(
     const loaded = await table.rows("load", [4], [""], [0], [2], [], 99);
     expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
     await table.call("block", term, [second], 9);
-    expect(await table.column("items", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
+    expect(await table.column("jobs", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
     const before = "select spillway.row_before(it)::int as id from unnest($1::bigint[]) it";
     expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
     const { freed } = await table.write(term, [first], ["done"]);
     expect(freed).toMatchObject([{ priority: 4, key: "" }]);
-    expect(await table.column("items", "state")).toEqual(["done", "ready", "blocked", "ready"]);
+    expect(await table.column("jobs", "state")).toEqual(["done", "ready", "blocked", "ready"]);
   },
 );
 
@@ -293,7 +293,7 @@ rule(
     const [first, second] = [await add(), await add()];
     await table.call("block", term, [second], 0);
     await table.write(term, [], [], { deleted: [first] });
-    expect(await table.column("items", "state")).toEqual(["ready"]);
+    expect(await table.column("jobs", "state")).toEqual(["ready"]);
   },
 );
 
@@ -308,7 +308,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
   const addAll = "select id::int from spillway.add_all($1, $2, $3, false)";
   const ids = idsOf(await queue.sql(addAll, demands, described(...adds), request));
   expect(idsOf(await queue.sql(addAll, demands, described(...adds), request))).toEqual(ids);
-  const block = `update spillway.items set state = 'blocked' where id = $1
+  const block = `update spillway.jobs set state = 'blocked' where id = $1
     returning demand, spillway.in_ms(deadline_at - ready_at) as ms`;
   expect(await queue.sql(block, ids[1])).toEqual([{ demand: demands[0], ms: null }]);
   expect(await queue.sql(block, ids[3])).toEqual([{ demand: demands[1], ms: 5_000 }]);
@@ -326,11 +326,11 @@ rule("in a shared add or write, each Demand has its own rows and results", async
 rule("a write frees all next rows, but its response stays small", async (table, queue) => {
   const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, table.name);
-  const [term, ids] = [await table.claim(), await table.column("items", "id")];
+  const [term, ids] = [await table.claim(), await table.column("jobs", "id")];
   await table.call("block", term, ids.slice(70), 9);
   const ends = [ids.slice(0, 70), Array(70).fill("done")] as const;
   expect((await table.write(term, ...ends)).freed).toHaveLength(64);
-  expect(await table.column("items", "state")).not.toContain("blocked");
+  expect(await table.column("jobs", "state")).not.toContain("blocked");
 });
 
 rule(
@@ -355,7 +355,7 @@ rule(
 
 rule("a survey leaves the lanes after a time to the next round", async (table) => {
   for (const key of "abcde") await table.add(`fairness_key => '${key}'`);
-  await table.update("items", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
+  await table.update("jobs", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
   const cursors = JSON.stringify([{ priority: 4, key: "b", untilUs: 9 }]);
   const { lanes } = await table.call("survey", cursors, 3);
   expect(lanes.map((it: Json) => `${it.key}${it.roundUs ? " begins" : ""}`)).toEqual([
@@ -368,7 +368,7 @@ rule("a survey leaves the lanes after a time to the next round", async (table) =
 rule("a survey wakes an urgent row before a crowd that was due earlier", async (table, queue) => {
   const crowd = "select count(spillway.add($1, '{}', priority => 0)) from generate_series(1, 100)";
   await queue.sql(crowd, table.name);
-  await table.update("items", since("delayed", "2 s"));
+  await table.update("jobs", since("delayed", "2 s"));
   await table.add("priority => 9", since("delayed", "1 s"));
   const found = await table.call("survey", JSON.stringify([{ priority: 9 }]), 9);
   expect(found).toMatchObject({ lanes: [{ priority: 9 }], hasMoreDue: true });
@@ -400,7 +400,7 @@ rule("the counts of a report have each state, kind and failure", async (table) =
 rule("a search goes both ways, finds any key, and stays within its range", async (table) => {
   const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
   for (const key of keys) await table.add(`${key} => 'account'`);
-  const [first, second, third] = await table.column("items", "id::int");
+  const [first, second, third] = await table.column("jobs", "id::int");
   const find = (filter: object, ...range: unknown[]) =>
     table.call("find", filter, ["ready"], null, ...range);
   expect(await find({}, 0, null, 2)).toMatchObject({ ids: [first, second], last: second });
@@ -412,9 +412,9 @@ rule("a search goes both ways, finds any key, and stays within its range", async
   expect(await find({ key: "account" }, 0, null, 9)).toMatchObject({ ids: [first, second, third] });
 });
 
-rule("the id of another Demand's item is unknown", async (table, queue) => {
+rule("the id of another Demand's job is unknown", async (table, queue) => {
   await table.add();
-  const [id] = (await table.column("items", `spillway.ticket('${queue.name}', id, secret)`)).map(
+  const [id] = (await table.column("jobs", `spillway.ticket('${queue.name}', id, secret)`)).map(
     String,
   );
   expect([await queue.lookup(id ?? ""), await queue.counts({ ids: [id ?? ""] })]).toEqual([
@@ -434,7 +434,7 @@ rule("a page is added once, in its turn, and not after the last", async (table) 
   expect(await look(table, "send", true)).toMatchObject(first);
   const last = { pages: 2, added: 3, isSealed: true };
   for (const number of [1, 2]) expect(await page(table, "send", { number })).toMatchObject(last);
-  expect(await table.column("items", "batch")).toEqual(["send", "send", "send"]);
+  expect(await table.column("jobs", "batch")).toEqual(["send", "send", "send"]);
 });
 
 rule("the rows say whether a batch is open, whatever its counts say", async (table) => {
@@ -447,16 +447,16 @@ rule("the rows say whether a batch is open, whatever its counts say", async (tab
   ]);
   expect(await look(table, "send")).toMatchObject({ open: 5 });
   await table.update("batches", "done = 9");
-  await table.update("items", since("leased", "0"));
+  await table.update("jobs", since("leased", "0"));
   expect(await look(table, "send")).toMatchObject({ open: 1 });
   await table.update("batches", "done = 0");
-  await table.update("items", since("done", "0"));
+  await table.update("jobs", since("done", "0"));
   expect(await look(table, "send")).toMatchObject({ open: 0 });
 });
 
 rule("a child that is discarded before its death was written counts as dead", async (table) => {
   await page(table, "send");
-  const deleted = await table.column("items", "id");
+  const deleted = await table.column("jobs", "id");
   await table.write(await table.claim(), [], [], { deleted });
   expect(await look(table, "send")).toMatchObject({ open: 0, dead: 1 });
 });

@@ -50,7 +50,7 @@ steps.scenario(
   },
 );
 
-steps.scenario("a step that rejects ends its item with the original error", async (queue) => {
+steps.scenario("a step that rejects ends its job with the original error", async (queue) => {
   const id = await queue.add({ steps: [{ step: "pay", reject }, { step: "ship" }] });
   expect(await queue.result(id)).toEqual({ error: { ...reject, retryable: false } });
   expect(ran(queue)).toBe("pay");
@@ -65,7 +65,7 @@ steps.scenario("a caught failure is saved, and a fallback that fails is retried"
 });
 
 steps.scenario(
-  "a redrive runs only the step that ended the item, and a restart all",
+  "a redrive runs only the step that ended the job, and a restart all",
   async (queue) => {
     const id = await queue.addEnded({
       steps: [

@@ -1,12 +1,12 @@
 /** Delays, deadlines, the delays of retries, and schedules. */
 import { expect } from "vitest";
-import type { ItemState } from "../../sidecar/work/core/item.ts";
+import type { JobState } from "../../sidecar/work/core/job.ts";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
 
 export const times = new Subject("times");
 
-type Change = readonly [before: ItemState, after: ItemState];
+type Change = readonly [before: JobState, after: JobState];
 
 /** Counts are used because a lookup would load a row, and could cause the change itself. */
 async function expectChange(queue: Queue, inMs: number, [before, after]: Change): Promise<void> {
@@ -19,18 +19,14 @@ async function expectChange(queue: Queue, inMs: number, [before, after]: Change)
 for (const add of ["add", "addInSql"] as const) {
   const needs = add === "add" ? (["clock"] as const) : (["clock", "sql"] as const);
 
-  times.scenario(
-    `${add}: an item starts after its delay, or at runAt`,
-    { needs },
-    async (queue) => {
-      const createdEpochMs = queue.nowEpochMs;
-      const id = await queue[add]({}, { delayMs: 1_500 });
-      await queue[add]({}, { runAt: new Date(createdEpochMs + 1_500) });
-      expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });
-      await expectChange(queue, 1_500, ["delayed", "done"]);
-      expect((await queue.lookup(id))?.createdAt.getTime()).toBeCloseTo(createdEpochMs, -2);
-    },
-  );
+  times.scenario(`${add}: a job starts after its delay, or at runAt`, { needs }, async (queue) => {
+    const createdEpochMs = queue.nowEpochMs;
+    const id = await queue[add]({}, { delayMs: 1_500 });
+    await queue[add]({}, { runAt: new Date(createdEpochMs + 1_500) });
+    expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });
+    await expectChange(queue, 1_500, ["delayed", "done"]);
+    expect((await queue.lookup(id))?.createdAt.getTime()).toBeCloseTo(createdEpochMs, -2);
+  });
 
   times.scenario(
     `${add}: the default deadline counts from the end of the delay, and an own one from the add`,
@@ -45,7 +41,7 @@ for (const add of ["add", "addInSql"] as const) {
 }
 
 times.scenario(
-  "an item expires while it runs, waits for a retry, or waits for its ordering key",
+  "a job expires while it runs, waits for a retry, or waits for its ordering key",
   { needs: ["deadlines"] },
   async (queue) => {
     const deadlineMs = 1_500;
@@ -61,7 +57,7 @@ times.scenario(
 );
 
 times.scenario(
-  "a redrive gives an item its whole deadline again",
+  "a redrive gives a job its whole deadline again",
   { needs: ["clock", "deadlines"] },
   async (queue) => {
     await queue.addEnded({ reject }, { deadlineMs: 1_000 });
@@ -91,7 +87,7 @@ times.scenario(
 );
 
 times.scenario(
-  "a schedule adds an item at its time",
+  "a schedule adds a job at its time",
   {
     needs: ["clock"],
     spec: {

@@ -203,7 +203,7 @@ uniqueKeys.scenario(
     expect(await queue.ids({ ids: [merged] })).toEqual([id]);
     await queue.cancel(merged);
     const rows =
-      "select from spillway.items i join spillway.demands d on d.id = demand where name = $1";
+      "select from spillway.jobs i join spillway.demands d on d.id = demand where name = $1";
     await queue.until(async () => (await queue.sql(rows, queue.name)).length === 0);
   },
 );

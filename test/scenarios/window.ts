@@ -6,7 +6,7 @@ import { hourMs, Subject } from "./rig/scenario.ts";
 
 export const window = new Subject("window", ["sql", "clock"]);
 
-/** Such a window is full with four large items, and stops loading at eight. */
+/** Such a window is full with four large jobs, and stops loading at eight. */
 const small = { queue: { maxBytes: "64Ki" } };
 const large = { result: "x".repeat(17_000) };
 
@@ -21,7 +21,7 @@ function ticketsStarted(queue: Queue): string[] {
   return queue.events("started").map(({ ticket }) => ticket);
 }
 
-window.scenario("a backlog runs in order, each item once", { spec: small }, async (queue) => {
+window.scenario("a backlog runs in order, each job once", { spec: small }, async (queue) => {
   const ids = await addRows(queue, 10, large);
   // A lookup loads a row, but must not let it overtake.
   await queue.lookup(ids.at(-1) ?? "");
@@ -29,14 +29,14 @@ window.scenario("a backlog runs in order, each item once", { spec: small }, asyn
   expect(ticketsStarted(queue)).toEqual(ids);
 });
 
-window.scenario("an item that is larger than the window runs", { spec: small }, async (queue) => {
+window.scenario("a job that is larger than the window runs", { spec: small }, async (queue) => {
   const result = "x".repeat(140_000);
   for (const id of await addRows(queue, 2, { result })) {
     expect(await queue.result(id)).toEqual({ result });
   }
 });
 
-window.scenario("a full window still takes an urgent item", { spec: small }, async (queue) => {
+window.scenario("a full window still takes an urgent job", { spec: small }, async (queue) => {
   await queue.pause();
   await addRows(queue, 8, { ...large, name: "usual" }, "fairness_key => n::text");
   await queue.wait(500);
@@ -57,7 +57,7 @@ window.scenario("a small tenant passes a backlog", { spec: small }, async (queue
 });
 
 window.scenario(
-  "items that wait for a retry leave room for others",
+  "jobs that wait for a retry leave room for others",
   { spec: small, concurrency: 2 },
   async (queue) => {
     await queue.seen("started", await queue.add({ hang: true }));
@@ -68,7 +68,7 @@ window.scenario(
 );
 
 window.scenario(
-  "running items take at most twice the window, because the next primary must load them",
+  "running jobs take at most twice the window, because the next primary must load them",
   { spec: small, concurrency: 12 },
   async (queue) => {
     const ids = await addRows(queue, 10, { ...large, hang: true });
@@ -79,7 +79,7 @@ window.scenario(
 );
 
 window.scenario(
-  "the items of keys at their limit leave room for others, and come back",
+  "the jobs of keys at their limit leave room for others, and come back",
   { spec: { ...small, maxRunning: { perKey: 1 } }, concurrency: 12 },
   async (queue) => {
     const running = await addRows(queue, 10, { hang: true }, "fairness_key => n::text");
@@ -95,22 +95,19 @@ window.scenario(
 window.scenario("a row that commits after later ones have run is found", async (queue) => {
   await queue.addEnded();
   await queue.add({ name: "late" }, { delayMs: hourMs });
-  await queue.sql(`update spillway.items set state = 'ready', ready_at = now() - interval '1 hour'
+  await queue.sql(`update spillway.jobs set state = 'ready', ready_at = now() - interval '1 hour'
     where id = currval('spillway.ids')`);
   expect(await queue.firstStarted(1)).toEqual(["late"]);
 });
 
-window.scenario(
-  "an add at a sidecar and the next item of a key wait for no poll",
-  async (queue) => {
-    await queue.addEnded();
-    const startEpochMs = queue.nowEpochMs;
-    for (let count = 0; count < 10; count++) await queue.addEnded();
-    const ids = await addRows(queue, 10, {}, "ordering_key => 'account'");
-    await queue.result(ids.at(-1) ?? "");
-    expect(queue.nowEpochMs - startEpochMs).toBeLessThan(800);
-  },
-);
+window.scenario("an add at a sidecar and the next job of a key wait for no poll", async (queue) => {
+  await queue.addEnded();
+  const startEpochMs = queue.nowEpochMs;
+  for (let count = 0; count < 10; count++) await queue.addEnded();
+  const ids = await addRows(queue, 10, {}, "ordering_key => 'account'");
+  await queue.result(ids.at(-1) ?? "");
+  expect(queue.nowEpochMs - startEpochMs).toBeLessThan(800);
+});
 
 for (const isLoaded of [false, true]) {
   const when = isLoaded ? "before its grant" : "during its sleep";
@@ -118,7 +115,7 @@ for (const isLoaded of [false, true]) {
     const options = { orderingKey: "account" };
     const commitLate = async () => {
       await queue.add({ name: "late" }, { ...options, delayMs: hourMs });
-      await queue.sql(`update spillway.items set state = 'ready', ready_at = now(), position = 1
+      await queue.sql(`update spillway.jobs set state = 'ready', ready_at = now(), position = 1
         where id = currval('spillway.ids')`);
       await queue.wait(500);
     };
@@ -139,7 +136,7 @@ for (const kind of ["'new'", "null"]) {
     await queue.deploy("old");
     const ids = await addRows(queue, 150, {}, `kind => ${kind}`);
     await queue.wait(7_000);
-    const rewritten = await queue.sql(`select from spillway.items
+    const rewritten = await queue.sql(`select from spillway.jobs
       where id > currval('spillway.ids') - 150 and recorded_at > now() - interval '5 s'`);
     expect(rewritten.length).toBeLessThanOrEqual(6);
     await queue.addEnded({}, { kind: "old", delayMs: 100 });
@@ -150,7 +147,7 @@ for (const kind of ["'new'", "null"]) {
 }
 
 window.scenario(
-  "an item that begins with a sleep shows that its kind has a worker again",
+  "a job that begins with a sleep shows that its kind has a worker again",
   { concurrency: 50 },
   async (queue) => {
     await queue.deploy("old");

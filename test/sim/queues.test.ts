@@ -18,13 +18,13 @@ test.each([26, 27, 28, 29, 30, 31])("a replicated queue keeps its promises in se
 test("groups of one keep their promises through the stops and faults of 12 seeds", {
   tags: "slow",
 }, () => {
-  const totals = { items: 0, lost: 0, stops: 0, crashes: 0, powerCuts: 0, diskFaults: 0 };
+  const totals = { jobs: 0, lost: 0, stops: 0, crashes: 0, powerCuts: 0, diskFaults: 0 };
   for (let seed = 1; seed <= 12; seed++) {
     const { violation, facts } = runGroupOfOneSimulation(seed);
     expect(violation, `seed ${String(seed)}`).toBeUndefined();
     for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += facts[name];
   }
-  expect(totals.items).toBeGreaterThan(2_000);
+  expect(totals.jobs).toBeGreaterThan(2_000);
   for (const [name, count] of Object.entries(totals)) expect(count, name).toBeGreaterThan(5);
 });
 

@@ -55,12 +55,12 @@ describe("POST /thumbnails", () => {
     }
   });
 
-  test("each item adds one waiting time and one running time to the metrics", async () => {
+  test("each job adds one waiting time and one running time to the metrics", async () => {
     // Only the primary measures them, and either pod of web may be it.
     const urls = running.status().programs.map(({ sidecar }) => `${sidecar.adminUrl}/metrics`);
     const counts = async (): Promise<number[]> => {
       const texts = await Promise.all(urls.map(async (url) => (await fetch(url)).text()));
-      return ["item_wait", "attempt_duration"].map((name) => {
+      return ["job_wait", "attempt_duration"].map((name) => {
         const line = new RegExp(`^spillway_demand_${name}_seconds_count\\S* (\\d+)$`, "m");
         return texts.reduce((sum, text) => sum + Number(line.exec(text)?.[1] ?? 0), 0);
       });
@@ -207,7 +207,7 @@ describe("the command line", () => {
     expect(stderr).toMatch(message);
   });
 
-  test("explain shows a dead item with the application's error message and its attempts", () => {
+  test("explain shows a dead job with the application's error message and its attempts", () => {
     const bytes = Buffer.from("no image").toString("base64");
     const message = JSON.stringify({ image: bytes, width: 128 });
     const sent = runCli(["send", running.folder, "thumbnails", message, "--wait"]);

@@ -29,9 +29,9 @@ export function addPage(
   page: { readonly number?: number; readonly next?: string; readonly fence?: number } = {},
 ): ReturnType<typeof callBatch> {
   const all = typeof children === "number" ? Array<Child>(children).fill({}) : children;
-  const items = all.map(({ request, ...options }) => ({
+  const jobs = all.map(({ request, ...options }) => ({
     request,
     options: optionsMessage(options),
   }));
-  return callBatch(rig, { id, page: { ...page, items } });
+  return callBatch(rig, { id, page: { ...page, jobs } });
 }

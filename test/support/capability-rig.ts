@@ -13,7 +13,7 @@ import type {
   CapabilityEffect,
   CapabilityInput,
   CapabilityReply,
-  PulledItem,
+  PulledJob,
   Settlement,
 } from "../../sidecar/work/provider/capability-events.ts";
 import type { CapabilityOptions } from "../../sidecar/work/provider/capability-options.ts";
@@ -162,11 +162,11 @@ export class CapabilityRig {
     return undefined;
   }
 
-  /** The items that a pull returned. */
-  pulled(call: number): readonly PulledItem[] {
+  /** The jobs that a pull returned. */
+  pulled(call: number): readonly PulledJob[] {
     const reply = this.reply(call);
     if (reply?.kind !== "pulled") throw new Error(`not pulled: ${JSON.stringify(reply)}`);
-    return reply.items;
+    return reply.jobs;
   }
 
   snapshot(): ReturnType<CapabilityPool["snapshot"]> {
@@ -210,15 +210,15 @@ export class RigDemand {
   }
 
   deliver(...sequences: number[]): CapabilityEffect[] {
-    const items = sequences.map((sequence) => this.#delivery(sequence));
-    return this.send({ case: "deliver", value: { items } });
+    const jobs = sequences.map((sequence) => this.#delivery(sequence));
+    return this.send({ case: "deliver", value: { jobs } });
   }
 
-  /** Delivers item 1 with other fields than usual. */
+  /** Delivers job 1 with other fields than usual. */
   deliverWith(
     fields: Partial<Pick<Delivery, "traceparent" | "kind" | "batch">>,
   ): CapabilityEffect[] {
-    return this.send({ case: "deliver", value: { items: [{ ...this.#delivery(1), ...fields }] } });
+    return this.send({ case: "deliver", value: { jobs: [{ ...this.#delivery(1), ...fields }] } });
   }
 
   settled(

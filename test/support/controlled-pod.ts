@@ -88,11 +88,11 @@ export class ControlledPod {
     return socketCall(this.#file("app.sock"), call);
   }
 
-  /** Adds an item to the demand `echo`. @returns its ticket. */
+  /** Adds a job to the demand `echo`. @returns its ticket. */
   async add(size: number): Promise<string> {
     const response = await this.call({
       method: "POST",
-      path: "/v1/demands/echo/items",
+      path: "/v1/demands/echo/jobs",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ size }),
     });
@@ -100,7 +100,7 @@ export class ControlledPod {
     return (JSON.parse(response.text) as { ticket: string }).ticket;
   }
 
-  /** Takes one item of the capability `echo` and completes it with its size doubled. */
+  /** Takes one job of the capability `echo` and completes it with its size doubled. */
   async work(): Promise<void> {
     const pulled = await this.call({
       method: "POST",
@@ -108,23 +108,23 @@ export class ControlledPod {
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ max: 1, wait: "10s" }),
     });
-    const { items } = JSON.parse(pulled.text) as {
-      items: { lease: string; request: { size: number } }[];
+    const { jobs } = JSON.parse(pulled.text) as {
+      jobs: { lease: string; request: { size: number } }[];
     };
-    const [item] = items;
-    if (item === undefined) throw new Error(`nothing to pull: ${pulled.text}`);
+    const [job] = jobs;
+    if (job === undefined) throw new Error(`nothing to pull: ${pulled.text}`);
     const done = await this.call({
       method: "POST",
-      path: `/v1/leases/${item.lease}/complete`,
+      path: `/v1/leases/${job.lease}/complete`,
       headers: { "content-type": "application/json" },
-      body: JSON.stringify({ size: item.request.size * 2 }),
+      body: JSON.stringify({ size: job.request.size * 2 }),
     });
     if (done.status >= 300) throw new Error(done.text);
   }
 
-  /** Waits for the result of an item. */
+  /** Waits for the result of a job. */
   async result(ticket: string): Promise<unknown> {
-    const response = await this.call({ path: `/v1/items/${ticket}?wait=10s` });
+    const response = await this.call({ path: `/v1/jobs/${ticket}?wait=10s` });
     return (JSON.parse(response.text) as { outcome?: { result?: unknown } }).outcome?.result;
   }
 

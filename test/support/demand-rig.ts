@@ -12,7 +12,7 @@ import {
   ToDemandSchema,
   type ToProvider,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { ItemFilter } from "../../sidecar/work/items/item-filter.ts";
+import type { JobFilter } from "../../sidecar/work/jobs/job-filter.ts";
 import type {
   Bulk,
   BulkSlice,
@@ -22,7 +22,7 @@ import type {
   WorkPeer,
 } from "../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
-import type { ItemInfo } from "../../sidecar/work/core/item.ts";
+import type { JobInfo } from "../../sidecar/work/core/job.ts";
 import { chargeOf, noCharge } from "../../sidecar/work/core/memory-charge.ts";
 import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/work/core/ports.ts";
 import { Tickets } from "../../sidecar/work/core/ticket.ts";
@@ -140,7 +140,7 @@ export class DemandRig {
     return effects;
   }
 
-  /** Adds an item. @returns the reply, or undefined while the add waits for capacity. */
+  /** Adds a job. @returns the reply, or undefined while the add waits for capacity. */
   tryAdd(
     options: TestAdd = {},
     request: Uint8Array = new Uint8Array([1]),
@@ -150,7 +150,7 @@ export class DemandRig {
     return replyIn(effects, this.#call);
   }
 
-  /** Adds an item that must be accepted. @returns its sequence. */
+  /** Adds a job that must be accepted. @returns its sequence. */
   add(options: TestAdd = {}, request?: Uint8Array): number {
     const reply = this.tryAdd(options, request);
     if (reply?.kind !== "added") throw new Error(`not added: ${JSON.stringify(reply)}`);
@@ -177,19 +177,19 @@ export class DemandRig {
   }
 
   /** Handles one slice of a bulk call, which must not be refused. */
-  bulk(action: Bulk["action"], filter: ItemFilter = {}, rest: Partial<Bulk> = {}): BulkSlice {
+  bulk(action: Bulk["action"], filter: JobFilter = {}, rest: Partial<Bulk> = {}): BulkSlice {
     const reply = this.call({ type: "bulk", bulk: { action, filter, ...rest } });
     if (reply?.kind !== "slice") throw new Error(`no slice: ${JSON.stringify(reply)}`);
     return reply.slice;
   }
 
-  /** All items that match a filter. */
-  list(filter: ItemFilter = {}): readonly ItemInfo[] {
-    return this.queue.list(filter, { limit: Infinity, after: 0 }, this.nowMs).items;
+  /** All jobs that match a filter. */
+  list(filter: JobFilter = {}): readonly JobInfo[] {
+    return this.queue.list(filter, { limit: Infinity, after: 0 }, this.nowMs).jobs;
   }
 
-  /** The sequences of those items. */
-  sequences(filter: ItemFilter = {}): number[] {
+  /** The sequences of those jobs. */
+  sequences(filter: JobFilter = {}): number[] {
     return this.list(filter).map(({ sequence }) => sequence);
   }
 
@@ -198,10 +198,10 @@ export class DemandRig {
     return this.#call;
   }
 
-  item(sequence: number): ItemInfo {
-    const item = this.queue.item(sequence);
-    if (item === undefined) throw new Error(`item ${String(sequence)} is not there`);
-    return item;
+  job(sequence: number): JobInfo {
+    const job = this.queue.job(sequence);
+    if (job === undefined) throw new Error(`job ${String(sequence)} is not there`);
+    return job;
   }
 
   /** Opens a channel without sending Hello. */
@@ -278,9 +278,9 @@ export class RigProvider {
     return sentTo(this.#rig.effects, this.channel);
   }
 
-  /** Items that were delivered to it since the start. */
+  /** Jobs that were delivered to it since the start. */
   deliveries(): Delivery[] {
-    return this.received().flatMap((kind) => (kind.case === "deliver" ? kind.value.items : []));
+    return this.received().flatMap((kind) => (kind.case === "deliver" ? kind.value.jobs : []));
   }
 
   /** The lease of the last delivery. */
@@ -327,7 +327,7 @@ export class RigProvider {
     return settledIn(this.send({ case: "release", value: { lease, reason: "" } }), this.channel);
   }
 
-  /** Gives the item of the last delivery back. */
+  /** Gives the job of the last delivery back. */
   sleep(delayMs: number, cause: ReleaseCause = ReleaseCause.SLEEP): RigSettled {
     const value = { lease: this.lease(), delayMs, cause };
     return settledIn(this.send({ case: "release", value }), this.channel);

@@ -1,6 +1,6 @@
 /**
- * Workers whose program dies, or blocks its event loop, with each item:
- * `node failing-work.ts HOW MULTICAST_PORT`. It prints what became of the one item, as JSON. HOW is
+ * Workers whose program dies, or blocks its event loop, with each job:
+ * `node failing-work.ts HOW MULTICAST_PORT`. It prints what became of the one job, as JSON. HOW is
  * `dies` or `blocks`.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -16,10 +16,10 @@ CML.Config.setMulticast("239.255.77.61", { port: Number(port), interfaces: ["127
 CML.Config.onWarning(() => undefined);
 
 if (role === "worker") {
-  new Capability(contract, (item) => {
+  new Capability(contract, (job) => {
     if (how === "dies") process.exit(1);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2.5 * lease.durationMs);
-    return item;
+    return job;
   });
 } else {
   const demand = new Demand({ ...contract, lease, retry: { maxAttempts: 3 } });

@@ -12,7 +12,7 @@ import { temporaryFolder } from "./temporary-folder.ts";
 
 const podsPath = "/api/v1/namespaces/shop/pods";
 
-/** The operator has stored 7 waiting items for each Demand, and each sidecar reports 3. */
+/** The operator has stored 7 waiting jobs for each Demand, and each sidecar reports 3. */
 export async function fakeNamespace(user: object = { token: "t" }) {
   const [api, kubelet] = [await FakeApiServer.start(), await FakeKubelet.start()];
   api.onUpgrade((request, socket, head) => kubelet.upgrade(request, socket, head));
@@ -43,7 +43,7 @@ export async function fakeNamespace(user: object = { token: "t" }) {
         observedGeneration: 1,
       };
       const conditions = [{ ...ready, lastTransitionTime: "2026-01-01T00:00:00Z" }];
-      it.status = { conditions, items: { ready: 7 } };
+      it.status = { conditions, jobs: { ready: 7 } };
     });
     api.put("/apis/spillway.dev/v1alpha1/namespaces/shop/demands", manifest);
   };

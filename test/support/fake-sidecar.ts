@@ -78,7 +78,7 @@ function responseTo(method: string, url: string): [number, Json] {
     case "POST /v1/drain":
       recordEvent(`drain ${config.nodeId}`);
       return [200, { drained: true }];
-    case "GET /v1/items/t-1/explain": {
+    case "GET /v1/jobs/t-1/explain": {
       const reason = { code: "NO_PROVIDER", message: "no provider is connected", facts: {} };
       return [200, { state: "ready", reasons: [reason] }];
     }
@@ -86,7 +86,7 @@ function responseTo(method: string, url: string): [number, Json] {
       return [200, { token: "1.token", expiresInSeconds: 900 }];
     case "POST /v1/demands/thumbnails/redrive":
       return [200, { changed: 2, skipped: 0, isFull: false }];
-    case "POST /v1/demands/thumbnails/items":
+    case "POST /v1/demands/thumbnails/jobs":
       return [202, { ticket: "t-1", state: "ready" }];
     default:
       return [404, { code: "UNKNOWN_ROUTE", detail: `${method} ${url} is not here.` }];

@@ -3,7 +3,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Add,
   type Call,
-  type ItemSchema,
+  type JobSchema,
   type OutcomeSchema,
   type ProduceCommand,
   type ProduceEvent,
@@ -127,16 +127,16 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
     this.listener?.onEvent(create(WorkEventSchema, { kind }));
   }
 
-  /** Sends an item as soon as there is credit. @returns its delivery. */
+  /** Sends a job as soon as there is credit. @returns its delivery. */
   async deliver(
     request: Uint8Array,
-    fields: Pick<MessageInitShape<typeof ItemSchema>, "checkpoint" | "batch" | "run"> = {},
+    fields: Pick<MessageInitShape<typeof JobSchema>, "checkpoint" | "batch" | "run"> = {},
   ): Promise<bigint> {
     while (this.credit === 0) await new Promise(setImmediate);
     this.credit -= 1;
     const delivery = ++this.#lastDelivery;
     const value = { delivery, ticket: `t${delivery}`, attempt: 1, request, ...fields };
-    this.send({ case: "item", value });
+    this.send({ case: "job", value });
     return delivery;
   }
 

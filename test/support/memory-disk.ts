@@ -1,5 +1,5 @@
 /** A write-ahead log in memory, which outlives the nodes that use it. */
-import type { ChangedItems, QueueStore } from "../../sidecar/work/host/host-components.ts";
+import type { ChangedJobs, QueueStore } from "../../sidecar/work/host/host-components.ts";
 
 type Entry = { readonly key: string; readonly bytes: Uint8Array; readonly writtenAtMs: number };
 
@@ -19,10 +19,10 @@ export class MemoryDisk implements QueueStore {
     return this.#queues.get(queue)?.values() ?? [];
   }
 
-  async write(queue: string, { items, isSnapshot }: ChangedItems, writtenAtMs: number) {
+  async write(queue: string, { jobs, isSnapshot }: ChangedJobs, writtenAtMs: number) {
     await this.beforeWrite();
     const entries = new Map(isSnapshot ? [] : this.#queues.get(queue));
-    for (const { key, bytes } of items) {
+    for (const { key, bytes } of jobs) {
       if (bytes === undefined) entries.delete(key);
       else entries.set(key, { key, bytes, writtenAtMs });
     }

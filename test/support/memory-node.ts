@@ -4,7 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { type Batch, BatchSchema } from "../../proto/gen/spillway/app/v1/work_pb.ts";
-import { noItems, totalOf } from "../../sidecar/work/items/kinds.ts";
+import { noJobs, totalOf } from "../../sidecar/work/jobs/kinds.ts";
 import type { NodeService } from "../../sidecar/node/ports.ts";
 import type { Result, ProblemCode, Refusal } from "../../sidecar/refusals/refusal.ts";
 import type { PeerView } from "../../sidecar/peers/peer-view.ts";
@@ -15,17 +15,17 @@ import type {
   CapabilityView,
   Bulk,
   BulkResult,
-  ItemFilter,
+  JobFilter,
   ExplanationView,
-  ItemsPage,
-  ItemsQuery,
-  ItemState,
-  ItemInfo,
+  JobsPage,
+  JobsQuery,
+  JobState,
+  JobInfo,
   Settlement,
   OutcomeEvent,
   Outcome,
   LeaseListener,
-  PulledItem,
+  PulledJob,
   Unsubscribe,
   SettlementResult,
   WorkService,
@@ -36,13 +36,13 @@ import { MemorySessions } from "./memory-sessions.ts";
 import type { Call, CallResult } from "../../sidecar/work/service/calls.ts";
 import { readQuery, sliceMessage } from "../../sidecar/work/wire/call-messages.ts";
 
-/** Mutable half of an item. */
-interface Item {
+/** Mutable half of a job. */
+interface Job {
   readonly ticket: string;
   readonly sequence: number;
   readonly request: Uint8Array;
   readonly options: AddOptions & LocalCaller;
-  state: ItemState;
+  state: JobState;
   acquired: number;
   failed: number;
   lease: string | undefined;
@@ -69,7 +69,7 @@ export class MemoryNode implements NodeService, WorkService {
   readonly work: WorkService = this;
   readonly sessions = new MemorySessions();
   ready = true;
-  maxItems = 10_000;
+  maxJobs = 10_000;
   /** The concurrency limit. A lease that has ended holds its slot until it is settled. */
   slots = Infinity;
   /** Overflow `wait` instead of `refuse`. */
@@ -80,8 +80,8 @@ export class MemoryNode implements NodeService, WorkService {
   readonly settled: { readonly lease: string; readonly verb: Settlement }[] = [];
   /** Every call of `bulk`, in order. */
   readonly bulks: Bulk[] = [];
-  /** The most items that one call of `bulk` looks at. */
-  sliceItems = 1_000;
+  /** The most jobs that one call of `bulk` looks at. */
+  sliceJobs = 1_000;
   isPaused = false;
   readonly batches = new Map<string, Batch>();
   /** Presences that are open. */
@@ -92,8 +92,8 @@ export class MemoryNode implements NodeService, WorkService {
   /** Pulls that wait now. */
   waitingPulls = 0;
   readonly #options: MemoryNodeOptions;
-  readonly #items = new Map<string, Item>();
-  readonly #byKey = new Map<string, Item>();
+  readonly #jobs = new Map<string, Job>();
+  readonly #byKey = new Map<string, Job>();
   readonly #listeners = new Set<(event: OutcomeEvent) => void>();
   readonly #leaseListeners = new Map<string, Set<LeaseListener>>();
   readonly #occupied = new Set<string>();
@@ -118,8 +118,8 @@ export class MemoryNode implements NodeService, WorkService {
 
   demands(): readonly DemandReport[] {
     const { demand, request, response } = this.#options;
-    const counts = noItems();
-    for (const item of this.#items.values()) counts[item.state] += 1;
+    const counts = noJobs();
+    for (const job of this.#jobs.values()) counts[job.state] += 1;
     return [
       {
         name: demand,
@@ -152,7 +152,7 @@ export class MemoryNode implements NodeService, WorkService {
     request: Uint8Array,
     options: AddOptions,
     { signal, ...caller }: LocalCaller = {},
-  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>> {
+  ): Promise<Result<{ readonly ticket: string; readonly state: JobState }>> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
     const origin = caller.origin && `${caller.origin.producerId}/${caller.origin.number}`;
     const known = this.#byKey.get(options.idempotencyKey ?? origin ?? "");
@@ -161,15 +161,15 @@ export class MemoryNode implements NodeService, WorkService {
         ? { ok: true, value: { ticket: known.ticket, state: known.state } }
         : refuse("IDEMPOTENCY_CONFLICT");
     }
-    while (this.#pending() >= this.maxItems) {
+    while (this.#pending() >= this.maxJobs) {
       if (!this.waitsWhenFull || signal?.aborted === true) {
-        return refuse("QUEUE_FULL", { retryAfterMs: 2_500, bound: this.maxItems });
+        return refuse("QUEUE_FULL", { retryAfterMs: 2_500, bound: this.maxJobs });
       }
       await this.#waitForChange(signal);
     }
     this.#sequence += 1;
     const ticket = `t${String(this.#sequence)}`;
-    const item: Item = {
+    const job: Job = {
       ticket,
       sequence: this.#sequence,
       request: new Uint8Array(request),
@@ -182,82 +182,78 @@ export class MemoryNode implements NodeService, WorkService {
       outcome: undefined,
       isDelayed: false,
     };
-    this.#items.set(ticket, item);
+    this.#jobs.set(ticket, job);
     const key = options.idempotencyKey ?? origin;
-    if (key !== undefined) this.#byKey.set(key, item);
+    if (key !== undefined) this.#byKey.set(key, job);
     this.#notifyChange();
-    return { ok: true, value: { ticket, state: item.state } };
+    return { ok: true, value: { ticket, state: job.state } };
   }
 
-  async item(ticket: string): Promise<Result<ItemInfo>> {
+  async job(ticket: string): Promise<Result<JobInfo>> {
     const gone: ProblemCode | undefined =
       ticket === "lost" ? "QUEUE_LOST" : ticket === "far" ? "QUEUE_AWAY" : undefined;
-    const item = this.#items.get(ticket);
-    return item === undefined
+    const job = this.#jobs.get(ticket);
+    return job === undefined
       ? refuse(gone ?? "UNKNOWN_TICKET")
-      : { ok: true, value: this.#view(item) };
+      : { ok: true, value: this.#view(job) };
   }
 
   unwatch(): void {}
 
   watch(ticket: string): boolean {
-    return this.#items.has(ticket);
+    return this.#jobs.has(ticket);
   }
 
   addsMayWait(): boolean {
     return this.waitsWhenFull;
   }
 
-  async items(demand: string, query: ItemsQuery): Promise<Result<ItemsPage>> {
+  async jobs(demand: string, query: JobsQuery): Promise<Result<JobsPage>> {
     const { limit, filter, cursor = "0" } = query;
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
     if (!/^\d+$/.test(cursor)) return refuse("INVALID_ARGUMENT");
     const found = this.#matching(filter, Number(cursor));
-    const items = found.slice(0, limit).map((item) => this.#view(item));
-    return { ok: true, value: { items, more: found.length > limit } };
+    const jobs = found.slice(0, limit).map((job) => this.#view(job));
+    return { ok: true, value: { jobs, more: found.length > limit } };
   }
 
   async explain(ticket: string): Promise<Result<ExplanationView>> {
-    const found = await this.item(ticket);
+    const found = await this.job(ticket);
     if (!found.ok) return found;
     const reasons = [{ code: "NO_PROVIDER", message: "no provider", facts: {} }] as const;
     return { ok: true, value: { state: found.value.state, nodeId: "web-0", reasons } };
   }
 
-  async waitForItem(
-    ticket: string,
-    waitMs: number,
-    signal?: AbortSignal,
-  ): Promise<Result<ItemInfo>> {
+  async waitForJob(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<JobInfo>> {
     const limit = AbortSignal.any([AbortSignal.timeout(waitMs), ...(signal ? [signal] : [])]);
-    while (this.#items.has(ticket) && !limit.aborted) {
-      if (this.#items.get(ticket)?.outcome !== undefined) break;
+    while (this.#jobs.has(ticket) && !limit.aborted) {
+      if (this.#jobs.get(ticket)?.outcome !== undefined) break;
       await this.#waitForChange(limit);
     }
-    return this.item(ticket);
+    return this.job(ticket);
   }
 
-  async cancel(ticket: string): Promise<Result<ItemInfo>> {
-    const item = this.#items.get(ticket);
-    if (item === undefined) return this.item(ticket);
-    if (item.state === "done" || item.state === "dead") return refuse("ALREADY_ENDED");
-    if (item.state !== "cancelled") {
-      this.endLease(item.lease ?? "", "cancelled by the producer");
+  async cancel(ticket: string): Promise<Result<JobInfo>> {
+    const job = this.#jobs.get(ticket);
+    if (job === undefined) return this.job(ticket);
+    if (job.state === "done" || job.state === "dead") return refuse("ALREADY_ENDED");
+    if (job.state !== "cancelled") {
+      this.endLease(job.lease ?? "", "cancelled by the producer");
       const system = { code: "CANCELLED", message: "cancelled" };
-      this.#end(item, "cancelled", { run: 1, kind: "system", system });
+      this.#end(job, "cancelled", { run: 1, kind: "system", system });
     }
-    return { ok: true, value: this.#view(item) };
+    return { ok: true, value: this.#view(job) };
   }
 
-  async redrive(ticket: string, restart = false): Promise<Result<ItemInfo>> {
-    const item = this.#items.get(ticket);
-    if (item === undefined) return this.item(ticket);
-    if (item.state !== "dead") return refuse("INVALID_ARGUMENT");
-    if (restart) [item.checkpoint, item.generation] = [undefined, (item.generation ?? 0) + 1];
-    item.outcome = undefined;
-    item.failed = 0;
-    this.#requeue(item);
-    return this.item(ticket);
+  async redrive(ticket: string, restart = false): Promise<Result<JobInfo>> {
+    const job = this.#jobs.get(ticket);
+    if (job === undefined) return this.job(ticket);
+    if (job.state !== "dead") return refuse("INVALID_ARGUMENT");
+    if (restart) [job.checkpoint, job.generation] = [undefined, (job.generation ?? 0) + 1];
+    job.outcome = undefined;
+    job.failed = 0;
+    this.#requeue(job);
+    return this.job(ticket);
   }
 
   async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
@@ -265,10 +261,10 @@ export class MemoryNode implements NodeService, WorkService {
     this.bulks.push(bulk);
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
     const found = this.#matching(filter, Number(cursor));
-    const counts = noItems();
+    const counts = noJobs();
     let last = cursor;
     for (const [index, { ticket, sequence, state, outcome }] of found.entries()) {
-      if (index === this.sliceItems || totalOf(counts) === limit) {
+      if (index === this.sliceJobs || totalOf(counts) === limit) {
         return { ok: true, value: { counts, skipped: 0, isFull: false, next: last } };
       }
       last = String(sequence);
@@ -276,7 +272,7 @@ export class MemoryNode implements NodeService, WorkService {
       counts[state] += 1;
       if (action === "cancel") await this.cancel(ticket);
       if (action === "redrive") await this.redrive(ticket, bulk.restart);
-      if (action === "discard") this.#items.delete(ticket);
+      if (action === "discard") this.#jobs.delete(ticket);
     }
     return { ok: true, value: { counts, skipped: 0, isFull: false } };
   }
@@ -290,18 +286,18 @@ export class MemoryNode implements NodeService, WorkService {
       result.ok ? { ...result, case: name } : result;
     switch (call.case) {
       case "lookup":
-        if (waitMs === 0) return named("item", await this.item(call.value));
-        return named("item", await this.waitForItem(call.value, waitMs, signal));
+        if (waitMs === 0) return named("job", await this.job(call.value));
+        return named("job", await this.waitForJob(call.value, waitMs, signal));
       case "explain":
         return named("explained", await this.explain(call.value));
       case "cancel":
-        return named("item", await this.cancel(call.value));
+        return named("job", await this.cancel(call.value));
       case "redrive":
       case "restart":
-        return named("item", await this.redrive(call.value, call.case === "restart"));
+        return named("job", await this.redrive(call.value, call.case === "restart"));
       case "list": {
         const query = readQuery(call.value);
-        return query.ok ? named("page", await this.items(demand, query.value)) : query;
+        return query.ok ? named("page", await this.jobs(demand, query.value)) : query;
       }
       case "bulk": {
         // The tickets of this fake would not pass `readBulk`.
@@ -354,7 +350,7 @@ export class MemoryNode implements NodeService, WorkService {
     capability: string,
     options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
     signal?: AbortSignal,
-  ): Promise<Result<readonly PulledItem[]>> {
+  ): Promise<Result<readonly PulledJob[]>> {
     if (capability !== this.#options.capability) return refuse("UNKNOWN_CAPABILITY");
     if (options.presence !== undefined && !this.presences.has(options.presence)) {
       return refuse("UNKNOWN_PRESENCE");
@@ -369,7 +365,7 @@ export class MemoryNode implements NodeService, WorkService {
       ok: true,
       value: this.#grantable()
         .slice(0, options.max)
-        .map((item) => this.#grant(item)),
+        .map((job) => this.#grant(job)),
     };
   }
 
@@ -378,50 +374,50 @@ export class MemoryNode implements NodeService, WorkService {
   }
 
   checkpointOf(lease: string): Result<Uint8Array | undefined> {
-    const item = this.#ofLease(lease);
-    if (item === undefined) return refuse("UNKNOWN_LEASE");
-    return item.lease === lease ? { ok: true, value: item.checkpoint } : refuse("STALE_LEASE");
+    const job = this.#ofLease(lease);
+    if (job === undefined) return refuse("UNKNOWN_LEASE");
+    return job.lease === lease ? { ok: true, value: job.checkpoint } : refuse("STALE_LEASE");
   }
 
   async settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     this.settled.push({ lease, verb: settlement });
-    const item = this.#ofLease(lease);
-    if (item === undefined) return refuse("UNKNOWN_LEASE");
-    if (settlement.kind === "heartbeat" && item.lease === lease && item.state === "cancelled") {
+    const job = this.#ofLease(lease);
+    if (job === undefined) return refuse("UNKNOWN_LEASE");
+    if (settlement.kind === "heartbeat" && job.lease === lease && job.state === "cancelled") {
       return { ok: true, value: { state: "cancelled", cancelled: true } };
     }
     const goesOn = settlement.kind === "heartbeat" || settlement.kind === "save";
     if (!goesOn && this.#occupied.delete(lease)) this.#notifyChange();
-    if (item.lease !== lease || item.state !== "leased") return refuse("STALE_LEASE");
+    if (job.lease !== lease || job.state !== "leased") return refuse("STALE_LEASE");
     switch (settlement.kind) {
       case "complete":
-        this.#end(item, "done", { run: 1, kind: "result", result: settlement.result });
+        this.#end(job, "done", { run: 1, kind: "result", result: settlement.result });
         break;
       case "fail":
-        item.failed += 1;
-        if (settlement.error.retryable) this.#requeue(item);
-        else this.#end(item, "dead", { run: 1, kind: "error", error: settlement.error });
+        job.failed += 1;
+        if (settlement.error.retryable) this.#requeue(job);
+        else this.#end(job, "dead", { run: 1, kind: "error", error: settlement.error });
         break;
       case "reject":
-        item.failed += 1;
-        this.#end(item, "dead", { run: 1, kind: "error", error: settlement.error });
+        job.failed += 1;
+        this.#end(job, "dead", { run: 1, kind: "error", error: settlement.error });
         break;
       case "release":
-        item.isDelayed = (settlement.delayMs ?? 0) > 0;
+        job.isDelayed = (settlement.delayMs ?? 0) > 0;
         setTimeout(() => {
-          item.isDelayed = false;
+          job.isDelayed = false;
           this.#notifyChange();
         }, settlement.delayMs).unref();
-        this.#requeue(item);
+        this.#requeue(job);
         break;
       case "save":
-        item.checkpoint = settlement.checkpoint;
+        job.checkpoint = settlement.checkpoint;
         break;
       case "heartbeat":
-        item.progress = settlement.progress ?? item.progress;
+        job.progress = settlement.progress ?? job.progress;
         break;
     }
-    return { ok: true, value: { state: item.state, cancelled: false } };
+    return { ok: true, value: { state: job.state, cancelled: false } };
   }
 
   openPresence(capability: string): Result<{ readonly id: string; readonly close: () => void }> {
@@ -484,85 +480,85 @@ export class MemoryNode implements NodeService, WorkService {
     return this.#contract;
   }
 
-  /** Options of the item, as `add` got them. */
-  optionsOf(ticket: string): Item["options"] | undefined {
-    return this.#items.get(ticket)?.options;
+  /** Options of the job, as `add` got them. */
+  optionsOf(ticket: string): Job["options"] | undefined {
+    return this.#jobs.get(ticket)?.options;
   }
 
   /** It knows only the state, the kind and the tickets of a filter. */
-  #matching({ state, kind, tickets }: ItemFilter, after: number): Item[] {
-    return [...this.#items.values()].filter(
-      (item) =>
-        item.sequence > after &&
-        item.state === (state ?? item.state) &&
-        item.options.kind === (kind ?? item.options.kind) &&
-        tickets?.includes(item.ticket) !== false,
+  #matching({ state, kind, tickets }: JobFilter, after: number): Job[] {
+    return [...this.#jobs.values()].filter(
+      (job) =>
+        job.sequence > after &&
+        job.state === (state ?? job.state) &&
+        job.options.kind === (kind ?? job.options.kind) &&
+        tickets?.includes(job.ticket) !== false,
     );
   }
 
   #pending(): number {
-    return [...this.#items.values()].filter((item) => item.outcome === undefined).length;
+    return [...this.#jobs.values()].filter((job) => job.outcome === undefined).length;
   }
 
-  #grantable(): Item[] {
+  #grantable(): Job[] {
     const free = Math.max(0, this.slots - this.#occupied.size);
-    return [...this.#items.values()]
+    return [...this.#jobs.values()]
       .filter(({ state, isDelayed }) => state === "ready" && !isDelayed)
       .slice(0, free);
   }
 
-  #ofLease(lease: string): Item | undefined {
-    return this.#items.get(lease.split("-")[0] ?? "");
+  #ofLease(lease: string): Job | undefined {
+    return this.#jobs.get(lease.split("-")[0] ?? "");
   }
 
-  #grant(item: Item): PulledItem {
-    item.state = "leased";
-    item.acquired += 1;
-    item.lease = `${item.ticket}-${String(item.acquired)}`;
-    this.#occupied.add(item.lease);
-    const { deadlineMs, traceparent, kind } = item.options;
+  #grant(job: Job): PulledJob {
+    job.state = "leased";
+    job.acquired += 1;
+    job.lease = `${job.ticket}-${String(job.acquired)}`;
+    this.#occupied.add(job.lease);
+    const { deadlineMs, traceparent, kind } = job.options;
     return {
-      ticket: item.ticket,
-      lease: item.lease,
-      attempt: item.failed + 1,
-      request: item.request,
+      ticket: job.ticket,
+      lease: job.lease,
+      attempt: job.failed + 1,
+      request: job.request,
       kind,
-      checkpoint: item.checkpoint,
-      generation: item.generation,
+      checkpoint: job.checkpoint,
+      generation: job.generation,
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
       ...(traceparent === undefined ? {} : { traceparent }),
     };
   }
 
-  #requeue(item: Item): void {
-    item.state = "ready";
-    item.lease = undefined;
+  #requeue(job: Job): void {
+    job.state = "ready";
+    job.lease = undefined;
     this.#notifyChange();
   }
 
-  #end(item: Item, state: ItemState, outcome: Outcome): void {
-    item.state = state;
-    item.outcome = outcome;
-    for (const listener of this.#listeners) listener({ item: this.#view(item) });
+  #end(job: Job, state: JobState, outcome: Outcome): void {
+    job.state = state;
+    job.outcome = outcome;
+    for (const listener of this.#listeners) listener({ job: this.#view(job) });
     this.#notifyChange();
   }
 
-  #view(item: Item): ItemInfo {
+  #view(job: Job): JobInfo {
     return {
-      ticket: item.ticket,
+      ticket: job.ticket,
       demand: this.#options.demand,
-      state: item.state,
-      sequence: item.sequence,
-      kind: item.options.kind,
-      acquired: item.acquired,
-      failed: item.failed,
-      priority: item.options.priority ?? 4,
+      state: job.state,
+      sequence: job.sequence,
+      kind: job.options.kind,
+      acquired: job.acquired,
+      failed: job.failed,
+      priority: job.options.priority ?? 4,
       createdAtMs: 0,
-      ...(item.acquired === 0 ? {} : { provider: "worker-0" }),
-      ...(item.state === "leased" &&
-        item.progress !== undefined && { progress: { text: item.progress, reportedAtMs: 0 } }),
-      ...(item.outcome === undefined ? {} : { outcome: item.outcome }),
-      ...(item.state === "dead" && { request: item.request, lastAttempts: [] }),
+      ...(job.acquired === 0 ? {} : { provider: "worker-0" }),
+      ...(job.state === "leased" &&
+        job.progress !== undefined && { progress: { text: job.progress, reportedAtMs: 0 } }),
+      ...(job.outcome === undefined ? {} : { outcome: job.outcome }),
+      ...(job.state === "dead" && { request: job.request, lastAttempts: [] }),
     };
   }
 

@@ -5,7 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import { StaticPeerSchema } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import type { DemandSummary } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import { capabilitySettings, demandSettings } from "../../resources/settings/index.ts";
-import type { AddOptions, PulledItem } from "../../sidecar/work/service/work-service.ts";
+import type { AddOptions, PulledJob } from "../../sidecar/work/service/work-service.ts";
 import type { Incompatible } from "../../sidecar/node/index.ts";
 import type { QueueStore } from "../../sidecar/work/host/host-components.ts";
 import { Neighbourhood } from "../../sidecar/peers/neighbourhood.ts";
@@ -58,7 +58,7 @@ export interface ClusterNodeSpec {
     readonly paused?: boolean;
     readonly isStandby?: boolean;
     /** How many outcomes are retained. */
-    readonly retainedItems?: number;
+    readonly retainedJobs?: number;
     readonly durability?: "replicated" | "disk" | "memory";
     /** Further settings. */
     readonly more?: object;
@@ -117,11 +117,11 @@ function resourcesOf({ demands = [], capabilities = [] }: ClusterNodeSpec): Work
   });
   return {
     demands: demands.map((it) => {
-      const { name, maxProviders, paused, retainedItems, durability } = it;
+      const { name, maxProviders, paused, retainedJobs, durability } = it;
       const written = {
         maxProviders,
         paused,
-        retention: { maxItems: retainedItems },
+        retention: { maxJobs: retainedJobs },
         ...(durability && { queue: { durability } }),
         ...it.more,
       };
@@ -241,25 +241,25 @@ export class NodeCluster {
     return 1_800_000_000_000 + this.time.nowMs();
   }
 
-  /** Adds an item. @param item its request, else empty, and options. @returns its ticket. */
+  /** Adds a job. @param job its request, else empty, and options. @returns its ticket. */
   async add(
     producer: ClusterNode,
     demand: string,
-    item: AddOptions & { readonly request?: Uint8Array } = {},
+    job: AddOptions & { readonly request?: Uint8Array } = {},
   ): Promise<string> {
-    const { request = new Uint8Array(), ...options } = item;
+    const { request = new Uint8Array(), ...options } = job;
     const added = await producer.work.add(demand, request, options);
     if (!added.ok) throw new Error(`${added.refusal.code}: ${added.refusal.detail}`);
     return added.value.ticket;
   }
 
-  /** Pulls one item within 5 s of fake time; fails when none comes. */
-  async pull(provider: ClusterNode, capability: string, presence?: string): Promise<PulledItem> {
+  /** Pulls one job within 5 s of fake time; fails when none comes. */
+  async pull(provider: ClusterNode, capability: string, presence?: string): Promise<PulledJob> {
     const options = { max: 1, waitMs: 5_000, ...(presence === undefined ? {} : { presence }) };
     const pulled = await this.after(provider.node.capabilities.pull(capability, options), 5_100);
-    const [item] = pulled.ok ? pulled.value : [];
-    if (item === undefined) throw new Error(`nothing was pulled: ${JSON.stringify(pulled)}`);
-    return item;
+    const [job] = pulled.ok ? pulled.value : [];
+    if (job === undefined) throw new Error(`nothing was pulled: ${JSON.stringify(pulled)}`);
+    return job;
   }
 
   /** Lets time pass until the promise settles. */

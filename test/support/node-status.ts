@@ -6,20 +6,20 @@ import {
 import type { TierState } from "../../sidecar/sessions/tier-state.ts";
 import type { CapabilitySnapshot, DemandStatus, NodeStatus } from "../../sidecar/node/ports.ts";
 
-const noItems = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+const noJobs = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 
-/** A demand `jobs` with these items. It has only the fields that reports read. */
+/** A demand `jobs` with these jobs. It has only the fields that reports read. */
 export function demandStatus(
   counts: Partial<DemandStatus["counts"]> = {},
   connectedProviders: readonly string[] = [],
 ): DemandStatus {
   const reported: Partial<DemandStatus> = {
     name: "jobs",
-    counts: { ...noItems, ...counts },
-    blockedItems: 0,
+    counts: { ...noJobs, ...counts },
+    blockedJobs: 0,
     oldestReadySeconds: 0,
     providers: connectedProviders.map((id) => ({ id, leased: 0, credit: 0 })),
-    unsavedItems: 0,
+    unsavedJobs: 0,
     pendingBytes: 0,
     isOnDisk: false,
   };

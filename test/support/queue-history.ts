@@ -20,9 +20,9 @@ export interface AddLine {
 export interface LeaseLine {
   readonly what: "lease";
   readonly ticket: string;
-  /** The idempotency key, `schedule`, or empty if the item has none. */
+  /** The idempotency key, `schedule`, or empty if the job has none. */
   readonly key: string;
-  /** Empty if the item has none. */
+  /** Empty if the job has none. */
   readonly orderingKey: string;
   readonly fromMs: number;
   readonly validUntilMs: number;
@@ -58,13 +58,13 @@ export function historyOf(lines: readonly HistoryLine[]): History {
   };
 }
 
-export function lostItems({ adds, leases }: History): string[] {
+export function lostJobs({ adds, leases }: History): string[] {
   const worked = new Set(leases.filter(({ isWorked }) => isWorked).map(({ ticket }) => ticket));
   const lost = adds.filter(({ ticket }) => ticket !== undefined && !worked.has(ticket));
   return lost.map(({ key, pod }) => `${key} was acknowledged at ${pod}, and never done`);
 }
 
-/** Leases count too, because an add whose response was lost may have made a second item. */
+/** Leases count too, because an add whose response was lost may have made a second job. */
 export function keysWithTwoTickets({ adds, leases }: History): string[] {
   const uses = [...adds, ...leases].filter(
     (it) => it.ticket !== undefined && !["", "schedule"].includes(it.key),
@@ -75,12 +75,12 @@ export function keysWithTwoTickets({ adds, leases }: History): string[] {
   });
 }
 
-/** Of an ordering key, an item that was acknowledged before another's add began goes first. */
-export function itemsOutOfOrder({ adds, leases }: History): string[] {
+/** Of an ordering key, a job that was acknowledged before another's add began goes first. */
+export function jobsOutOfOrder({ adds, leases }: History): string[] {
   const addsByKey = Map.groupBy(adds, ({ key }) => key);
   const ordered = leases.filter(({ orderingKey }) => orderingKey !== "");
   return [...Map.groupBy(ordered, ({ orderingKey }) => orderingKey).values()].flatMap((group) => {
-    // Of the items that have started so far, the one whose add began last.
+    // Of the jobs that have started so far, the one whose add began last.
     let latest = { key: "", notBeforeMs: -Infinity };
     return [...new Set(group.map(({ key }) => key))].flatMap((key) => {
       const ofKey = addsByKey.get(key) ?? [];
@@ -139,7 +139,7 @@ export function excessGrants(
   return [];
 }
 
-/** It needs the leases of all items that the schedule has added until its last reading. */
+/** It needs the leases of all jobs that the schedule has added until its last reading. */
 export function scheduleViolations({ schedule, leases }: History): string[] {
   const [first, last] = [schedule[0], schedule.at(-1)];
   if (first === undefined || last === undefined || first.lastMs === last.lastMs) {
@@ -149,10 +149,10 @@ export function scheduleViolations({ schedule, leases }: History): string[] {
   const miscounted = schedule.filter(
     (it) => countOf(it) - countOf(first) !== (it.lastMs - first.lastMs) / minuteMs,
   );
-  const items = new Set(leases.filter(({ key }) => key === "schedule").map((it) => it.ticket)).size;
+  const jobs = new Set(leases.filter(({ key }) => key === "schedule").map((it) => it.ticket)).size;
   return [
     ...miscounted.map((it) => `the schedule counts ${countOf(it)} times until ${it.lastMs}`),
     ...(last.atMs - last.lastMs < minuteMs ? [] : [`the schedule stopped at ${last.lastMs}`]),
-    ...(items === last.added ? [] : [`the schedule counts ${last.added} items, and ${items} ran`]),
+    ...(jobs === last.added ? [] : [`the schedule counts ${last.added} jobs, and ${jobs} ran`]),
   ];
 }

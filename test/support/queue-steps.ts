@@ -1,11 +1,11 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
 import fc from "fast-check";
-import { itemCodec } from "../../proto/gen/codecs/queues-queues.ts";
+import { jobCodec } from "../../proto/gen/codecs/queues-queues.ts";
 import type { Delivery, Lease } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { nextCronEpochMs } from "../../runtime/calendar.ts";
 import type { DemandQueue, QueueNumbers } from "../../sidecar/work/queue/demand-queue.ts";
-import type { RestoredRecord } from "../../sidecar/work/items/state-records.ts";
-import type { ItemState } from "../../sidecar/work/core/item.ts";
+import type { RestoredRecord } from "../../sidecar/work/jobs/state-records.ts";
+import type { JobState } from "../../sidecar/work/core/job.ts";
 import { DemandRig, rigLease, type RigProvider } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 import type { AddOptions } from "../../sidecar/work/core/add-options.ts";
@@ -61,20 +61,20 @@ export function restoreQueue({ queue, nowMs }: DemandRig, to: DemandRig): Demand
   return to;
 }
 
-/** An item as its producer and its worker have seen it. */
-export interface SeenItem {
+/** A job as its producer and its worker have seen it. */
+export interface SeenJob {
   readonly ticket: string;
   readonly options: AddOptions;
   /** The request of each of its grants. */
   readonly granted: number[];
 }
 
-/** Plays steps. The worker has credit only during a `pull`, and for one item. */
+/** Plays steps. The worker has credit only during a `pull`, and for one job. */
 export class QueuePlayer {
   rig: DemandRig;
   worker: RigProvider;
   /** In the order of adding or redriving. */
-  readonly items = new Map<string, SeenItem>();
+  readonly jobs = new Map<string, SeenJob>();
   /** Each add, with the ticket that it got. Its request is its index. */
   readonly adds: { readonly options: AddOptions; readonly ticket: string | undefined }[] = [];
   readonly #options: PartialDemandOptions;
@@ -87,8 +87,8 @@ export class QueuePlayer {
     this.worker = this.rig.provider("worker-0");
   }
 
-  /** @returns the item that a `pull` got. */
-  play(step: Step): SeenItem | undefined {
+  /** @returns the job that a `pull` got. */
+  play(step: Step): SeenJob | undefined {
     if (step.is === "pull") return this.#pull();
     if (step.is === "add") this.#add(step.options);
     else if (step.is === "pass") this.rig.elapse(step.ms);
@@ -97,18 +97,18 @@ export class QueuePlayer {
     return undefined;
   }
 
-  inState(...states: ItemState[]): SeenItem[] {
-    return [...this.items.values()].filter((item) =>
-      states.some((state) => state === this.rig.queue.item(this.sequenceOf(item))?.state),
+  inState(...states: JobState[]): SeenJob[] {
+    return [...this.jobs.values()].filter((job) =>
+      states.some((state) => state === this.rig.queue.job(this.sequenceOf(job))?.state),
     );
   }
 
-  sequenceOf({ ticket }: SeenItem): number {
+  sequenceOf({ ticket }: SeenJob): number {
     return this.#sequences.get(ticket) ?? 0;
   }
 
-  leaseOf(item: SeenItem): Lease {
-    const sequence = BigInt(this.sequenceOf(item));
+  leaseOf(job: SeenJob): Lease {
+    const sequence = BigInt(this.sequenceOf(job));
     const { delivery = 0 } = this.rig.queue.record(Number(sequence), 0) ?? {};
     return { $typeName: "spillway.work.v1.Lease", sequence, delivery };
   }
@@ -117,18 +117,18 @@ export class QueuePlayer {
     const reply = this.rig.tryAdd(options, Uint8Array.of(this.adds.length));
     this.adds.push({ options, ticket: reply?.kind === "added" ? reply.ticket : undefined });
     if (reply?.kind !== "added" || !reply.created) return;
-    this.items.set(reply.ticket, { ticket: reply.ticket, options, granted: [] });
+    this.jobs.set(reply.ticket, { ticket: reply.ticket, options, granted: [] });
     this.#sequences.set(reply.ticket, reply.sequence);
   }
 
-  #pull(): SeenItem | undefined {
+  #pull(): SeenJob | undefined {
     this.rig.effects.length = 0;
     this.worker.credit(1);
     const [delivery] = this.worker.deliveries();
     if (delivery === undefined) this.worker.credit(-1);
-    const item = this.items.get(delivery?.ticket ?? "");
-    item?.granted.push(delivery?.request[0] ?? -1);
-    return item;
+    const job = this.jobs.get(delivery?.ticket ?? "");
+    job?.granted.push(delivery?.request[0] ?? -1);
+    return job;
   }
 
   #failOver(): void {
@@ -136,32 +136,32 @@ export class QueuePlayer {
     const self = { nodeId: "web-0", incarnation: this.#incarnation };
     this.rig = restoreQueue(this.rig, new DemandRig(this.#options, { self, queueId }));
     this.worker = this.rig.open("worker-0");
-    const held = this.inState("leased").map((item) => this.leaseOf(item));
+    const held = this.inState("leased").map((job) => this.leaseOf(job));
     this.worker.hello({ held, heldOfIncarnation: queueId });
   }
 
   #act(action: (typeof actions)[number], pick: number): void {
-    const open: ItemState[] = ["ready", "delayed", "leased"];
-    const states: ItemState[] =
+    const open: JobState[] = ["ready", "delayed", "leased"];
+    const states: JobState[] =
       action === "cancel" ? open : [action === "redrive" ? "dead" : "leased"];
     const candidates = this.inState(...states);
-    const item = candidates[pick % candidates.length];
-    if (item === undefined) return;
-    if (action === "cancel") this.rig.cancel(this.sequenceOf(item));
-    else if (action !== "redrive") this.worker[action](this.leaseOf(item));
-    else if (this.rig.redrive(this.sequenceOf(item))?.kind === "redriven") {
-      this.items.delete(item.ticket);
-      this.items.set(item.ticket, item);
+    const job = candidates[pick % candidates.length];
+    if (job === undefined) return;
+    if (action === "cancel") this.rig.cancel(this.sequenceOf(job));
+    else if (action !== "redrive") this.worker[action](this.leaseOf(job));
+    else if (this.rig.redrive(this.sequenceOf(job))?.kind === "redriven") {
+      this.jobs.delete(job.ticket);
+      this.jobs.set(job.ticket, job);
     }
   }
 }
 
-/** The ready items that no earlier open item with the same ordering key holds back. */
-export function unblockedItems(player: QueuePlayer): SeenItem[] {
+/** The ready jobs that no earlier open job with the same ordering key holds back. */
+export function unblockedJobs(player: QueuePlayer): SeenJob[] {
   const open = player.inState("ready", "delayed", "leased");
-  return player.inState("ready").filter((item) => {
-    const key = item.options.orderingKey;
-    return key === undefined || open.find(({ options }) => options.orderingKey === key) === item;
+  return player.inState("ready").filter((job) => {
+    const key = job.options.orderingKey;
+    return key === undefined || open.find(({ options }) => options.orderingKey === key) === job;
   });
 }
 
@@ -189,7 +189,7 @@ export class FailingOver {
     this.worker = this.rig.provider("worker-0");
   }
 
-  /** Grants and starts one item. @returns undefined if none is ready. */
+  /** Grants and starts one job. @returns undefined if none is ready. */
   take(): Delivery | undefined {
     this.rig.effects.length = 0;
     this.worker.credit(1);
@@ -204,7 +204,7 @@ export class FailingOver {
     const { queue, nowMs } = this.rig;
     const records = recordsOf(queue, nowMs).map((it) => ({
       ...it,
-      record: itemCodec.decode(itemCodec.encode(it.record)),
+      record: jobCodec.decode(jobCodec.encode(it.record)),
     }));
     const held = records.flatMap(({ sequence, record: { state, delivery } }) =>
       state === "leased" ? rigLease(sequence, delivery) : [],

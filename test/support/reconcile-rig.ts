@@ -80,16 +80,16 @@ export function pod(name: string, change: Partial<ObservedPod> = {}): ObservedPo
 /** The report of an empty queue. */
 export function queue(change: Partial<QueueReport> = {}): QueueReport {
   return {
-    items: items(),
-    blockedItems: 0,
+    jobs: jobs(),
+    blockedJobs: 0,
     providers: [],
     deficit: 0,
     ...change,
   };
 }
 
-/** Items by state, all 0 but for the given. */
-export function items(change: Partial<QueueReport["items"]> = {}): QueueReport["items"] {
+/** Jobs by state, all 0 but for the given. */
+export function jobs(change: Partial<QueueReport["jobs"]> = {}): QueueReport["jobs"] {
   const none = { ready: 0, delayed: 0, leased: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
   return { ...none, ...change };
 }

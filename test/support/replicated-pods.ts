@@ -96,7 +96,7 @@ export class ReplicatedPods {
     return (this.#worker ??= await this.cluster.start("worker", spec));
   }
 
-  /** Pulls one item, and settles it. @returns its ticket. */
+  /** Pulls one job, and settles it. @returns its ticket. */
   async work(settlement: Settlement = { kind: "complete", result: echoResult }): Promise<string> {
     const worker = await this.worker();
     const { lease, ticket } = await this.cluster.pull(worker, "echo");

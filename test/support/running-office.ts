@@ -24,7 +24,7 @@ export async function startOffice() {
   async function add(demand: string, request: object, headers = {}): Promise<string> {
     const { text } = await socketCall(socketPath, {
       method: "POST",
-      path: `/v1/demands/${demand}/items`,
+      path: `/v1/demands/${demand}/jobs`,
       headers: { "content-type": "application/json", ...headers },
       body: JSON.stringify(request),
     });
@@ -35,10 +35,10 @@ export async function startOffice() {
   async function place(order: Order): Promise<string> {
     const ticket = await add("orders", { order });
     onTestFinished(async () => {
-      await client.change("change-items", { action: "cancel", tickets: [ticket] });
+      await client.change("change-jobs", { action: "cancel", tickets: [ticket] });
     });
     await eventually(async () => {
-      const { state, unsavedStep } = await client.read("item", { ticket });
+      const { state, unsavedStep } = await client.read("job", { ticket });
       if (order === "runs") return unsavedStep?.name === "print the invoice";
       return state === (order === "dies" ? "dead" : "delayed");
     });
@@ -51,7 +51,7 @@ export async function startOffice() {
     const open = newsletter.mails.reminder ?? 0;
     const added = Object.values(newsletter.mails).reduce((sum, count) => sum + count, 0);
     const detail = await eventually(async () => {
-      const found = await client.read("item", { ticket });
+      const found = await client.read("job", { ticket });
       expect(found.checkpoint?.steps?.[1]).toMatchObject({ counts: { added, open } });
       expect(found.checkpoint?.steps?.[1]).toMatchObject({ isAwaited: open > 0 });
       expect(found.reasons[0]?.code).toBe(newsletter.fails === true ? "ENDED" : "SLEEPING");

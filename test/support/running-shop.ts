@@ -66,11 +66,11 @@ export class RunningShop {
     await this.running.remove();
   }
 
-  /** Adds an item at the two producers in turn. @returns Its ticket. */
+  /** Adds a job at the two producers in turn. @returns Its ticket. */
   async add(demand: string, request: Mail | object, key?: string): Promise<string> {
     const response = await socketCall(this.#sockets[this.#added++ % 2] ?? "", {
       method: "POST",
-      path: `/v1/demands/${demand}/items`,
+      path: `/v1/demands/${demand}/jobs`,
       headers: { "content-type": "application/json", ...(key && { "idempotency-key": key }) },
       body: JSON.stringify(request),
     });
@@ -78,9 +78,9 @@ export class RunningShop {
     return JSON.parse(response.text).ticket;
   }
 
-  /** The item as its producer sees it. */
-  async item(ticket: string, wait = "0s") {
-    const path = `/v1/items/${ticket}?wait=${wait}`;
+  /** The job as its producer sees it. */
+  async job(ticket: string, wait = "0s") {
+    const path = `/v1/jobs/${ticket}?wait=${wait}`;
     const { text } = await socketCall(this.#sockets[0] ?? "", { path });
     return JSON.parse(text) as { state?: string; code?: string };
   }
@@ -93,7 +93,7 @@ export class RunningShop {
         const order = 10_000 + this.#added;
         const mail = { to: `customer-${order}@example.com` };
         const ticket = await this.add("order-mails", mail, `order-${order}`);
-        if ((await this.item(ticket, "30s")).state === "dead") dead.push(ticket);
+        if ((await this.job(ticket, "30s")).state === "dead") dead.push(ticket);
       });
       await Promise.all(sending);
       return dead.length >= count;

@@ -11,7 +11,7 @@ import { testApp } from "./test-app.ts";
 
 export type Job = (job: WorkContext) => unknown;
 
-/** Adds one item to the real engine, and runs what is due. */
+/** Adds one job to the real engine, and runs what is due. */
 export async function start(
   work: Job,
   options: WorkerOptions<unknown, unknown> = {},
@@ -26,7 +26,7 @@ export async function start(
   return { ...app, jobs, id, deliveries, status: () => jobs.lookup(id) };
 }
 
-/** Delivers one item through a stream whose responses the test sends. */
+/** Delivers one job through a stream whose responses the test sends. */
 export async function deliver(
   work: Job,
   checkpoint?: string,

@@ -105,19 +105,19 @@ export async function streamRig(options: StreamRigOptions = {}) {
     producer,
     /** Opens a stream, which does not read yet. */
     worker,
-    /** Opens a worker that completes each item with `result`, or else with its request. */
+    /** Opens a worker that completes each job with `result`, or else with its request. */
     completeAll(result?: Uint8Array): WorkerCall {
       const call = worker(concurrency);
       return call.read((event) => {
-        if (event.case !== "item") return;
+        if (event.case !== "job") return;
         const { delivery, request } = event.value;
         call.send(complete(delivery, result ?? request), { case: "credit", value: 1 });
       });
     },
-    /** The items of the queue by state. */
+    /** The jobs of the queue by state. */
     counts: () => web.node.service.work.demands()[0]?.counts,
-    /** An item as the queue has it. */
-    async item(ticket: string) {
+    /** A job as the queue has it. */
+    async job(ticket: string) {
       const found = await web.node.service.work.call({ case: "lookup", value: ticket });
       if (!found.ok) throw new Error(found.refusal.detail);
       return found.value;

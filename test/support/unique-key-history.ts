@@ -24,8 +24,8 @@ export interface KeyedHistory {
   readonly adds: readonly KeyedAdd[];
   /** They are in the order of their starts. */
   readonly runs: readonly KeyedRun[];
-  /** The item that the ticket of an add leads to, and by when it had ended for the last time. */
-  itemOf(ticket: string): { readonly endedByMs: number; readonly isCancelled: boolean };
+  /** The job that the ticket of an add leads to, and by when it had ended for the last time. */
+  jobOf(ticket: string): { readonly endedByMs: number; readonly isCancelled: boolean };
 }
 
 /** @returns the name of the checker and a sentence for each promise that was broken. */
@@ -34,7 +34,7 @@ export function brokenKeyPromises(history: KeyedHistory): [checker: string, what
   const runsByKey = Map.groupBy(history.runs, ({ add }) => add.key);
   for (const add of history.adds) {
     if (add.ticket === undefined || add.commitByMs === Infinity) continue;
-    const { endedByMs, isCancelled } = history.itemOf(add.ticket);
+    const { endedByMs, isCancelled } = history.jobOf(add.ticket);
     const serves = (run: KeyedRun) => run.fromMs >= add.commitFromMs && !isBefore(run.add, add);
     if (add.keeps && endedByMs < add.commitFromMs) {
       broken.push(["keep", `${add.ticket} was merged into a job that had ended before its commit`]);

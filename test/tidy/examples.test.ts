@@ -7,7 +7,7 @@ import { readFiles, top } from "./tree.ts";
 import { writeTree } from "./write-tree.ts";
 
 const imported =
-  `AddManyError Capability Demand ItemError RejectError StepError RetryableError SdkError
+  `AddManyError Capability Demand JobError RejectError StepError RetryableError SdkError
   SessionCacheManager WorkerError`.split(/\s+/);
 
 /** An example may use these names without declaring them. */

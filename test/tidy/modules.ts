@@ -50,7 +50,7 @@ const workBasics = [
  */
 export const workLayers = [
   "core",
-  "items",
+  "jobs",
   "queue",
   "provider",
   "replication",
@@ -72,10 +72,10 @@ const engines: readonly Module[] = [
   pureModule("sidecar/terms", ["proto/gen", "runtime/pure"], messages),
   pureModule("sidecar/reports", ["proto/gen", "runtime/pure"], messages),
   pureModule("sidecar/work/core", workBasics, messages),
-  pureModule("sidecar/work/items", [...workBasics, "sidecar/work/core"], messages),
+  pureModule("sidecar/work/jobs", [...workBasics, "sidecar/work/core"], messages),
   pureModule(
     "sidecar/work/queue",
-    [...workBasics, "sidecar/work/core", "sidecar/work/items"],
+    [...workBasics, "sidecar/work/core", "sidecar/work/jobs"],
     messages,
   ),
   pureModule(
@@ -89,7 +89,7 @@ const engines: readonly Module[] = [
       "proto/gen",
       "runtime/pure",
       "sidecar/work/core",
-      "sidecar/work/items",
+      "sidecar/work/jobs",
       "sidecar/work/queue",
       "sidecar/terms",
     ],
@@ -101,7 +101,7 @@ const engines: readonly Module[] = [
       "proto/gen",
       "runtime/pure",
       "sidecar/work/core",
-      "sidecar/work/items",
+      "sidecar/work/jobs",
       "sidecar/work/queue",
       "sidecar/work/replication",
       "sidecar/terms",

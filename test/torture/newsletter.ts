@@ -101,7 +101,7 @@ export function judgeOutbox(
     } else {
       mails += 1;
       if (link !== url) wrong.add("a mail has another address than the last proof");
-      if ((tickets.get(to) ?? ticket) !== ticket) wrong.add(`${to} has two items`);
+      if ((tickets.get(to) ?? ticket) !== ticket) wrong.add(`${to} has two jobs`);
       if (reports > 0) wrong.add("a mail has followed the report");
       tickets.set(to, ticket);
     }

@@ -15,11 +15,11 @@ const noFence = `create or replace function spillway.fence(d int, held bigint, l
 
 /** The planner takes the table for empty after these, and no autovacuum corrects it. */
 const quietHour = [
-  "alter table spillway.items set (autovacuum_enabled = off)",
+  "alter table spillway.jobs set (autovacuum_enabled = off)",
   "select spillway.register('earlier', 'torture', null)",
   "select count(spillway.add('earlier', '{}')) from generate_series(1, 5000)",
-  "delete from spillway.items",
-  "vacuum analyze spillway.items",
+  "delete from spillway.jobs",
+  "vacuum analyze spillway.jobs",
 ];
 
 function uriAt(port: number): string {

@@ -1,4 +1,4 @@
-/** The adds with unique keys of the torture. Their items run at the workers of postgres-load.ts. */
+/** The adds with unique keys of the torture. Their jobs run at the workers of postgres-load.ts. */
 import { setTimeout as delay } from "node:timers/promises";
 import type pg from "pg";
 import type { PostgresNodes } from "../support/postgres-nodes.ts";
@@ -17,12 +17,12 @@ export const brokenKeys = `
     elsif new.kind = 'other' then
       new.unique_key := new.id;
     elsif new.keeps_existing then
-      new.merged_into := (select min(id) from spillway.items where kind = 'one' and state = 'done');
+      new.merged_into := (select min(id) from spillway.jobs where kind = 'one' and state = 'done');
       if new.merged_into is not null then new.state := 'merged'; end if;
     end if;
     return new;
   end $$;
-  create trigger damage before insert or update on spillway.items
+  create trigger damage before insert or update on spillway.jobs
     for each row execute function damage()`;
 
 /** A key is left after this many adds, so that no later add hides a request that was lost. */
@@ -61,7 +61,7 @@ export class KeyedLoad {
 
   async addAt(nodes: PostgresNodes, node: string): Promise<void> {
     const { add, request, kind, uniqueKey, ifExists, wait } = this.#next();
-    const { ticket } = await nodes.call(node, `POST /v1/demands/${this.#demand}/items`, request, {
+    const { ticket } = await nodes.call(node, `POST /v1/demands/${this.#demand}/jobs`, request, {
       "spillway-kind": kind,
       "spillway-unique-key": uniqueKey,
       "spillway-if-exists": ifExists,
@@ -73,17 +73,17 @@ export class KeyedLoad {
   /** Call it when every row has ended. The database has the clock of this process. */
   async violations(pool: pg.Pool): Promise<string[]> {
     const { rows } = await pool.query(
-      `select spillway.ticket($1, own.id, own.secret) as ticket, item.state_at
-        from spillway.items own join spillway.items item on item.id = coalesce(own.merged_into, own.id)
-        where own.kind is not null and item.state in ('done', 'cancelled')`,
+      `select spillway.ticket($1, own.id, own.secret) as ticket, job.state_at
+        from spillway.jobs own join spillway.jobs job on job.id = coalesce(own.merged_into, own.id)
+        where own.kind is not null and job.state in ('done', 'cancelled')`,
       [this.#demand],
     );
     const ends = new Map(rows.map(({ ticket, state_at }) => [ticket, state_at.getTime()]));
-    const itemOf = (ticket: string) => ({ endedByMs: ends.get(ticket) ?? 0, isCancelled: false });
+    const jobOf = (ticket: string) => ({ endedByMs: ends.get(ticket) ?? 0, isCancelled: false });
     const { runs } = this;
     const lost = this.adds.filter(({ ticket }) => ticket !== undefined && !ends.has(ticket));
     const phantoms = runs.filter(({ add }) => this.#rolledBack.has(add));
-    const broken = brokenKeyPromises({ adds: this.adds, runs, itemOf });
+    const broken = brokenKeyPromises({ adds: this.adds, runs, jobOf });
     return [
       ...[...Map.groupBy(broken, ([checker]) => checker)].map(
         ([checker, all]) => `${checker}, ${all.length} times: ${all[0]?.[1]}`,

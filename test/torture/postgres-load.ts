@@ -50,7 +50,7 @@ export class Load {
     for (const name of neighbours) void work(this.#random.pick(workers), name);
   }
 
-  /** Stores orders with their items. One in five transactions is rolled back. */
+  /** Stores orders with their jobs. One in five transactions is rolled back. */
   addInSql(uri: string): void {
     const pool = new pg.Pool({ connectionString: uri, max: 2, query_timeout: 15_000 });
     pool.on("error", () => undefined).on("connect", (it) => it.on("error", () => undefined));
@@ -94,7 +94,7 @@ export class Load {
   addAt(node: string): void {
     const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
       const headers = orderingKey === null ? {} : { "spillway-ordering-key": orderingKey };
-      const route = `POST /v1/demands/${demand}/items`;
+      const route = `POST /v1/demands/${demand}/jobs`;
       return (await this.#nodes.call(node, route, this.#request(key, orderingKey), headers)).ticket;
     };
     this.#producers.push(this.#produce(node, add));
@@ -106,15 +106,15 @@ export class Load {
     const call = (route: string, body: Json): Promise<Json> =>
       this.#nodes.call(node, `POST /v1/${route}`, body).catch(() => ({}));
     while (this.#isWorking) {
-      const [item] = (await call(`capabilities/${demand}/pull`, { wait: "5s" })).items ?? [];
+      const [job] = (await call(`capabilities/${demand}/pull`, { wait: "5s" })).jobs ?? [];
       const fromMs = Date.now();
-      const add = this.keyed.adds[item?.request.keyed];
-      const run: KeyedRun | undefined = add && { add, ticket: item.ticket, fromMs };
+      const add = this.keyed.adds[job?.request.keyed];
+      const run: KeyedRun | undefined = add && { add, ticket: job.ticket, fromMs };
       if (run !== undefined) this.keyed.runs.push(run);
       const durationsMs = run === undefined ? [5, 5, 20, 20, 50, 400] : [5, 100, 400];
-      await delay(item === undefined ? 100 : this.#random.pick(durationsMs));
-      if (item === undefined) continue;
-      const { ticket, lease, request } = item;
+      await delay(job === undefined ? 100 : this.#random.pick(durationsMs));
+      if (job === undefined) continue;
+      const { ticket, lease, request } = job;
       this.#newestStartedMs = Math.max(this.#newestStartedMs, request.atMs ?? 0);
       const [isWorked, untilMs] = [this.#random.chance(0.95), Date.now()];
       const { state } = await call(`leases/${lease}/${isWorked ? "complete" : "fail"}`, {});

@@ -35,10 +35,10 @@ export class NeighbourLoad {
   async work(node: string, demand: string): Promise<void> {
     const call = (route: string, body: Json): Promise<Json> =>
       this.#nodes.call(node, `POST /v1/${route}`, body).catch(() => ({}));
-    const { items = [] } = await call(`capabilities/${demand}/pull`, { max: 4, wait: "5s" });
-    if (items.length === 0) await delay(250);
-    const times = items.map(({ request }: Json) => request.atMs);
+    const { jobs = [] } = await call(`capabilities/${demand}/pull`, { max: 4, wait: "5s" });
+    if (jobs.length === 0) await delay(250);
+    const times = jobs.map(({ request }: Json) => request.atMs);
     this.newestStartedMs.set(demand, Math.max(this.newestStartedMs.get(demand) ?? 0, ...times));
-    await Promise.all(items.map(({ lease }: Json) => call(`leases/${lease}/complete`, {})));
+    await Promise.all(jobs.map(({ lease }: Json) => call(`leases/${lease}/complete`, {})));
   }
 }

@@ -42,7 +42,7 @@ interface Victims {
   readonly proxy: TcpProxy | undefined;
   /** The same for each pod. */
   readonly proxies: Readonly<Record<string, TcpProxy>>;
-  /** Waits until some more items are done. */
+  /** Waits until some more jobs are done. */
   readonly progress: () => Promise<void>;
 }
 
@@ -136,12 +136,12 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   const { rows } = await database.server.poolOf("shop").query("select key from orders");
   const notDone = await database.server.poolOf("shop").query(
     `select spillway.ticket(d.name, i.id, secret) as ticket, state
-      from spillway.items i join spillway.demands d on d.id = i.demand
+      from spillway.jobs i join spillway.demands d on d.id = i.demand
       where state not in ('done', 'merged') and code is distinct from 'SUPERSEDED'`,
   );
   for (const { ticket, state } of notDone.rows) {
     const stored = load.doneAtMs.has(ticket) ? ", although its result was stored" : "";
-    wrong.push(`the item ${ticket} is ${state}${stored}`);
+    wrong.push(`the job ${ticket} is ${state}${stored}`);
   }
   await nodes.remove();
   await database.remove();
@@ -185,7 +185,7 @@ async function inflict(
 
 /** A busy machine leaves a backlog, which may take long. It must shrink until it is gone. */
 async function drain({ server }: TorturedDatabase, print: PostgresPlan["print"]): Promise<void> {
-  const text = "select count(*)::int from spillway.items where state < 'done'";
+  const text = "select count(*)::int from spillway.jobs where state < 'done'";
   const openRows = async (): Promise<number> =>
     (await server.poolOf("shop").query(text)).rows[0].count;
   print(`${await openRows()} rows are open after the last add`);
@@ -222,9 +222,9 @@ function violationsOf(load: Load, committed: ReadonlySet<string>, log: string): 
       .map((key) => `${key} was committed, and never done`),
     ...phantoms.map(({ key }) => `${key} ran, although its transaction did not commit`),
     ...late.map(({ key }) => `${key} ran again after its result was stored`),
-    ...history.lostItems(seen),
+    ...history.lostJobs(seen),
     ...history.keysWithTwoTickets(seen),
-    ...history.itemsOutOfOrder(seen),
+    ...history.jobsOutOfOrder(seen),
     ...history.overlappingLeases(seen, maxRunning),
     ...log.split("\n").filter(isBug),
     ...(log.includes(postgresPassword) ? ["a sidecar has logged the password"] : []),

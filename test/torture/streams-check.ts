@@ -2,11 +2,11 @@
  * Judges the `streams` campaign by its programs' logs and by what the sidecars say afterwards.
  *
  * 1. An acknowledged add has one outcome. Its program got it once, unless the program was killed
- *    first. If a queue still has the item, it has the same outcome.
+ *    first. If a queue still has the job, it has the same outcome.
  * 2. That outcome is the result for this payload. With `Memory` it may be `QUEUE_LOST`, if the
  *    producer's sidecar was killed after the add. `Disk` and `Replicated` lose nothing.
  * 3. No payload has two tickets. If a queue was lost before it could acknowledge an add, the repeat
- *    rightly makes a new item, so with `Memory` a lost ticket does not count.
+ *    rightly makes a new job, so with `Memory` a lost ticket does not count.
  */
 
 /** An add that was acknowledged. Times are in ms since 1970. */
@@ -34,9 +34,9 @@ export type LogEntry =
 export interface History {
   readonly entries: readonly LogEntry[];
   readonly sidecarKills: readonly { readonly socketPath: string; readonly atMs: number }[];
-  /** The `end` of each item that a queue still has, by ticket. */
+  /** The `end` of each job that a queue still has, by ticket. */
   readonly retained: ReadonlyMap<string, string>;
-  /** Asks a sidecar. @returns a result, a code, or the state of an unfinished item. */
+  /** Asks a sidecar. @returns a result, a code, or the state of an unfinished job. */
   readonly endOf: (ticket: string) => Promise<string>;
 }
 
@@ -64,8 +64,8 @@ export async function checkHistory(history: History): Promise<Findings> {
   const findings: Findings = { counts: new Map(), wrong: [] };
   const { entries } = history;
   const survivors = new Set(entries.flatMap((it) => (it.type === "finished" ? it.program : [])));
-  const ofItems = entries.filter((it) => it.type !== "finished");
-  for (const [payload, seen] of Map.groupBy(ofItems, (it) => it.payload)) {
+  const ofJobs = entries.filter((it) => it.type !== "finished");
+  for (const [payload, seen] of Map.groupBy(ofJobs, (it) => it.payload)) {
     const added = seen.find((it) => it.type === "added");
     const outcomes = seen.filter((it) => it.type === "outcome");
     const ends = outcomes.map(({ end }) => end);

@@ -23,7 +23,7 @@ import { checkHistory, type Findings, type History, type LogEntry } from "./stre
 
 /** The queues and programs of the folder. */
 export interface StreamsPlan {
-  /** `spec.queue` of each Demand, by its name. Only the one named `memory` may lose items. */
+  /** `spec.queue` of each Demand, by its name. Only the one named `memory` may lose jobs. */
   readonly queues: Readonly<Record<string, Json>>;
   /** The time between two adds of a producer to a Demand. */
   readonly pauseMs: number;
@@ -38,7 +38,7 @@ export interface StreamsPlan {
 
 type Queue = readonly [socketPath: string, demand: string];
 
-/** A running folder. Its programs add items from their start until `check`. */
+/** A running folder. Its programs add jobs from their start until `check`. */
 export class StreamsFolder {
   /** Has the logs. The caller removes it. */
   readonly folder = mkdtempSync(join(tmpdir(), "sw-"));
@@ -79,7 +79,7 @@ export class StreamsFolder {
       entries,
       sidecarKills,
       retained: await listEnds(this.#queuesAt(sockets)),
-      endOf: async (ticket) => endOfItem(await get(socketPath, `/v1/items/${ticket}`)),
+      endOf: async (ticket) => endOfJob(await get(socketPath, `/v1/jobs/${ticket}`)),
     });
     const output = readFileSync(join(this.folder, "up.log"), "utf8").split("\n");
     wrong.push(...output.filter((line) => /\berror\b|ended \(exit code/i.test(line)));
@@ -97,7 +97,7 @@ export class StreamsFolder {
     }
   }
 
-  /** Waits until the producers have all their outcomes, and no queue has an unfinished item. */
+  /** Waits until the producers have all their outcomes, and no queue has an unfinished job. */
   async #awaitEnd(sockets: readonly string[]): Promise<void> {
     for (const socketPath of sockets) {
       const isLast = (it: LogEntry) => it.type === "finished" && it.socketPath === socketPath;
@@ -107,13 +107,13 @@ export class StreamsFolder {
     const isEmpty = async (): Promise<boolean> => {
       for (const [socketPath, demand] of this.#queuesAt(sockets)) {
         for (const state of ["delayed", "ready", "leased"]) {
-          const page = await get(socketPath, `/v1/demands/${demand}/items?state=${state}`);
-          if (page.items.length > 0) return false;
+          const page = await get(socketPath, `/v1/demands/${demand}/jobs?state=${state}`);
+          if (page.jobs.length > 0) return false;
         }
       }
       return true;
     };
-    await eventually(isEmpty, { what: "the end of all items", intervalMs: 500 });
+    await eventually(isEmpty, { what: "the end of all jobs", intervalMs: 500 });
   }
 
   replicas(): readonly RecordedProgram[] {
@@ -154,7 +154,7 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
       lease: { duration: "2s" },
       retry: { maxAttempts: plan.maxAttempts, backoff: { max: "200ms" } },
       // PostgreSQL has no such limits.
-      retention: queue.durability === "Postgres" ? {} : { maxItems: 1_000_000, maxBytes: "1Gi" },
+      retention: queue.durability === "Postgres" ? {} : { maxJobs: 1_000_000, maxBytes: "1Gi" },
     }),
     manifest("Capability", name, "worker", { concurrency: 16 }),
   ]);
@@ -185,21 +185,21 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
   });
 }
 
-/** The end of each item that a queue of any pod has. */
+/** The end of each job that a queue of any pod has. */
 async function listEnds(queues: readonly Queue[]): Promise<Map<string, string>> {
   const ends = new Map<string, string>();
   for (const [socketPath, demand] of queues) {
     for (let query: string | undefined = ""; query !== undefined; ) {
-      const page = await get(socketPath, `/v1/demands/${demand}/items?limit=1000${query}`);
-      for (const item of page.items) ends.set(item.ticket, endOfItem(item));
+      const page = await get(socketPath, `/v1/demands/${demand}/jobs?limit=1000${query}`);
+      for (const job of page.jobs) ends.set(job.ticket, endOfJob(job));
       query = page.next && `&cursor=${encodeURIComponent(page.next)}`;
     }
   }
   return ends;
 }
 
-/** An item's result, or its code, or its state if it is unfinished. */
-export function endOfItem({ outcome, state, code }: Json): string {
+/** A job's result, or its code, or its state if it is unfinished. */
+export function endOfJob({ outcome, state, code }: Json): string {
   return outcome?.result ?? (outcome?.system ?? outcome?.error)?.code ?? state ?? code;
 }
 

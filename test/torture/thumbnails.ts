@@ -1,12 +1,12 @@
 /**
  * The main job under fire: uploads spread over a minute while random workers and workers' sidecars
- * get SIGKILL. Every upload must get its own right thumbnail, from exactly one item.
+ * get SIGKILL. Every upload must get its own right thumbnail, from exactly one job.
  */
 import { readFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import sharp from "sharp";
-import { type ItemState, itemStates } from "../../sidecar/work/core/item.ts";
+import { type JobState, jobStates } from "../../sidecar/work/core/job.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { copyExample, startFolder } from "../support/running-folder.ts";
 import type { RunningFolder, StatusProgram } from "../support/running-folder.ts";
@@ -30,9 +30,9 @@ export interface ThumbnailTortureReport {
   /** Kills of a program or sidecar that held a lease at that moment. */
   readonly killsWithLease: number;
   readonly killsOfSidecars: number;
-  /** Items of the queue beyond one for each upload. */
+  /** Jobs of the queue beyond one for each upload. */
   readonly doubled: number;
-  /** Items that the queue counts as done. */
+  /** Jobs that the queue counts as done. */
   readonly outcomes: number;
   /** Peak resident memory by sidecar name, MiB; the greatest over its restarts. */
   readonly peakMiB: Readonly<Record<string, number>>;
@@ -73,8 +73,8 @@ async function campaign(
   await delay(500);
   memory.look(running.status().programs);
   const demand = await getJson(webOf(running).sidecar.socketPath, "/v1/demands/thumbnails");
-  const { counts } = demand as { counts: Record<ItemState, number> };
-  const items = itemStates.reduce((sum, state) => sum + counts[state], 0);
+  const { counts } = demand as { counts: Record<JobState, number> };
+  const jobs = jobStates.reduce((sum, state) => sum + counts[state], 0);
   return {
     uploads: results.length,
     right: results.filter((result) => result.wrong === undefined).length,
@@ -83,7 +83,7 @@ async function campaign(
     kills: killer.kills,
     killsWithLease: killer.killsWithLease,
     killsOfSidecars: killer.killsOfSidecars,
-    doubled: Math.max(0, items - results.length),
+    doubled: Math.max(0, jobs - results.length),
     outcomes: counts.done,
     peakMiB: memory.peakMiB(),
   };

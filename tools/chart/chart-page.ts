@@ -82,7 +82,7 @@ helm test spillway -n spillway-system
 
 The names are fixed, so a cluster can have one installation. Helm refuses a second one.
 
-\`helm test\` creates a pod with a sidecar. The pod adds an item to its queue, does the work and compares the result. It runs in
+\`helm test\` creates a pod with a sidecar. The pod adds a job to its queue, does the work and compares the result. It runs in
 \`test.namespace\`, in the first of \`watchNamespaces\`, or in \`spillway-helm-test\`. That last one is created again for each test. If the
 test fails, its Kubernetes Job is kept so that you can look at it. If your registry needs credentials, create their Secret in the namespace of the test,
 and set \`test.namespace\`.

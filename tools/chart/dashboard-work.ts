@@ -28,22 +28,22 @@ export const workRow: RowSpec = {
   title: "Work",
   panels: [
     {
-      title: "Items waiting",
-      about: "Items that are ready and that no provider has taken.",
+      title: "Jobs waiting",
+      about: "Jobs that are ready and that no provider has taken.",
       kind: "number",
       unit: "short",
-      queries: [{ expr: total("spillway_demand_items", ',state="ready"'), legend: "ready" }],
+      queries: [{ expr: total("spillway_demand_jobs", ',state="ready"'), legend: "ready" }],
     },
     {
-      title: "Items in work",
-      about: "Items that a provider holds by a lease.",
+      title: "Jobs in work",
+      about: "Jobs that a provider holds by a lease.",
       kind: "number",
       unit: "short",
-      queries: [{ expr: total("spillway_demand_items", ',state="leased"'), legend: "leased" }],
+      queries: [{ expr: total("spillway_demand_jobs", ',state="leased"'), legend: "leased" }],
     },
     {
-      title: "Oldest waiting item",
-      about: "Above 5 minutes SpillwayItemsWaitTooLong is on its way.",
+      title: "Oldest waiting job",
+      about: "Above 5 minutes SpillwayJobsWaitTooLong is on its way.",
       kind: "number",
       unit: "s",
       queries: [
@@ -51,28 +51,28 @@ export const workRow: RowSpec = {
       ],
     },
     {
-      title: "Dead items kept",
-      about: "Items that were given up and can still be looked at.",
+      title: "Dead jobs kept",
+      about: "Jobs that were given up and can still be looked at.",
       kind: "number",
       unit: "short",
-      queries: [{ expr: total("spillway_demand_items", ',state="dead"'), legend: "dead" }],
+      queries: [{ expr: total("spillway_demand_jobs", ',state="dead"'), legend: "dead" }],
     },
     {
-      title: "Items by state",
+      title: "Jobs by state",
       about: "done, dead, cancelled and expired are counted while their outcome is kept.",
       kind: "lines",
       unit: "short",
       queries: [
-        { expr: `sum by (state) (spillway_demand_items{${ofDemand}})`, legend: "{{state}}" },
+        { expr: `sum by (state) (spillway_demand_jobs{${ofDemand}})`, legend: "{{state}}" },
       ],
     },
     {
-      title: "Items added and leases granted",
+      title: "Jobs added and leases granted",
       about: "Granted above added: attempts are repeated.",
       kind: "lines",
       unit: "ops",
       queries: [
-        { expr: rateByDemand("spillway_demand_items_added_total"), legend: `added ${demandName}` },
+        { expr: rateByDemand("spillway_demand_jobs_added_total"), legend: `added ${demandName}` },
         {
           expr: rateByDemand("spillway_demand_leases_granted_total"),
           legend: `granted ${demandName}`,
@@ -81,10 +81,10 @@ export const workRow: RowSpec = {
     },
     {
       title: "Waiting time",
-      about: "From ready until a provider first got the item. If it rises, add workers.",
+      about: "From ready until a provider first got the job. If it rises, add workers.",
       kind: "lines",
       unit: "s",
-      queries: percentiles("spillway_demand_item_wait_seconds"),
+      queries: percentiles("spillway_demand_job_wait_seconds"),
     },
     {
       title: "Running time",
@@ -94,7 +94,7 @@ export const workRow: RowSpec = {
       queries: percentiles("spillway_demand_attempt_duration_seconds"),
     },
     {
-      title: "Oldest waiting item by Demand",
+      title: "Oldest waiting job by Demand",
       about: "A line that only rises belongs to a Demand without providers, or a paused one.",
       kind: "lines",
       unit: "s",
@@ -108,15 +108,15 @@ export const workRow: RowSpec = {
     {
       title: "Fullest queue",
       about:
-        "Of queue.maxItems and of queue.maxBytes; above 80% SpillwayQueueNearlyFull is on its way.",
+        "Of queue.maxJobs and of queue.maxBytes; above 80% SpillwayQueueNearlyFull is on its way.",
       kind: "lines",
       unit: "percentunit",
       queries: [
         {
           expr:
-            `max by (namespace, demand) (spillway_demand_pending_items{${ofDemand}} / ` +
-            `spillway_demand_max_pending_items{${ofDemand}})`,
-          legend: `items ${demandName}`,
+            `max by (namespace, demand) (spillway_demand_pending_jobs{${ofDemand}} / ` +
+            `spillway_demand_max_pending_jobs{${ofDemand}})`,
+          legend: `jobs ${demandName}`,
         },
         {
           expr:
@@ -134,14 +134,14 @@ export const workRow: RowSpec = {
       unit: "ops",
       queries: [
         {
-          expr: rateByDemand("spillway_demand_items_refused_full_total"),
+          expr: rateByDemand("spillway_demand_jobs_refused_full_total"),
           legend: `full ${demandName}`,
         },
         {
-          expr: rateByDemand("spillway_demand_items_refused_total"),
+          expr: rateByDemand("spillway_demand_jobs_refused_total"),
           legend: `refused ${demandName}`,
         },
-        { expr: rateByDemand("spillway_demand_items_dead_total"), legend: `dead ${demandName}` },
+        { expr: rateByDemand("spillway_demand_jobs_dead_total"), legend: `dead ${demandName}` },
       ],
     },
     {
@@ -211,7 +211,7 @@ export const providersRow: RowSpec = {
       ],
     },
     {
-      title: "Items pushed",
+      title: "Jobs pushed",
       about: "By what became of them.",
       kind: "lines",
       unit: "ops",

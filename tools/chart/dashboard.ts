@@ -78,7 +78,7 @@ export function dashboardFile(): string {
     )
     .withVariable(choice("namespace", "label_values(spillway_control_attached, namespace)"))
     .withVariable(
-      choice("demand", 'label_values(spillway_demand_items{namespace=~"$namespace"}, demand)'),
+      choice("demand", 'label_values(spillway_demand_jobs{namespace=~"$namespace"}, demand)'),
     );
   let id = 0;
   for (const { title, panels } of dashboardRows) {

@@ -79,8 +79,8 @@ shows which programs keep failing, with their last error line. After you change 
 ## When its files change
 
 \`spillway up --watch FOLDER\` restarts a program when you save one of its source files, also if it has finished or keeps failing. Its
-sidecar keeps running, so queues and sessions stay. The program gets SIGTERM and 4 s to finish its items. It gets no new ones meanwhile.
-An item that it does not finish, or that fails in this time, is given back and loses no attempt. An item that it rejects is dead.
+sidecar keeps running, so queues and sessions stay. The program gets SIGTERM and 4 s to finish its jobs. It gets no new ones meanwhile.
+A job that it does not finish, or that fails in this time, is given back and loses no attempt. A job that it rejects is dead.
 
 | a change of | restarts |
 |---|---|

@@ -25,7 +25,7 @@ function rowOf(benchCase: string, system: string, bench: string): BenchRow {
 
 function cell(benchCase: string, system: string, bench = "sessions"): string {
   const { median, unit } = rowOf(benchCase, system, bench);
-  return `${figure(median)} ${unit.replace("item", "job")}`;
+  return `${figure(median)} ${unit.replace("job", "job")}`;
 }
 
 /** The figures of the default queue have a report of their own. */
@@ -63,7 +63,7 @@ function idleProcesses(): string {
   return table(["idle", "CPU", "anonymous memory"], rows);
 }
 
-function cpuOfItem(): string {
+function cpuOfJob(): string {
   const rows = [
     ["the default, SDK, 50 a second", "replicated, 50 a second", replicated],
     ["the default, SDK, 64 in flight", "replicated, 64 in flight", replicated],
@@ -149,7 +149,7 @@ const tables: Readonly<Record<string, () => string>> = {
   "sessions beside Redis": besideRedis,
   "CPU of shared sessions": cpuOfSessions,
   "idle processes": idleProcesses,
-  "CPU of an item": cpuOfItem,
+  "CPU of a job": cpuOfJob,
   "cost beside Redis": costBesideRedis,
   "work beside rivals": workBesideRivals,
 };

@@ -88,7 +88,7 @@ function row(name: string, place: string, schema: Schema, meaning: string): stri
   return `| \`${name}\` | ${place} | ${type} | ${cell(boundsOf(schema))} | ${cell(meaning)} |`;
 }
 
-/** Fields of a body down to the leaves: `items[].options.priority`. */
+/** Fields of a body down to the leaves: `jobs[].options.priority`. */
 function bodyRows(schema: Schema, path = ""): string[] {
   return Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
     const at = path === "" ? name : `${path}.${name}`;
@@ -139,20 +139,20 @@ function sectionOf(method: string, path: string, operation: Operation): string {
 export const opsRoutes = [
   {
     method: "POST",
-    path: "/v1/demands/{demand}/items",
-    what: "adds an item, without an idempotency key, a unique key or an ordering key. With `Prefer: wait` it waits for the outcome",
+    path: "/v1/demands/{demand}/jobs",
+    what: "adds a job, without an idempotency key, a unique key or an ordering key. With `Prefer: wait` it waits for the outcome",
   },
   {
     method: "GET",
-    path: "/v1/items/{ticket}/explain",
-    what: "says why an item is not moving. Only with a token does it name other items, or quote an error",
+    path: "/v1/jobs/{ticket}/explain",
+    what: "says why a job is not moving. Only with a token does it name other jobs, or quote an error",
   },
   ...(
     [
-      ["GET", "counts", "counts items"],
-      ["POST", "cancel", "cancels open items"],
-      ["POST", "redrive", "tries dead items again, or runs retries now"],
-      ["POST", "discard", "deletes dead items"],
+      ["GET", "counts", "counts jobs"],
+      ["POST", "cancel", "cancels open jobs"],
+      ["POST", "redrive", "tries dead jobs again, or runs retries now"],
+      ["POST", "discard", "deletes dead jobs"],
       ["POST", "pause", "pauses the Demand"],
       ["POST", "resume", "ends that pause"],
       ["GET", "batches/{id}", "shows a batch"],
@@ -171,7 +171,7 @@ export const opsRoutes = [
   {
     method: "GET",
     path: "/v1/queues/activity",
-    what: "counts this pod's dead and retrying items by code, and attempts by worker. With `demand` and `steps=true` also the last hour, in steps of 30 s",
+    what: "counts this pod's dead and retrying jobs by code, and attempts by worker. With `demand` and `steps=true` also the last hour, in steps of 30 s",
   },
   {
     method: "GET",
@@ -180,17 +180,17 @@ export const opsRoutes = [
   },
   {
     method: "GET",
-    path: "/v1/queues/items",
-    what: "with a token: lists this pod's items, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key, a Demand, the end of a ticket or a part of an error. A call looks at 10,000 items at most, so go on with `next.cursor` even after an empty page",
+    path: "/v1/queues/jobs",
+    what: "with a token: lists this pod's jobs, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key, a Demand, the end of a ticket or a part of an error. A call looks at 10,000 jobs at most, so go on with `next.cursor` even after an empty page",
   },
   {
     method: "GET",
-    path: "/v1/queues/items/{ticket}",
-    what: "with a token: shows an item of this pod, and its last 10 attempts",
+    path: "/v1/queues/jobs/{ticket}",
+    what: "with a token: shows a job of this pod, and its last 10 attempts",
   },
   {
     method: "GET",
-    path: "/v1/queues/items/{ticket}/payloads",
+    path: "/v1/queues/jobs/{ticket}/payloads",
     what: "with a token: shows the first MiB of its request or result",
   },
   {
@@ -247,7 +247,7 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/drain",
-    what: "stops taking new work. It responds when the running items have ended, or were released after the grace period",
+    what: "stops taking new work. It responds when the running jobs have ended, or were released after the grace period",
   },
   {
     method: "POST",
@@ -257,40 +257,40 @@ export const opsRoutes = [
   {
     method: "POST",
     path: "/v1/restart/end",
-    what: "releases the items that the ended program has left, and takes work again. A pod refuses it",
+    what: "releases the jobs that the ended program has left, and takes work again. A pod refuses it",
   },
 ] as const;
 
-/** What the statuses of a pushed item mean: `settlementOfResponse` and `PushDelivery`. */
+/** What the statuses of a pushed job mean: `settlementOfResponse` and `PushDelivery`. */
 const pushAnswers = [
-  ["2xx", "The item is done. The body must be the response message, otherwise the item is dead"],
+  ["2xx", "The job is done. The body must be the response message, otherwise the job is dead"],
   [
     "404 or 405, if this path has never answered 2xx",
-    "The path seems to be wrong. The item is kept, and no attempt is counted. `spillway status` " +
+    "The path seems to be wrong. The job is kept, and no attempt is counted. `spillway status` " +
       "names the path",
   ],
   [
     "408, 425, 429, 5xx, or a connection lost after the request was sent",
-    "The attempt failed. The item is tried again after `Retry-After`, or after the backoff",
+    "The attempt failed. The job is tried again after `Retry-After`, or after the backoff",
   ],
   [
     "one of these statuses with a header such as `Spillway-Hold-Key: 30s`",
-    "As `fail` with `holdKey`: no item of this fairness key starts for that long, and no attempt " +
+    "As `fail` with `holdKey`: no job of this fairness key starts for that long, and no attempt " +
       "is counted. A value that is no duration is ignored",
   ],
   [
     "any status with a header such as `Spillway-Sleep: 1h`",
-    "As `release` with `sleep`: the item comes back after that time, and no attempt is counted. " +
-      "If the value is no duration, or above 168h, the item is dead",
+    "As `release` with `sleep`: the job comes back after that time, and no attempt is counted. " +
+      "If the value is no duration, or above 168h, the job is dead",
   ],
   [
     "any status with the header `Spillway-Unknown-Kind: true`",
-    "As `release` with `unknownKind`: the item comes back after a backoff, and no attempt is counted",
+    "As `release` with `unknownKind`: the job comes back after a backoff, and no attempt is counted",
   ],
-  ["any other status", "The item is given up. Its state is `dead`"],
+  ["any other status", "The job is given up. Its state is `dead`"],
   [
     "no connection",
-    "The item is kept, and no attempt is counted. The sidecar waits until the port accepts connections",
+    "The job is kept, and no attempt is counted. The sidecar waits until the port accepts connections",
   ],
 ] as const;
 
@@ -298,14 +298,14 @@ function pushSection(): string {
   const rows = pushAnswers.map(([answer, meaning]) => `| ${answer} | ${meaning} |`);
   return `## Push
 
-If a Capability has \`deliver\`, the sidecar sends each item as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
+If a Capability has \`deliver\`, the sidecar sends each job as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
 JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Lease\`, \`Spillway-Attempt\`, \`Spillway-Created-At\` and, if they apply,
 \`Spillway-Is-Last-Attempt: true\`, \`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`,
-\`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the item:
+\`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the job:
 
 ${["| your response | meaning |", "|---|---|", ...rows].join("\n")}
 
-If the item itself is wrong, return 410 or 422. Do not use 404, because it may also mean that the path is wrong.
+If the job itself is wrong, return 410 or 422. Do not use 404, because it may also mean that the path is wrong.
 To give a reason, send JSON such as \`{"error": {"code": "NO_RATE", "message": "no rate for CHF"}}\`.
 `;
 }
@@ -314,12 +314,12 @@ function opsSection(): string {
   const rows = opsRoutes.map(({ method, path, what }) => `| \`${method} ${path}\` | ${what} |`);
   return `## Operations listener
 
-The commands \`spillway status\`, \`send\`, \`explain\`, \`sessions\` and those that change items use this second listener. In a cluster it listens on
+The commands \`spillway status\`, \`send\`, \`explain\`, \`sessions\` and those that change jobs use this second listener. In a cluster it listens on
 127.0.0.1, port 17080, and \`spillway\` uses a port forward. So everybody who may forward ports of the pod can call it. It refuses calls
 with the header \`Origin\`, and calls whose \`Host\` is not an IP address. A POST to this port needs the header
 \`Spillway-Ops: 1\`. With \`spillway up\` it is a unix socket, which only the user
 who runs \`up\` can open. Some calls need a token from \`POST /v1/ops-tokens\` on the application's socket of the same sidecar,
-as \`Authorization: Bearer\`. No call pulls or settles items, or reads sessions.
+as \`Authorization: Bearer\`. No call pulls or settles jobs, or reads sessions.
 
 ${["| call | what |", "|---|---|", ...rows].join("\n")}
 `;
@@ -352,8 +352,8 @@ The same socket serves [gRPC](../clients/grpc.md), which is faster.
 - As protobuf, every valid message arrives unchanged. As JSON, a message has all fields and extensions that the contract declares.
 - In JSON, an \`Any\` may hold every message of the contract's files: those of request and response, and all that they import. If these
   are too large for [one contract](limits.md), \`spillway up\` and \`spillway contract\` leave out the imported messages, and then the others.
-  Any other type is refused by its name. You can still add it as protobuf, but a worker that asks for JSON rejects that item.
-- An item that no longer fits a changed contract is rejected with \`INVALID_PAYLOAD\`. Protobuf does not show every change: an
+  Any other type is refused by its name. You can still add it as protobuf, but a worker that asks for JSON rejects that job.
+- A job that no longer fits a changed contract is rejected with \`INVALID_PAYLOAD\`. Protobuf does not show every change: an
   \`int32\` looks like a \`bool\`. So give a field a new number when you change its type.
 - A retry with an idempotency key must be the same message. The order of fields and of map entries does not matter, nor does the encoding.
 - Keys may have characters of any script. In a header, send them as UTF-8 or Latin-1. HTTP drops spaces at both ends of a header.
@@ -368,8 +368,8 @@ With \`contract: { json: NAME }\` a request or result is any JSON value, also a 
 - A sidecar checks only that it is valid JSON in UTF-8, within the [limits](limits.md#contracts-and-configuration). Your programs must
   check its fields.
 - The text arrives as it was sent, with all digits of its numbers and the order of its keys. Only a byte order mark is removed.
-- There is no protobuf form. A body or a pull in protobuf gets \`UNSUPPORTED_MEDIA_TYPE\`. Items are JSON, whatever \`Accept\` says.
-- An empty response to a pushed item is the result \`null\`.
+- There is no protobuf form. A body or a pull in protobuf gets \`UNSUPPORTED_MEDIA_TYPE\`. Jobs are JSON, whatever \`Accept\` says.
+- An empty response to a pushed job is the result \`null\`.
 - A retry with an idempotency key must be an equal value. White space, the order of keys, escapes and the spelling of a number
   (\`1.0\` or \`1\`) do not matter. Requests above 1 MiB must be the same text.
 - Where a response names the types of a contract, \`request\` and \`response\` are both \`json:NAME\`.

@@ -15,7 +15,7 @@ const questions: Readonly<Record<string, string>> = {
   idle: "What an installation costs while nobody uses it, beside Redis and an earlier commit.",
   operator: "What the operator costs, with no resource and with many, and how soon it responds.",
   control: "What sidecars on one operator cost, and how soon a change has reached all of them.",
-  pods: "An installation on real pods: injection, sidecar and operator, items between pods with `Memory`, the first thumbnail.",
+  pods: "An installation on real pods: injection, sidecar and operator, jobs between pods with `Memory`, the first thumbnail.",
   sidecar: "What a sidecar costs that has nothing to do, and how long it takes to be ready.",
   sessions:
     "Whether shared sessions are consistent, what that costs beside Redis, and how long calls wait after a fault.",
@@ -30,7 +30,7 @@ const questions: Readonly<Record<string, string>> = {
     "The default queue beside BullMQ and JetStream: round trips, adds, and draining a backlog. Rounds are sustained unless they say otherwise.",
   work: "Other durabilities and clients, and faults. Lines with `Replicated` measure the default. Those that name no durability measure `Memory`.",
   batches:
-    "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other items.",
+    "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other jobs.",
   postgres:
     "What ten million rows change for a queue in PostgreSQL. [Workloads](#workloads) compares it with others.",
   console: "What an open console costs a busy sidecar.",

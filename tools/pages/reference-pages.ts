@@ -9,7 +9,7 @@ import ts from "typescript";
 import { problemStatus } from "../../sidecar/refusals/refusal.ts";
 import { problemDescriptions } from "../../sidecar/http/problems/problem-description.ts";
 import type { TargetRefusal } from "../../sidecar/work/provider/held-lease.ts";
-import type { SystemCode } from "../../sidecar/work/core/item.ts";
+import type { SystemCode } from "../../sidecar/work/core/job.ts";
 import { declaredSets } from "../../test/support/prometheus.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { appsPage } from "./apps-page.ts";
@@ -80,16 +80,16 @@ function wordTable(path: string, name: string): string {
 }
 
 const systemOutcomes: Readonly<Record<SystemCode, string>> = {
-  CANCELLED: "The producer cancelled the item.",
+  CANCELLED: "The producer cancelled the job.",
   SUPERSEDED:
-    "The item waited for a retry, and a newer item of its unique key or its schedule took its place. Its state is `cancelled`.",
-  DEADLINE_EXCEEDED: "The item's deadline passed before it had a result.",
+    "The job waited for a retry, and a newer job of its unique key or its schedule took its place. Its state is `cancelled`.",
+  DEADLINE_EXCEEDED: "The job's deadline passed before it had a result.",
   ATTEMPTS_EXHAUSTED:
     "All attempts failed without an error from the application: the leases expired, or the workers were lost.",
   INVALID_PAYLOAD:
-    "The item was added in SQL, and its request does not fit the Demand's contract. It is dead.",
-  DEMAND_REMOVED: "The Demand was removed before the item had finished.",
-  SHUTDOWN: "The program or sidecar with the queue stopped before the item had a result.",
+    "The job was added in SQL, and its request does not fit the Demand's contract. It is dead.",
+  DEMAND_REMOVED: "The Demand was removed before the job had finished.",
+  SHUTDOWN: "The program or sidecar with the queue stopped before the job had a result.",
 };
 
 const linkAnswers: Readonly<Record<TargetRefusal, string>> = {
@@ -120,18 +120,18 @@ ${table(["code", "status", "what has happened", "what to do"], problems)}
 
 ## System outcomes
 
-An item can finish without a result and without an error of the worker. Its outcome then has one of these codes. The SDKs throw these
-codes, and those of the table above, as \`ItemError\` in TypeScript and as \`SpillwayError\` in Python.
+A job can finish without a result and without an error of the worker. Its outcome then has one of these codes. The SDKs throw these
+codes, and those of the table above, as \`JobError\` in TypeScript and as \`SpillwayError\` in Python.
 
 ${table(
   ["code", "meaning"],
   Object.entries(systemOutcomes).map(([code, meaning]) => [`\`${code}\``, meaning]),
 )}
 
-## Why an item is not moving
+## Why a job is not moving
 
-\`spillway explain TICKET\` and \`GET /v1/items/{ticket}/explain\` return these reasons: \`{state, nodeId, reasons: [{code, message, facts}]}\`.
-\`nodeId\` is the node whose queue has the item.
+\`spillway explain TICKET\` and \`GET /v1/jobs/{ticket}/explain\` return these reasons: \`{state, nodeId, reasons: [{code, message, facts}]}\`.
+\`nodeId\` is the node whose queue has the job.
 
 ${wordTable("sidecar/work/service/reason-code.ts", "reasonCodes")}
 
@@ -148,7 +148,7 @@ The SDK throws them as \`SdkError\`, with the code in \`code\`.
 
 ${wordTable("clients/typescript/sdk-error.ts", "SdkErrorCode")}
 
-An \`ItemError\` may also have one of these codes, which come from the client itself:
+A \`JobError\` may also have one of these codes, which come from the client itself:
 
 ${table(
   ["code", "meaning"],
@@ -159,7 +159,7 @@ ${table(
     ],
     [
       "`DEMAND_CLOSED`",
-      "The program has closed the Demand. An item that was accepted continues in the sidecar.",
+      "The program has closed the Demand. A job that was accepted continues in the sidecar.",
     ],
     ["`INVALID_RESULT`", "The program's contract cannot decode the result."],
     ["`NOT_SENT`", "`addMany` had read this request when an earlier one was refused."],
@@ -177,7 +177,7 @@ ${table(
   [
     [
       "`INVALID_STEP`",
-      "A step, sleep or batch was used wrongly, for example with a name that the attempt had already used. The message says how. The item is dead.",
+      "A step, sleep or batch was used wrongly, for example with a name that the attempt had already used. The message says how. The job is dead.",
     ],
     ["`PAYLOAD_TOO_LARGE`", "The checkpoint exceeds 64 KiB, or a page of a batch can never fit."],
     [
@@ -207,7 +207,7 @@ ${wordTable("sidecar/peers/transport/frames/close-code.ts", "closeCodes")}
 ## Why a queue refuses a provider
 
 \`GET /v1/capabilities\` shows this state, with a reason, for each queue that did not accept the provider. The provider can still finish
-the items that it has.
+the jobs that it has.
 
 ${table(
   ["state", "meaning"],

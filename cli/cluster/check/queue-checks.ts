@@ -1,6 +1,6 @@
 /**
- * Finds the Demands whose unfinished items would be lost in normal operation. These are warnings,
- * because a program that waits for its results leaves no unfinished items. No I/O.
+ * Finds the Demands whose unfinished jobs would be lost in normal operation. These are warnings,
+ * because a program that waits for its results leaves no unfinished jobs. No I/O.
  */
 import { annotations } from "../../../operator/manifests/index.ts";
 import { selects } from "../../../resources/index.ts";
@@ -102,7 +102,7 @@ function warning(found: readonly string[], when: string, remedy: string): CheckL
   if (found.length === 0) return [];
   const more = found.length > maxListed ? `, and ${found.length - maxListed} more` : "";
   const text =
-    `these Demands lose their unfinished items when ${when}: ` +
+    `these Demands lose their unfinished jobs when ${when}: ` +
     `${found.slice(0, maxListed).join(", ")}${more}. ${remedy}, unless the programs wait for ` +
     "their results. See docs/jobs/queues.md.";
   return [{ status: "warning", subject: "queues", text }];

@@ -45,8 +45,8 @@ export function checkResources(found: readonly FoundResource[]): CheckLine[] {
     .filter(({ problems }) => problems.length > 0)
     .sort((left, right) => (left.namespace < right.namespace ? -1 : 1));
   if (wrong.length === 0) {
-    const items = "to see their items: spillway status -n NAMESPACE";
-    return [good("resources", `${found.length} found, none has a bad condition; ${items}`)];
+    const jobs = "to see their jobs: spillway status -n NAMESPACE";
+    return [good("resources", `${found.length} found, none has a bad condition; ${jobs}`)];
   }
   const rest = wrong.slice(maxNamespaces).map(({ namespace }) => namespace);
   return [

@@ -19,7 +19,7 @@ import {
 import {
   type Condition,
   isLossShown,
-  formatItemLoss,
+  formatJobLoss,
   type ReadStored,
   selects,
   formatSessionLoss,
@@ -68,7 +68,7 @@ export interface PodStatus {
   readonly ready: boolean;
   /** Whether its sidecar responded. Null if it was not queried. */
   readonly sidecarAnswers: boolean | null;
-  /** For a terminating pod: where its items are. */
+  /** For a terminating pod: where its jobs are. */
   readonly stopping?: string;
 }
 
@@ -172,7 +172,7 @@ export function whyUnreachable(pod: Pod): string | undefined {
   return isOnLostNode(pod) ? "its node is not ready" : `it is ${phaseOf(pod)}`;
 }
 
-/** Whether the operator has stopped all workers, and no item needs one yet. */
+/** Whether the operator has stopped all workers, and no job needs one yet. */
 function isScaledToZero({ name, counts }: DemandStatus, { demands }: ObservedNamespace): boolean {
   const stored = demands.find(({ resource }) => resource.metadata.name === name);
   const conditions = stored?.resource.status?.conditions ?? [];
@@ -200,7 +200,7 @@ function finishedResources({ pods, demands, capabilities, tiers }: ObservedNames
   };
 }
 
-/** A worker that gets no items is not a problem if all its Demands are among `explained`. */
+/** A worker that gets no jobs is not a problem if all its Demands are among `explained`. */
 function withoutIdleWorkers(
   report: SidecarReport,
   demands: ObservedNamespace["demands"],
@@ -258,14 +258,14 @@ function phaseOf(pod: Pod): string {
     : "Terminating";
 }
 
-/** Describes where a terminating pod's items are. Empty if it has none or is not terminating. */
+/** Describes where a terminating pod's jobs are. Empty if it has none or is not terminating. */
 function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
   const texts = report.demands.flatMap(({ name, isStopping, counts, replication }) => {
     const unfinished = counts.ready + counts.delayed + counts.leased;
     if (!isStopping || unfinished === 0) return [];
     if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
-    const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished items of ${name}`;
+    const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished jobs of ${name}`;
     return replication === undefined ? text : `${text}. Start another that the Demand selects`;
   });
   return texts.length === 0 ? "" : `stopping: ${texts.join("; ")}`;
@@ -292,14 +292,14 @@ function demandOf(
   if (summed !== undefined && summed.replication?.state !== "noPrimary") {
     return { ...summed, live: true, conditions };
   }
-  const { items, oldestReadySince, connectedProviders = 0 } = resource.status ?? {};
-  const { ready = 0, leased = 0, delayed = 0, done = 0, dead = 0 } = items ?? {};
+  const { jobs, oldestReadySince, connectedProviders = 0 } = resource.status ?? {};
+  const { ready = 0, leased = 0, delayed = 0, done = 0, dead = 0 } = jobs ?? {};
   const sinceMs = oldestReadySince === undefined ? nowEpochMs : Date.parse(oldestReadySince);
   const spec = read.ok && "spec" in resource ? resource.spec : undefined;
   return {
     name,
     counts: { ready, leased, delayed, done, dead },
-    ...(items === undefined && { countsUnknown: true }),
+    ...(jobs === undefined && { countsUnknown: true }),
     oldestReadySeconds: Math.max(0, Math.round((nowEpochMs - sinceMs) / 1_000)),
     desiredProviders: spec?.desiredProviders ?? 0,
     maxProviders: spec?.maxProviders ?? 0,
@@ -401,7 +401,7 @@ function lossProblems({ demands, tiers, nowEpochMs }: ObservedNamespace): Proble
     ...demands.flatMap(({ resource: { metadata, status } }) =>
       (status?.losses ?? [])
         .filter((loss) => isLossShown(loss, nowEpochMs))
-        .map((loss) => problem("ITEMS_LOST", formatItemLoss(metadata.name, loss))),
+        .map((loss) => problem("JOBS_LOST", formatJobLoss(metadata.name, loss))),
     ),
     ...tiers.flatMap(({ resource: { metadata, status } }) =>
       status?.loss !== undefined && isLossShown(status.loss, nowEpochMs)

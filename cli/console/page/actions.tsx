@@ -28,7 +28,7 @@ const Show = createContext<((shown: Action | Report) => void) | undefined>(undef
 
 /** A button that asks before it runs its action. A read-only console disables it. */
 export function ActionButton(props: {
-  /** A function counts the items first. It returns a report if there is nothing to ask. */
+  /** A function counts the jobs first. It returns a report if there is nothing to ask. */
   readonly action: Action | (() => Promise<Action | Report>);
   readonly label?: string;
   readonly children: ComponentChildren;
@@ -66,7 +66,7 @@ export function LiftHolds({
   const verb = body.fairnessKey === undefined ? "Lift all holds" : "Lift the hold";
   const action = {
     question: `${verb} of ${body.fairnessKey === undefined ? body.demand : "this fairness key"}?`,
-    consequence: "Held items start at once. A worker may hold their key again.",
+    consequence: "Held jobs start at once. A worker may hold their key again.",
     verb,
     isFinal: false,
     report: (changed: number) => `Lifted: ${countOf(changed, "hold")}.`,
@@ -81,8 +81,8 @@ export function SetPaused({ onEnd, ...body }: Changes["set-paused"] & Pick<Actio
   const action = {
     question: `${verb} ${body.demand}?`,
     consequence: body.isPaused
-      ? "Workers get no further items. Running items go on, and programs can still add items."
-      : "Workers get its items again.",
+      ? "Workers get no further jobs. Running jobs go on, and programs can still add jobs."
+      : "Workers get its jobs again.",
     verb: `${verb} it`,
     isFinal: false,
     report: (changed: number) =>
@@ -181,7 +181,7 @@ function Dialog(props: {
 
 function Toast({ report, onClose }: { readonly report: Report; readonly onClose: () => void }) {
   const toast = useRef<HTMLDivElement>(null);
-  // The button that had the focus may have gone with its items.
+  // The button that had the focus may have gone with its jobs.
   useEffect(() => toast.current?.focus(), [report]);
   const tone = report.problems.length === 0 ? "good" : "warn";
   return (

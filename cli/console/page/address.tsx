@@ -1,13 +1,13 @@
 /** Every view and filter is in the address, so that back, reload and bookmarks work. */
 import type { ComponentChildren, TargetedSubmitEvent } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { ItemFilter } from "../api.ts";
+import type { JobFilter } from "../api.ts";
 import { queryString } from "./client.ts";
 
 export const paths = {
   demand: (name: string) => `/demands/${encodeURIComponent(name)}`,
-  item: (ticket: string) => `/items/${encodeURIComponent(ticket)}`,
-  items: (filter: ItemFilter & { readonly cursor?: string }) => `/items${queryString(filter)}`,
+  job: (ticket: string) => `/jobs/${encodeURIComponent(ticket)}`,
+  jobs: (filter: JobFilter & { readonly cursor?: string }) => `/jobs${queryString(filter)}`,
 };
 
 /** A batch's id is `LEVEL.TICKET.GENERATION.NAME`, with the ticket of its parent. */

@@ -1,18 +1,18 @@
-import type { DemandDetail, DemandRow, ItemState, KindRow } from "../api.ts";
+import type { DemandDetail, DemandRow, JobState, KindRow } from "../api.ts";
 import { Link, paths } from "./address.tsx";
 import { formatDuration, formatNumber, formatRate } from "./format.ts";
 import { Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { None, stateWords, Value } from "./values.tsx";
 
-/** A count of items that leads to their list. */
-function countColumn(state: ItemState, field: "waiting" | "delayed" | "running" | "dead") {
+/** A count of jobs that leads to their list. */
+function countColumn(state: JobState, field: "waiting" | "delayed" | "running" | "dead") {
   const cell = ({ name, isPartial, [field]: count }: DemandRow) => {
     const value = <Value of={count} isBad={state === "dead"} isPartial={isPartial} />;
     if (count === null || count === 0) return value;
     const label = `${formatNumber(count)} ${stateWords[state].toLowerCase()} in ${name}`;
     return (
-      <Link href={paths.items({ demand: name, state })} aria-label={label}>
+      <Link href={paths.jobs({ demand: name, state })} aria-label={label}>
         {value}
       </Link>
     );
@@ -65,13 +65,13 @@ const kindStates = ["ready", "delayed", "leased", "dead", "done", "cancelled", "
 
 export function Kinds({ kinds, demand: { name: demand, isPartial } }: DemandDetail) {
   if (kinds.length === 0) return null;
-  const countCell = (state: ItemState, { name: kind, isRest, counts }: KindRow) => {
+  const countCell = (state: JobState, { name: kind, isRest, counts }: KindRow) => {
     const count = counts?.[state] ?? null;
     const value = <Value of={count} isBad={state === "dead"} isPartial={isPartial} />;
     if (count === null || count === 0 || isRest) return value;
     const label = `${formatNumber(count)} ${stateWords[state].toLowerCase()} of the kind ${kind}`;
     return (
-      <Link href={paths.items({ demand, kind, state })} aria-label={label}>
+      <Link href={paths.jobs({ demand, kind, state })} aria-label={label}>
         {value}
       </Link>
     );
@@ -81,7 +81,7 @@ export function Kinds({ kinds, demand: { name: demand, isPartial } }: DemandDeta
       {isRest ? (
         <span class="muted">All further kinds</span>
       ) : (
-        <Link class="name" href={paths.items({ demand, kind })}>
+        <Link class="name" href={paths.jobs({ demand, kind })}>
           {kind}
         </Link>
       )}{" "}
@@ -100,7 +100,7 @@ export function Kinds({ kinds, demand: { name: demand, isPartial } }: DemandDeta
       cell: (row: KindRow) => countCell(state, row),
     })),
   ];
-  const note = <p class="footnote">Items that have ended count while they are retained.</p>;
+  const note = <p class="footnote">Jobs that have ended count while they are retained.</p>;
   return (
     <Section title="Kinds" aside={note}>
       <Table label="Kinds" columns={columns} rows={kinds} keyOf={({ name }) => name} />

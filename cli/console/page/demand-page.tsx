@@ -4,7 +4,7 @@ import { Link, paths } from "./address.tsx";
 import { Chart, type ChartSpec } from "./charts.tsx";
 import { useRead } from "./client.ts";
 import { demandNumbers, Kinds, OldestWait } from "./demand-numbers.tsx";
-import { RetryGroup } from "./item-actions.tsx";
+import { RetryGroup } from "./job-actions.tsx";
 import { Empty, Facts, Page, Section } from "./layout.tsx";
 import { Problems } from "./problems.tsx";
 import {
@@ -21,7 +21,7 @@ import { WorkerTable } from "./workers-page.tsx";
 
 const charts: readonly ChartSpec[] = [
   {
-    title: "Items in the queue",
+    title: "Jobs in the queue",
     quantity: counts,
     series: [
       { label: "Waiting", field: "waiting", colour: "amber" },
@@ -96,13 +96,13 @@ export function DemandPage({ name }: { readonly name: string }) {
           <Kinds {...detail} />
           <Schedules {...detail} />
           {detail.retries.length > 0 && (
-            <Section title="Items that wait for a retry, by error">
+            <Section title="Jobs that wait for a retry, by error">
               <Failures detail={detail} state="delayed" onChange={reading.reload} />
             </Section>
           )}
           <Section
-            title="Dead items by error"
-            aside={<Link href={paths.items({ demand: name })}>All its items</Link>}
+            title="Dead jobs by error"
+            aside={<Link href={paths.jobs({ demand: name })}>All its jobs</Link>}
           >
             <Failures detail={detail} state="dead" onChange={reading.reload} />
           </Section>
@@ -141,7 +141,7 @@ function podOf({ pod }: QueueRow): string {
 }
 
 /** Other parts of the page say more about these than their sentences do. */
-const shownElsewhere = ["ITEMS_DEAD", "DEMAND_PAUSED", "BATCH_STALLED"];
+const shownElsewhere = ["JOBS_DEAD", "DEMAND_PAUSED", "BATCH_STALLED"];
 
 function OtherProblems({ problems }: DemandDetail) {
   const others = problems.filter(({ code }) => !shownElsewhere.includes(code));
@@ -160,9 +160,7 @@ function Failures(props: {
   const demand = row.name;
   if (failures.length === 0) {
     return row.dead !== null && silent.length === 0 ? (
-      <Empty title="No dead items">
-        Rejected items, and those without attempts left, show here.
-      </Empty>
+      <Empty title="No dead jobs">Rejected jobs, and those without attempts left, show here.</Empty>
     ) : (
       <Empty title="Unknown">Not all pods of this Demand have answered.</Empty>
     );
@@ -172,13 +170,13 @@ function Failures(props: {
     {
       title: "Error",
       cell: ({ code, title = code }) => (
-        <Link class="code wrap" href={paths.items({ demand, state, code })}>
+        <Link class="code wrap" href={paths.jobs({ demand, state, code })}>
           {title}
         </Link>
       ),
     },
     {
-      title: "Items",
+      title: "Jobs",
       kind: "number",
       cell: ({ count }) => (
         <>

@@ -79,7 +79,7 @@ export function formatClock(atMs: number): string {
   return new Date(atMs).toLocaleTimeString("en-GB");
 }
 
-/** Such as "1 item" or "1,200 items". */
+/** Such as "1 job" or "1,200 jobs". */
 export function countOf(count: number, noun: string): string {
   return `${whole.format(count)} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -11,15 +11,15 @@ import { Actions } from "./actions.tsx";
 import { Link, navigate, paths, takeFields, useAddress } from "./address.tsx";
 import { read, takeToken, useRead } from "./client.ts";
 import { DemandPage } from "./demand-page.tsx";
-import { ItemPage } from "./item-page.tsx";
-import { ItemsPage } from "./items-page.tsx";
+import { JobPage } from "./job-page.tsx";
+import { JobsPage } from "./jobs-page.tsx";
 import { OverviewPage } from "./overview-page.tsx";
 import { SessionsPage } from "./sessions-page.tsx";
 import { WorkersPage } from "./workers-page.tsx";
 
 const sections = [
   ["", "Overview"],
-  ["items", "Items"],
+  ["jobs", "Jobs"],
   ["workers", "Workers"],
   ["sessions", "Sessions"],
 ] as const;
@@ -66,8 +66,8 @@ function pageOf(section: string, name: string | undefined, query: URLSearchParam
   switch (section) {
     case "demands":
       return <DemandPage name={name ?? ""} />;
-    case "items":
-      return name === undefined ? <ItemsPage query={query} /> : <ItemPage ticket={name} />;
+    case "jobs":
+      return name === undefined ? <JobsPage query={query} /> : <JobPage ticket={name} />;
     case "workers":
       return <WorkersPage />;
     case "sessions":
@@ -80,7 +80,7 @@ function pageOf(section: string, name: string | undefined, query: URLSearchParam
 function Search() {
   const search = async (text = ""): Promise<void> => {
     const found = await read("search", { text });
-    navigate(found.ok && found.value.isTicket ? paths.item(text) : paths.items({ search: text }));
+    navigate(found.ok && found.value.isTicket ? paths.job(text) : paths.jobs({ search: text }));
   };
   return (
     <form role="search" onSubmit={(event) => void search(takeFields(event)["text"])}>

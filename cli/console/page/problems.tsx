@@ -1,30 +1,29 @@
 import type { DemandRow, ProblemView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
 import { withLocalTimes } from "./format.ts";
-import { RetryGroup } from "./item-actions.tsx";
+import { RetryGroup } from "./job-actions.tsx";
 
 const shownAtFirst = 5;
 
 /** For problems whose text has no next step, or one that is meant for a terminal. */
 const nextSteps: Readonly<Record<string, string>> = {
-  ATTEMPTS_FAILING:
-    "Correct the cause. The items then run at their next retry, or when you say so.",
-  ITEMS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
+  ATTEMPTS_FAILING: "Correct the cause. The jobs then run at their next retry, or when you say so.",
+  JOBS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
   NO_PROVIDER: "Start a worker that a Capability with the same contract selects.",
   PROVIDERS_MISSING: "Start more workers, or lower desiredProviders.",
-  QUEUE_FULL: "Start more workers, or raise queue.maxItems and queue.maxBytes.",
+  QUEUE_FULL: "Start more workers, or raise queue.maxJobs and queue.maxBytes.",
   DEMAND_PAUSED: "Its page shows how to resume it.",
-  KIND_UNKNOWN: "Start a worker that has the code, or open the kind's items and cancel them.",
+  KIND_UNKNOWN: "Start a worker that has the code, or open the kind's jobs and cancel them.",
   BATCH_STALLED: "The Demand's page links to the batch and its parent.",
   DELIVERY_STALLED:
-    "A ready item's page says why it waits. If it shows no cause, restart the worker.",
+    "A ready job's page says why it waits. If it shows no cause, restart the worker.",
   INCOMPATIBLE: "Give both the same contract, or two versions in which no field has two types.",
   PEER_NOT_CONNECTED: "Check that no NetworkPolicy or firewall is between the two.",
 };
 
 /** Their texts name a command, where the console has a button or a link. */
 const forTerminal = [
-  "ITEMS_DEAD",
+  "JOBS_DEAD",
   "ATTEMPTS_FAILING",
   "DEMAND_PAUSED",
   "KIND_UNKNOWN",

@@ -70,7 +70,7 @@ export function StalledBatches({ stalledBatches, demand: { name: demand } }: Dem
         const name = parseBatchId(id)?.name;
         if (name === undefined) return <Value of={null} />;
         return (
-          <Link class="name" href={paths.items({ demand, batch: id })}>
+          <Link class="name" href={paths.jobs({ demand, batch: id })}>
             {name}
           </Link>
         );
@@ -78,7 +78,7 @@ export function StalledBatches({ stalledBatches, demand: { name: demand } }: Dem
     },
     {
       title: "Waits for",
-      cell: ({ open }) => (open === 0 ? "room for its next page" : countOf(open, "open item")),
+      cell: ({ open }) => (open === 0 ? "room for its next page" : countOf(open, "open job")),
     },
     { title: "Idle for", kind: "number", cell: (it) => formatDuration(it.idleSeconds * 1_000) },
     {
@@ -88,7 +88,7 @@ export function StalledBatches({ stalledBatches, demand: { name: demand } }: Dem
         return parent === undefined ? (
           <Value of={null} />
         ) : (
-          <Link href={paths.item(parent)}>Open</Link>
+          <Link href={paths.job(parent)}>Open</Link>
         );
       },
     },
@@ -110,7 +110,7 @@ export function Limited({
   return (
     <div class="toolbar">
       <p class="footnote">
-        Limits hold back {countOf(limited.items, "waiting item")}:{" "}
+        Limits hold back {countOf(limited.jobs, "waiting job")}:{" "}
         <code>{limited.by.join(", ")}</code>
       </p>
       {limited.by.includes("holdKey") && <LiftHolds demand={demand.name} onEnd={onChange} />}
@@ -131,9 +131,9 @@ export function Schedules({ schedules, readAtMs }: DemandDetail) {
     { title: "Added", kind: "number", cell: ({ added }) => <Value of={added} /> },
     { title: "Skipped", kind: "number", cell: ({ skipped }) => <Value of={skipped} /> },
     {
-      title: "Latest item",
+      title: "Latest job",
       cell: ({ ticket }) =>
-        ticket === undefined ? <None /> : <Link href={paths.item(ticket)}>Open</Link>,
+        ticket === undefined ? <None /> : <Link href={paths.job(ticket)}>Open</Link>,
     },
   ];
   return (

@@ -1,20 +1,20 @@
-/** The steps of an item, and a batch as a bar with its counts. */
+/** The steps of a job, and a batch as a bar with its counts. */
 import type { ComponentChildren } from "preact";
-import type { BatchView, CheckpointView, ItemDetail, StepView } from "../api.ts";
+import type { BatchView, CheckpointView, JobDetail, StepView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
 import { countOf, formatDuration, formatNumber, withLocalTimes } from "./format.ts";
-import { ChangeMatching } from "./item-actions.tsx";
+import { ChangeMatching } from "./job-actions.tsx";
 import { Empty, Section } from "./layout.tsx";
 
 const batchStates = {
-  adding: { tone: "leased", text: "Adding items" },
+  adding: { tone: "leased", text: "Adding jobs" },
   running: { tone: "leased", text: "All added" },
   ended: { tone: "done", text: "Ended" },
   cancelled: { tone: "cancelled", text: "Cancelled" },
   unknown: { tone: "delayed", text: "Unknown" },
 } as const;
 
-/** An open item has one of three states, so its link has none. */
+/** An open job has one of three states, so its link has none. */
 const parts = [
   { field: "done", label: "Done", colour: "green", state: "done" },
   { field: "dead", label: "Dead", colour: "red", state: "dead" },
@@ -43,8 +43,8 @@ export function Batch(props: {
       <div class="toolbar">
         <p>
           <strong dir="auto">{props.name}</strong> <span class="muted">· a batch of</span>{" "}
-          <Link href={paths.items({ demand, batch })}>
-            {counts === undefined ? "items" : countOf(counts.added, "item")} in {demand}
+          <Link href={paths.jobs({ demand, batch })}>
+            {counts === undefined ? "jobs" : countOf(counts.added, "job")} in {demand}
           </Link>
         </p>
         <span class={`badge ${tone}`}>{text}</span>
@@ -61,7 +61,7 @@ export function Batch(props: {
           <ul class="legend">
             {shown.map(({ label, colour, state, count }) => (
               <li class={colour}>
-                <Link href={paths.items({ demand, batch, state })}>
+                <Link href={paths.jobs({ demand, batch, state })}>
                   {label} <span>{formatNumber(count)}</span>
                 </Link>
               </li>
@@ -76,9 +76,9 @@ export function Batch(props: {
 const noCheckpoint: CheckpointView = { sizeBytes: 0, steps: [], hasCursor: false };
 
 export function Steps(props: {
-  /** An item has no checkpoint until its first step has ended. */
+  /** A job has no checkpoint until its first step has ended. */
   readonly of: CheckpointView | undefined;
-  readonly unsaved: ItemDetail["unsavedStep"];
+  readonly unsaved: JobDetail["unsavedStep"];
   readonly nowMs: number;
   readonly onChange: () => void;
 }) {
@@ -156,7 +156,7 @@ function Step(props: {
   if (step.type === "step") {
     const after = step.durationMs === undefined ? "" : ` after ${formatDuration(step.durationMs)}`;
     if (failure === undefined) return entry(false, title(`done${after}`));
-    const sequel = failure.hasEndedItem ? "which made the item dead" : "and the item went on";
+    const sequel = failure.hasEndedJob ? "which made the job dead" : "and the job went on";
     return entry(false, title(`failed${after}, ${sequel}`));
   }
   if (step.type === "sleep") {

@@ -1,9 +1,9 @@
 /** Single values, as all pages show them. */
-import type { ItemState } from "../api.ts";
+import type { JobState } from "../api.ts";
 import { formatNumber, formatRelative } from "./format.ts";
 
 /** The API's names of states are for programs. These are for people. */
-export const stateWords: Readonly<Record<ItemState, string>> = {
+export const stateWords: Readonly<Record<JobState, string>> = {
   ready: "Waiting",
   delayed: "Delayed",
   leased: "Running",
@@ -13,7 +13,7 @@ export const stateWords: Readonly<Record<ItemState, string>> = {
   expired: "Expired",
 };
 
-export function State(props: { readonly state: ItemState; readonly isSleeping?: boolean }) {
+export function State(props: { readonly state: JobState; readonly isSleeping?: boolean }) {
   const { state, isSleeping } = props;
   // A sleep is a part of the work, so it does not get the colour of a delay.
   if (isSleeping === true) return <span class="badge leased">Sleeping</span>;

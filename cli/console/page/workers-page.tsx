@@ -10,7 +10,7 @@ const nameColumn: Column<WorkerRow> = {
   title: "Worker",
   cell: ({ name, demand, isGone }) => (
     <>
-      <Link class="name" href={paths.items({ demand, worker: name })}>
+      <Link class="name" href={paths.jobs({ demand, worker: name })}>
         {name}
       </Link>{" "}
       {isGone && <span class="badge">Gone</span>}

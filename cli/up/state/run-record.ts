@@ -53,8 +53,8 @@ const programSchema = z.object({
         /** The start of the sidecar that had the queue. */
         incarnation: z.int(),
         cause: z.enum(["PairEnded", "OldReplica"]).optional(),
-        items: z.int().optional(),
-        deadItems: z.int().optional(),
+        jobs: z.int().optional(),
+        deadJobs: z.int().optional(),
         time: z.string(),
       }),
     )

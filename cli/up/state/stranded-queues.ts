@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { fromBinary } from "@bufbuild/protobuf";
-import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { JobSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { readQueues, unknownFormatIn } from "../../../sidecar/work/log/write-ahead-log.ts";
 import { persistentStateFolder } from "../folder-name.ts";
 import type { LoadedManifests } from "../load/load-folder.ts";
@@ -20,7 +20,7 @@ interface StrandedQueue {
   readonly replica: string;
   readonly demand: string;
   readonly folder: string;
-  /** Items that can still run: those without an outcome, and dead ones. */
+  /** Jobs that can still run: those without an outcome, and dead ones. */
   readonly unfinished: number;
 }
 
@@ -55,14 +55,14 @@ export class StrandedQueues {
     });
   }
 
-  /** A warning for each stranded queue with unfinished items. */
+  /** A warning for each stranded queue with unfinished jobs. */
   warnings(manifests: Manifests): string[] {
     return this.#leftBehind
       .filter((queue) => !this.#isRead(queue, manifests))
       .map(
         ({ replica, demand, folder, unfinished }) =>
           `The queue of the Demand ${demand} at ${replica} is stranded: no sidecar reads its ` +
-          `unfinished items (${unfinished}) from the disk. They continue when ${replica} runs ` +
+          `unfinished jobs (${unfinished}) from the disk. They continue when ${replica} runs ` +
           "with this Demand and `durability: Disk` again. To give up all queues of " +
           `${replica}, stop spillway up and delete "${folder}".`,
       );
@@ -83,5 +83,5 @@ function demandOf(slot: string): string {
 
 function canStillRun([key, record]: readonly [string, Uint8Array]): boolean {
   const states = ["ready", "delayed", "leased", "dead"];
-  return key !== "header" && states.includes(fromBinary(ItemSchema, record).state);
+  return key !== "header" && states.includes(fromBinary(JobSchema, record).state);
 }

@@ -69,7 +69,7 @@ export interface ReplicaPaths {
   /** The same for all replicas. */
   readonly authoritySocket: string;
   readonly readyFile: string;
-  /** The sidecar writes here how many items would be lost if it exited. */
+  /** The sidecar writes here how many jobs would be lost if it exited. */
   readonly unsavedFile: string;
   /** For session tables. */
   readonly sharedMemoryFolder: string;

@@ -13,12 +13,12 @@ import { stripVTControlCharacters } from "node:util";
 import { maxLosses } from "../../../resources/index.ts";
 import type { Member, TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import {
-  formatLostItems,
-  type LostItems,
+  formatLostJobs,
+  type LostJobs,
   lostQueue,
-  takeLostItems,
+  takeLostJobs,
   withLoss,
-} from "../state/lost-items.ts";
+} from "../state/lost-jobs.ts";
 import type { ReplicaPaths } from "./node-config.ts";
 import type { Output } from "../output.ts";
 import { awaitReadyFile, clearReadyFile, type ReadyAddresses } from "./ready-file.ts";
@@ -67,7 +67,7 @@ export class Replica {
   /** The last error line of the current process. */
   #errorLine: string | undefined;
   #lastEndsMs: readonly number[] = [];
-  #losses: readonly LostItems[] = [];
+  #losses: readonly LostJobs[] = [];
   #isFinished = false;
   #pipe: Writable | null = null;
   #ready: ReadyAddresses | undefined;
@@ -209,7 +209,7 @@ export class Replica {
         this.#logRestart(name, how, restartInMs);
         // When `up` itself stops, the sidecar logs what is lost.
         if (restartInMs !== undefined)
-          this.#recordLosses(takeLostItems(this.plan.paths.unsavedFile, Date.now()));
+          this.#recordLosses(takeLostJobs(this.plan.paths.unsavedFile, Date.now()));
         onChanged();
       },
     });
@@ -250,11 +250,11 @@ export class Replica {
     });
   }
 
-  #recordLosses(lost: readonly LostItems[]): void {
+  #recordLosses(lost: readonly LostJobs[]): void {
     const { name } = this.plan;
     for (const loss of lost) {
       this.#losses = withLoss(this.#losses, loss).slice(-maxLosses);
-      this.#components.output.event("warn", formatLostItems(name, this.#losses.at(-1) ?? loss));
+      this.#components.output.event("warn", formatLostJobs(name, this.#losses.at(-1) ?? loss));
     }
   }
 

@@ -51,7 +51,7 @@ export async function drainSidecar(opsSocketPath: string, timeoutMs: number): Pr
 
 /**
  * Tells a sidecar that its program is about to be ended for a restart, or has been. A failure is
- * not an error: a slow sidecar still reads the request, and one that has gone has no items.
+ * not an error: a slow sidecar still reads the request, and one that has gone has no jobs.
  */
 export async function announceRestart(
   opsSocketPath: string,

@@ -30,8 +30,8 @@ def add_many(rig: Rig, request: pytest.FixtureRequest) -> AddMany:
     return lambda requests, **options: asyncio.run(demand.add_many(wrap(requests), **options))
 
 
-@pytest.mark.demand(queue={"maxItems": 100, "overflow": "Wait"})
-def test_more_items_than_the_window_keep_their_order(rig: Rig) -> None:
+@pytest.mark.demand(queue={"maxJobs": 100, "overflow": "Wait"})
+def test_more_jobs_than_the_window_keep_their_order(rig: Rig) -> None:
     seen: list[int] = []
 
     def work(number: int) -> int:
@@ -45,7 +45,7 @@ def test_more_items_than_the_window_keep_their_order(rig: Rig) -> None:
     assert [ticket.result() for ticket in tickets] == seen == numbers
 
 
-@pytest.mark.demand(queue={"maxItems": 5})
+@pytest.mark.demand(queue={"maxJobs": 5})
 def test_an_endless_iterable_stops_at_a_full_queue_with_every_request_listed(
     add_many: AddMany,
 ) -> None:
@@ -76,7 +76,7 @@ def test_large_requests_are_read_only_a_window_ahead(
 @pytest.mark.parametrize(
     ("bad", "code"), [({"no JSON"}, "INVALID_PAYLOAD"), ("no options", "ITERATION_FAILED")]
 )
-def test_a_bad_request_is_the_last_that_is_read_and_earlier_items_continue(
+def test_a_bad_request_is_the_last_that_is_read_and_earlier_jobs_continue(
     rig: Rig, add_many: AddMany, bad: object, code: str
 ) -> None:
     with pytest.raises(AddManyError, match=f"^{code}") as raised:
@@ -84,10 +84,10 @@ def test_a_bad_request_is_the_last_that_is_read_and_earlier_items_continue(
     [added], [refused] = raised.value.added, raised.value.refused
     assert (added.index, refused.index, refused.request, raised.value.read_count) == (0, 1, bad, 2)
     rig.work(lambda request: request)
-    assert rig.demand().result(added.item.id) == "first"
+    assert rig.demand().result(added.job.id) == "first"
 
 
-def test_an_iterable_that_raises_is_reported_with_the_items_before_it(add_many: AddMany) -> None:
+def test_an_iterable_that_raises_is_reported_with_the_jobs_before_it(add_many: AddMany) -> None:
     with pytest.raises(AddManyError, match=r"^ITERATION_FAILED") as raised:
         add_many(1 / number for number in (2, 1, 0))
     error = raised.value
@@ -137,7 +137,7 @@ def test_a_request_whose_response_never_came_is_unknown(
         (True, "QUEUE_FULL", False),
     ],
 )
-def test_a_refusal_says_whether_the_queue_may_have_the_item(
+def test_a_refusal_says_whether_the_queue_may_have_the_job(
     rig: Rig, is_repeat: bool, code: str, may_be_added: bool
 ) -> None:
     proxy = rig.proxy(rig.producer_socket)
@@ -157,7 +157,7 @@ def test_a_refusal_says_whether_the_queue_may_have_the_item(
     assert isinstance(error, SpillwayError) and error.may_be_added == may_be_added
 
 
-def test_the_options_of_one_item_override_the_common_ones(rig: Rig) -> None:
+def test_the_options_of_one_job_override_the_common_ones(rig: Rig) -> None:
     demand = rig.demand()
     own: dict[str, spillway.AddOptions] = {"low": {"priority": 1}, "common": {}}
     tickets = [
@@ -171,8 +171,8 @@ def test_the_options_of_one_item_override_the_common_ones(rig: Rig) -> None:
     assert seen == ["common", "default", "low"]
 
 
-@pytest.mark.demand(queue={"maxItems": 2, "overflow": "Wait"})
-def test_an_interruption_cancels_the_items_in_flight_and_leaves_the_accepted(rig: Rig) -> None:
+@pytest.mark.demand(queue={"maxJobs": 2, "overflow": "Wait"})
+def test_an_interruption_cancels_the_jobs_in_flight_and_leaves_the_accepted(rig: Rig) -> None:
     seen: list[object] = []
 
     async def main() -> None:
@@ -195,7 +195,7 @@ def test_an_interruption_cancels_the_items_in_flight_and_leaves_the_accepted(rig
     assert seen == [0, 1, "last"]
 
 
-@pytest.mark.demand(queue={"maxItems": 1})
+@pytest.mark.demand(queue={"maxJobs": 1})
 def test_nothing_is_sent_after_a_refusal_that_came_while_the_iterable_was_read(rig: Rig) -> None:
     demand = rig.demand()
 
@@ -210,6 +210,6 @@ def test_nothing_is_sent_after_a_refusal_that_came_while_the_iterable_was_read(r
     assert codes in (["QUEUE_FULL"], ["QUEUE_FULL", "NOT_SENT"])
 
 
-def test_one_key_for_all_items_is_refused(rig: Rig) -> None:
+def test_one_key_for_all_jobs_is_refused(rig: Rig) -> None:
     with pytest.raises(ValueError, match="unique_key"):
         rig.demand().add_many([1, 2], unique_key="u")

@@ -37,7 +37,7 @@ def queue(request: pytest.FixtureRequest, rig: Rig) -> Iterator[Queue]:
 
 
 @pytest.mark.parametrize("name", ["idempotency_key", "unique_key", "ordering_key"])
-def test_a_key_selects_its_items_of_all_kinds(queue: Queue, name: str) -> None:
+def test_a_key_selects_its_jobs_of_all_kinds(queue: Queue, name: str) -> None:
     def key(value: str | None) -> dict[str, Any]:
         return {name: value}
 
@@ -49,7 +49,7 @@ def test_a_key_selects_its_items_of_all_kinds(queue: Queue, name: str) -> None:
         with pytest.raises(SpillwayError, match="INVALID_ARGUMENT"):
             demand.cancel_many(all=True, **key(missing))
     assert demand.cancel_many(**key("order-7")).changed == 2
-    assert [it.id for it in demand.list(**key("order-7")).items] == ids
+    assert [it.id for it in demand.list(**key("order-7")).jobs] == ids
 
 
 def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
@@ -68,7 +68,7 @@ def test_a_doubtful_filter_changes_nothing(queue: Queue) -> None:
     assert queue.demand.counts().ready == 1
 
 
-def test_a_paused_demand_starts_no_item(queue: Queue) -> None:
+def test_a_paused_demand_starts_no_job(queue: Queue) -> None:
     demand = queue.demand
     queue.work(str.upper)
     assert (demand.add_and_wait("a"), demand.pause(), demand.pause()) == ("A", True, False)
@@ -120,7 +120,7 @@ def test_lists_and_bulk_calls_may_take_longer_than_other_calls() -> None:
     assert not has_timed_out(30, bulk={}) and not has_timed_out(30, list={})
 
 
-def test_the_error_of_a_bulk_call_says_how_many_items_it_has_changed() -> None:
+def test_the_error_of_a_bulk_call_says_how_many_jobs_it_has_changed() -> None:
     def respond(call: pb.Call) -> Flow[pb.Called | SpillwayError]:
         yield from ()
         if call.bulk.cursor:

@@ -14,7 +14,7 @@ from spillway import (
     BatchResult,
     BatchStatus,
     Demand,
-    ItemBatch,
+    JobBatch,
     RejectError,
     SpillwayError,
     StepError,
@@ -39,7 +39,7 @@ def pages_of_three(after: int | None) -> tuple[range, int | None]:
     return range(first, first + 3), first + 3 if first < 9 else None
 
 
-@pytest.mark.demand(queue={"maxItems": 8})
+@pytest.mark.demand(queue={"maxJobs": 8})
 @pytest.mark.parametrize("source", [range(12), pages_of_three])
 @pytest.mark.parametrize("is_async", [False, True])
 def test_a_parent_passes_its_children_through_one_slot_and_a_small_queue(
@@ -70,7 +70,7 @@ def test_a_parent_passes_its_children_through_one_slot_and_a_small_queue(
     assert demand.lookup_batch(id) == BatchStatus(id, 12, 11, 1, 0, 0, False, 0, True)
     assert demand.lookup_batch(f"{id}2") is None
     status = demand.lookup(ticket.id)
-    assert status and status.batches == (ItemBatch("all", demand.name, id),)
+    assert status and status.batches == (JobBatch("all", demand.name, id),)
 
 
 def test_a_parent_ends_without_children_and_with_cancelled_ones(rig: Rig) -> None:
@@ -131,7 +131,7 @@ def test_a_lookup_in_a_test_has_the_batches_of_a_parent(environment: Environment
     id = jobs.add(None, kind="parent").id
     environment.advance(1)
     status = jobs.lookup(id)
-    assert status and status.batches == (ItemBatch("all", "jobs", f"1.{id}.0.all"),)
+    assert status and status.batches == (JobBatch("all", "jobs", f"1.{id}.0.all"),)
 
 
 def test_the_entry_of_a_batch_has_the_form_that_all_clients_share(environment: Environment) -> None:
@@ -175,7 +175,7 @@ def test_a_list_gets_smaller_pages_in_a_full_queue_once_it_has_not_moved_for_10_
     respond = Queues.respond
 
     def take_two(queues: Queues, demand: Any, call: Any) -> Any:
-        if len(call.message.batch.page.items) > 2:
+        if len(call.message.batch.page.jobs) > 2:
             raise SpillwayError("QUEUE_FULL", "The queue is full.")
         return respond(queues, demand, call)
 
@@ -247,7 +247,7 @@ def test_a_parent_looks_less_often_as_its_batch_ages(environment: Environment) -
         batch_of(lambda _: current_attempt().sleep("inside", 1)),
         batch_of("text"),
         lambda _: current_attempt().step("outer", batch_of([])),
-        lambda _: batch_of([1], Demand(f"jobs-{current_attempt()._item.HasField('checkpoint')}"))(
+        lambda _: batch_of([1], Demand(f"jobs-{current_attempt()._job.HasField('checkpoint')}"))(
             0
         ),
     ],

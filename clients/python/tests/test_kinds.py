@@ -1,4 +1,4 @@
-"""The kinds of items, `max_attempts` and `if_exists`."""
+"""The kinds of jobs, `max_attempts` and `if_exists`."""
 
 from typing import Any
 
@@ -19,7 +19,7 @@ def test_each_kind_has_its_function_in_a_thread_or_a_task(rig: Rig) -> None:
 
 
 @pytest.mark.demand(retry={"maxAttempts": 1, "backoff": {"initial": "100ms"}})
-def test_an_item_of_another_kind_waits_for_a_worker_that_has_it(
+def test_a_job_of_another_kind_waits_for_a_worker_that_has_it(
     rig: Rig, caplog: pytest.LogCaptureFixture
 ) -> None:
     rig.work({"old": str.upper})
@@ -60,7 +60,7 @@ def test_an_add_sets_its_own_number_of_attempts(rig: Rig) -> None:
     assert numbers == [1, 2, 3]
 
 
-def test_an_add_can_keep_the_item_of_its_unique_key(rig: Rig) -> None:
+def test_an_add_can_keep_the_job_of_its_unique_key(rig: Rig) -> None:
     demand = rig.demand()
     first = demand.add("first", unique_key="key")
     assert demand.add("second", unique_key="key", if_exists="keep").id == first.id

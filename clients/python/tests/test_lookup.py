@@ -5,14 +5,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from rig import WAIT_SECONDS, Rig, eventually
 
-from spillway import Demand, ItemStatus, JsonContract, SpillwayError, current_attempt
+from spillway import Demand, JobStatus, JsonContract, SpillwayError, current_attempt
 
 
-def facts(item: ItemStatus | None) -> object:
-    return item and (item.state, item.attempts, item.failed_attempts, item.progress, item.outcome)
+def facts(job: JobStatus | None) -> object:
+    return job and (job.state, job.attempts, job.failed_attempts, job.progress, job.outcome)
 
 
-def test_another_producer_follows_an_item_by_its_ticket(rig: Rig) -> None:
+def test_another_producer_follows_a_job_by_its_ticket(rig: Rig) -> None:
     may_end = threading.Event()
 
     def work(number: int) -> int:

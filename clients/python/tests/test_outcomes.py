@@ -47,7 +47,7 @@ def test_a_ticket_is_watched_only_when_the_program_asks(rig: Rig, sent: list[str
     assert sent == ["unwatched add", "watch"]
 
 
-@pytest.mark.demand(retention={"maxItems": 0})
+@pytest.mark.demand(retention={"maxJobs": 0})
 def test_an_outcome_that_is_wanted_at_once_costs_one_command_and_needs_no_retention(
     rig: Rig, sent: list[str]
 ) -> None:
@@ -62,7 +62,7 @@ def test_an_outcome_that_is_wanted_at_once_costs_one_command_and_needs_no_retent
     assert sent == ["add"] * 4
 
 
-@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+@pytest.mark.demand(queue={"maxJobs": 1, "overflow": "Wait"})
 def test_the_timeout_of_add_and_wait_limits_the_add_too(rig: Rig) -> None:
     demand = rig.demand()
     demand.add("fills the queue")
@@ -70,7 +70,7 @@ def test_the_timeout_of_add_and_wait_limits_the_add_too(rig: Rig) -> None:
         demand.add_and_wait("waits", timeout=0.05)
 
 
-def test_done_is_true_for_an_item_that_ended_unwatched(rig: Rig) -> None:
+def test_done_is_true_for_a_job_that_ended_unwatched(rig: Rig) -> None:
     async def add() -> spillway.AsyncTicket[Any]:
         return await async_demand.add(2)
 
@@ -83,7 +83,7 @@ def test_done_is_true_for_an_item_that_ended_unwatched(rig: Rig) -> None:
     assert first.done() and asyncio.run(second.done())
 
 
-def test_another_producer_cancels_an_item_and_gets_a_result_by_id(rig: Rig) -> None:
+def test_another_producer_cancels_a_job_and_gets_a_result_by_id(rig: Rig) -> None:
     rig.work(lambda number: 1 / number)
     demand, other = rig.demand(), rig.demand()
     done, dead, later = demand.add(2), demand.add(0), demand.add(1, delay_seconds=TOMORROW)
@@ -131,7 +131,7 @@ def test_waits_for_one_id_share_a_watch_that_outlives_a_reconnect(
     assert demand.result(ticket.id) == 7
 
 
-@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+@pytest.mark.demand(queue={"maxJobs": 1, "overflow": "Wait"})
 def test_adds_that_wait_for_a_full_queue_hold_up_no_watch(rig: Rig) -> None:
     demand = rig.demand()
     producer, ticket = demand._producer(), demand.add(None)
@@ -220,7 +220,7 @@ def test_close_waits_for_a_wanted_outcome(rig: Rig) -> None:
     assert ticket.result() == 7
 
 
-@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+@pytest.mark.demand(queue={"maxJobs": 1, "overflow": "Wait"})
 def test_close_waits_for_an_add_in_flight(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("spillway._producer._FLUSH_SECONDS", TOMORROW)
     demand = rig.demand()
@@ -234,7 +234,7 @@ def test_close_waits_for_an_add_in_flight(rig: Rig, monkeypatch: pytest.MonkeyPa
         assert adding.result().id
 
 
-def test_a_program_exits_while_its_item_waits(rig: Rig) -> None:
+def test_a_program_exits_while_its_job_waits(rig: Rig) -> None:
     source = f"spillway.Demand(NAME).add(1, delay_seconds={TOMORROW})"
     assert rig.program(rig.producer_socket, source).wait() == 0
 

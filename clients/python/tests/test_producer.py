@@ -28,7 +28,7 @@ def test_threads_share_a_demand_and_any_json_value_comes_back(rig: Rig) -> None:
         assert list(pool.map(lambda value: demand.add(value).result(), values)) == values
 
 
-@pytest.mark.demand(queue={"maxItems": 100, "overflow": "Wait"})
+@pytest.mark.demand(queue={"maxJobs": 100, "overflow": "Wait"})
 def test_asyncio_adds_more_than_the_window_from_one_loop_after_another(rig: Rig) -> None:
     demand = rig.async_demand()
     first = asyncio.run(demand.add("first"))
@@ -124,7 +124,7 @@ def test_every_option_reaches_the_queue(rig: Rig) -> None:
         delayed.result()
 
 
-@pytest.mark.demand(queue={"maxItems": 1, "overflow": "Wait"})
+@pytest.mark.demand(queue={"maxJobs": 1, "overflow": "Wait"})
 def test_an_add_to_a_full_queue_says_that_it_waits_and_ends_with_its_task(
     rig: Rig, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -138,7 +138,7 @@ def test_an_add_to_a_full_queue_says_that_it_waits_and_ends_with_its_task(
             waiting.cancel()
             await asyncio.wait([waiting])
             await first.cancel()
-            # No worker runs, so there is space only if both items were cancelled.
+            # No worker runs, so there is space only if both jobs were cancelled.
             await demand.add(3)
 
     asyncio.run(main())
@@ -220,7 +220,7 @@ def test_on_outcome_goes_on_after_it_has_raised(rig: Rig) -> None:
 
 
 @pytest.mark.parametrize("key", ["idempotency_key", "unique_key"])
-def test_giving_up_on_an_add_cancels_no_item_that_another_add_shares(rig: Rig, key: str) -> None:
+def test_giving_up_on_an_add_cancels_no_job_that_another_add_shares(rig: Rig, key: str) -> None:
     proxy = rig.proxy(rig.producer_socket)
     demand: Any = spillway.AsyncDemand(rig.name, spillway.JsonContract(rig.name), socket=proxy.path)
 

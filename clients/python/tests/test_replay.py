@@ -153,7 +153,7 @@ def execute(program: Node, mode: str, closes_after: range) -> tuple[Trace, int]:
             super().save(delivery, checkpoint)
 
         def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
-            """Notes a retry, and ends the item instead."""
+            """Notes a retry, and ends the job instead."""
             if settle.fail.error.retryable:
                 trace.is_retried, settle.fail.error.retryable = True, False
             super()._settle(attempt, settle)

@@ -23,14 +23,14 @@ from spillway import (
     current_attempt,
 )
 from spillway._errors import step_error_of
-from spillway.testing import AddedItem, Environment
+from spillway.testing import AddedJob, Environment
 
 jobs = Demand("jobs")
 
 
 @dataclass
 class Story:
-    """One item with three attempts, and the steps that have run."""
+    """One job with three attempts, and the steps that have run."""
 
     environment: Environment
     ran: list[str] = field(default_factory=list)
@@ -45,20 +45,20 @@ class Story:
     def fails_once(self, key: str) -> None:
         (self.passes if key.split(".")[-1] in self.ran else self.fails)(key)
 
-    def run(self, function: Any, middleware: Any = None) -> AddedItem:
+    def run(self, function: Any, middleware: Any = None) -> AddedJob:
         self.environment.workers.append(worker := Worker(middleware=middleware))
         worker.capability("jobs")(function)
         jobs.add(None)
         return self.go_on()
 
-    def go_on(self) -> AddedItem:
+    def go_on(self) -> AddedJob:
         for _ in range(10):
             with suppress(ConnectionError, StepError, ExceptionGroup):
                 self.environment.advance(60)
         return self.environment.added(jobs)[0]
 
 
-def saved_by(added: AddedItem) -> Any:
+def saved_by(added: AddedJob) -> Any:
     return json.loads(added._checkpoint or "")
 
 

@@ -26,16 +26,16 @@ DAY_MS = 86_400_000
 
 
 class Wire(_WorkStream):
-    """A stream that has delivered one item, and whose clock stands still."""
+    """A stream that has delivered one job, and whose clock stands still."""
 
     def __init__(self, function: Any, checkpoint: object, middleware: Any) -> None:
         worker = Worker()
         worker.capability("jobs")(function)
         super().__init__("", "jobs", worker._capabilities["jobs"], middleware)
         self._is_open, self._loop = True, asyncio.new_event_loop()
-        self.item = pb.Item(delivery=1, ticket="T", request=b"null", generation=2)
+        self.job = pb.Job(delivery=1, ticket="T", request=b"null", generation=2)
         if checkpoint is not None:
-            self.item.checkpoint = json.dumps(checkpoint).encode()
+            self.job.checkpoint = json.dumps(checkpoint).encode()
         self.saves: list[Any] = []
 
     def now_epoch_ms(self) -> int:
@@ -76,7 +76,7 @@ def deliver() -> Iterator[Deliver]:
             stack.callback(thread.join)
             stack.callback(wire._loop.call_soon_threadsafe, wire._loop.stop)
             stack.callback(wire._queue.put, None)
-            wire.emit(item=wire.item)
+            wire.emit(job=wire.job)
             return wire
 
         yield start
@@ -327,7 +327,7 @@ def test_no_step_starts_after_a_refused_save_or_a_cancellation(
         (lambda it: it.save("x" * 65_536), None, "PAYLOAD_TOO_LARGE"),
     ],
 )
-def test_a_mistake_makes_the_item_dead_whatever_is_caught(
+def test_a_mistake_makes_the_job_dead_whatever_is_caught(
     deliver: Deliver, caplog: pytest.LogCaptureFixture, mistake: Any, checkpoint: object, code: str
 ) -> None:
     def work(_: None) -> None:
@@ -442,7 +442,7 @@ def test_sleeps_leave_the_heap_level(deliver: Deliver, is_async: bool) -> None:
 
     def blocks_after(count: int) -> int:
         for _ in range(count):
-            for event in ({"item": wire.item}, {"saved": {"delivery": 1}}):
+            for event in ({"job": wire.job}, {"saved": {"delivery": 1}}):
                 wire.emit(**event)
                 with wire.lock:
                     assert wire._sendable.wait_for(lambda: wire._outbox, WAIT_SECONDS)
@@ -464,7 +464,7 @@ def test_an_async_function_cannot_block_its_loop_with_a_step(deliver: Deliver) -
     assert deliver(work).settlement().fail.error.code == "TypeError"
 
 
-def test_a_closing_worker_gives_an_item_back_after_its_next_save(deliver: Deliver) -> None:
+def test_a_closing_worker_gives_a_job_back_after_its_next_save(deliver: Deliver) -> None:
     wire = deliver(lambda _: list(map(current_attempt().save, range(3))))
     wire.next_command()
     wire._stopping.set()

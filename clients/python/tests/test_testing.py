@@ -60,7 +60,7 @@ def test_each_sort_of_add_is_refused_as_by_a_sidecar(environment: Environment) -
     assert [it.request for it in environment.added(mails)] == ["mail"]
 
 
-def test_an_environment_sees_only_its_own_items(environment: Environment) -> None:
+def test_an_environment_sees_only_its_own_jobs(environment: Environment) -> None:
     with Environment() as inner:
         mails.add("inner")
     mails.add("outer")
@@ -68,7 +68,7 @@ def test_an_environment_sees_only_its_own_items(environment: Environment) -> Non
     assert [it.request for it in environment.added(mails)] == ["outer"]
 
 
-def test_a_failure_is_raised_after_the_other_items_and_tried_again(
+def test_a_failure_is_raised_after_the_other_jobs_and_tried_again(
     environment: Environment,
 ) -> None:
     def send(request: str) -> str:
@@ -91,7 +91,7 @@ def test_a_failure_is_raised_after_the_other_items_and_tried_again(
         bad.result()
 
 
-def test_the_last_attempt_makes_an_item_dead(environment: Environment) -> None:
+def test_the_last_attempt_makes_a_job_dead(environment: Environment) -> None:
     def send(_: None) -> None:
         raise ConnectionError(spillway.current_attempt().is_last_attempt)
 
@@ -140,7 +140,7 @@ def test_functions_begin_in_the_context_of_their_registration(
     assert seen == ["registration"] * 4
 
 
-def test_a_function_can_wait_for_another_item(environment: Environment) -> None:
+def test_a_function_can_wait_for_another_job(environment: Environment) -> None:
     async def send(request: str) -> str:
         await asyncio.sleep(0)
         return request.upper()
@@ -169,7 +169,7 @@ def test_a_wait_that_could_never_end_raises(environment: Environment) -> None:
         environment.run()
 
 
-def test_a_chain_of_items_ends_at_a_delay_or_raises(
+def test_a_chain_of_jobs_ends_at_a_delay_or_raises(
     environment: Environment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("spillway.testing._MAX_ADDED_IN_RUN", 20)

@@ -72,7 +72,7 @@ def test_a_retry_comes_after_its_own_delay(rig: Rig) -> None:
     assert ticket.result(WAIT_SECONDS) == [ticket.id, 2, pytest.approx(70, abs=30)]
 
 
-def test_the_manifest_sets_how_many_items_run_at_once(rig: Rig) -> None:
+def test_the_manifest_sets_how_many_jobs_run_at_once(rig: Rig) -> None:
     together = threading.Barrier(8, timeout=WAIT_SECONDS)
     rig.work(lambda _: together.wait())
     demand = rig.demand()
@@ -237,7 +237,7 @@ def test_a_function_of_a_lost_stream_keeps_its_slot_and_settles_nothing(rig: Rig
 
 
 @pytest.mark.demand(retry={"maxAttempts": 1})
-def test_sigterm_finishes_items_and_releases_those_that_outlast_the_grace(rig: Rig) -> None:
+def test_sigterm_finishes_jobs_and_releases_those_that_outlast_the_grace(rig: Rig) -> None:
     program = rig.program(
         rig.worker_socket,
         """

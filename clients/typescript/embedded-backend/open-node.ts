@@ -79,7 +79,7 @@ function ownCredentials(
   };
 }
 
-/** The warning that a Demand and a Capability exchange no items. */
+/** The warning that a Demand and a Capability exchange no jobs. */
 export function incompatibleWarning(it: Incompatible): SdkWarning {
   const both = [`Demand ${it.demand}`, `Capability ${it.capability}`];
   const [own, other] = it.own === "demand" ? both : both.toReversed();

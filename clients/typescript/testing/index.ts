@@ -8,10 +8,10 @@ import { SdkError } from "../sdk-error.ts";
 import type { Demand } from "../work/demand.ts";
 import type { AnyRequest } from "../work/kinds.ts";
 import { TestRuntime } from "./test-runtime.ts";
-import type { AddedItem, PlannedCrash, TestOptions } from "./test-values.ts";
+import type { AddedJob, PlannedCrash, TestOptions } from "./test-values.ts";
 
 export type { SessionTierSettings } from "../../../resources/settings/index.ts";
-export type { AddedItem, PlannedCrash, TestOptions };
+export type { AddedJob, PlannedCrash, TestOptions };
 
 const maxAdvanceMs = 366 * 86_400_000;
 
@@ -38,7 +38,7 @@ export function useTestEnvironment(): TestEnvironment {
 }
 
 /**
- * Queues, sessions and a clock that no other environment shares. Workers take items only during
+ * Queues, sessions and a clock that no other environment shares. Workers take jobs only during
  * `runDue` and `advance`, and while somebody waits for an outcome. It needs no closing.
  * @example
  * import { TestEnvironment } from "spillway/testing";
@@ -76,16 +76,16 @@ export class TestEnvironment {
   }
 
   /**
-   * Lists the items that a Demand has accepted from the program since the last `reset`, in order.
-   * Adds that were merged by a key are one item. The items of batches are among them.
+   * Lists the jobs that a Demand has accepted from the program since the last `reset`, in order.
+   * Adds that were merged by a key are one job. The jobs of batches are among them.
    * @param demand the Demand, or its name.
    * @throws {SdkError} `INVALID_OPTION` if the program has no Demand of that name.
    */
   added<Req = unknown, Res = unknown>(
     demand: Demand<Req, Res> | string,
-  ): Promise<AddedItem<AnyRequest<Req>, Res>[]>;
-  added(demand: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
-    return this.#runtime.itemsOf(demand);
+  ): Promise<AddedJob<AnyRequest<Req>, Res>[]>;
+  added(demand: { readonly name: string } | string): Promise<AddedJob<unknown, unknown>[]> {
+    return this.#runtime.jobsOf(demand);
   }
 
   /**
@@ -98,7 +98,7 @@ export class TestEnvironment {
     return crash;
   }
 
-  /** Runs the items that are due, and those that they add. It is `advance(0)`. */
+  /** Runs the jobs that are due, and those that they add. It is `advance(0)`. */
   runDue(): Promise<void> {
     return this.advance(0);
   }

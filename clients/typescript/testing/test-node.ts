@@ -13,7 +13,7 @@ import { noBatchesIn } from "../../../sidecar/work/host/demands.ts";
 import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
 import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
 import { listCall } from "../../../sidecar/work/wire/call-messages.ts";
-import { cursorAfter } from "../../../sidecar/work/service/item-pages.ts";
+import { cursorAfter } from "../../../sidecar/work/service/job-pages.ts";
 import type { EmbeddedSpecs } from "../embedded-backend/embedded-node.ts";
 import { incompatibleWarning, nodeResourcesOf } from "../embedded-backend/open-node.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -48,7 +48,7 @@ export class TestNode {
   readonly #demands: ReadonlyMap<string, DemandSettings>;
   /** The Demands whose manifest or test has given each pod a queue of its own. */
   readonly #perPod = new Set<string>();
-  /** The cursor after the last item that `newChildren` has returned, by batch. */
+  /** The cursor after the last job that `newChildren` has returned, by batch. */
   readonly #batchCursors = new Map<string, string>();
   readonly #tiers: ReadonlyMap<string, SessionTierSettings>;
   readonly #memories = new Map<string, ReturnType<typeof Shm.memoryGeneration>>();
@@ -139,15 +139,15 @@ export class TestNode {
     for (;;) {
       const query = { filter: { batch }, limit: 1_000, cursor: this.#batchCursors.get(batch) };
       const page = await this.context.work.call(listCall(demand, query));
-      const last = page.ok ? page.value.items.at(-1) : undefined;
+      const last = page.ok ? page.value.jobs.at(-1) : undefined;
       if (!page.ok || last === undefined) return tickets;
-      tickets.push(...page.value.items.map(({ ticket }) => ticket));
+      tickets.push(...page.value.jobs.map(({ ticket }) => ticket));
       this.#batchCursors.set(batch, cursorAfter(last));
       if (!page.value.more) return tickets;
     }
   }
 
-  /** Lets all Capabilities take items, or stops them. */
+  /** Lets all Capabilities take jobs, or stops them. */
   setWorking(isWorking: boolean): void {
     const { capabilities } = this.#node;
     capabilities.quiesce(new Set(isWorking ? [] : capabilities.hosts.keys()));

@@ -6,7 +6,7 @@
  *
  * **Tasks.** Each attempt and each call of a Demand's handler is a task. The clock moves only when
  * the engine has settled and every task has returned or waits for an outcome. That exception is
- * needed because the awaited item may be delayed.
+ * needed because the awaited job may be delayed.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -22,7 +22,7 @@ import type { Outcome } from "../work/outcome.ts";
 import type { CapabilitySpec, DemandSpec } from "../work/work-backend.ts";
 import type { Manifests } from "./manifests.ts";
 import { TestNode } from "./test-node.ts";
-import type { AddedItem, TestOptions } from "./test-values.ts";
+import type { AddedJob, TestOptions } from "./test-values.ts";
 
 interface Task {
   readonly title: string;
@@ -43,7 +43,7 @@ export class TestRuntime implements TestMode {
   /** It also has those that are closed. */
   readonly #demandNames = new Set<string>();
   readonly #capabilities = new Map<string, CapabilitySpec>();
-  readonly #items = new Map<string, AddedItem<unknown, unknown> & ObservedAdd>();
+  readonly #jobs = new Map<string, AddedJob<unknown, unknown> & ObservedAdd>();
   readonly #tasks = new Set<Task>();
   /** Each moves a stream or a SessionCacheManager to the current node. */
   readonly #movers = new Set<() => unknown>();
@@ -52,7 +52,7 @@ export class TestRuntime implements TestMode {
   /** Each fails a wait of the test for an outcome. */
   readonly #rejecters = new Set<(error: unknown) => void>();
   #advanceCount = 0;
-  /** The calls of `advance` and the awaited outcomes, for whose sake workers take items. */
+  /** The calls of `advance` and the awaited outcomes, for whose sake workers take jobs. */
   #waiterCount = 0;
   /** Counts the events of streams and the runs of queues. */
   #activity = 0;
@@ -122,10 +122,10 @@ export class TestRuntime implements TestMode {
   }
 
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void {
-    if (add.options.ifExists === "keep" && this.#items.has(add.ticket)) return;
-    const item = { ...add, outcome: undefined };
-    this.#items.set(add.ticket, item);
-    void outcome.then((it) => Object.assign(item, { outcome: it }));
+    if (add.options.ifExists === "keep" && this.#jobs.has(add.ticket)) return;
+    const job = { ...add, outcome: undefined };
+    this.#jobs.set(add.ticket, job);
+    void outcome.then((it) => Object.assign(job, { outcome: it }));
   }
 
   async awaitOutcome<T>(outcome: Promise<T>): Promise<T> {
@@ -142,18 +142,16 @@ export class TestRuntime implements TestMode {
     }
   }
 
-  async itemsOf(which: { readonly name: string } | string): Promise<AddedItem<unknown, unknown>[]> {
+  async jobsOf(which: { readonly name: string } | string): Promise<AddedJob<unknown, unknown>[]> {
     const name = typeof which === "string" ? which : which.name;
-    // With a misspelt name, a test that expects no items could not fail.
+    // With a misspelt name, a test that expects no jobs could not fail.
     if (typeof which === "string" && !this.#demandNames.has(name)) {
       const known = [...this.#demandNames].join(", ") || "none";
       const message = `added: the program has no Demand "${name}". It has: ${known}.`;
       throw new SdkError("INVALID_OPTION", message);
     }
     await this.#settle();
-    return [...this.#items.values()].flatMap(({ demand, ...item }) =>
-      demand === name ? [item] : [],
-    );
+    return [...this.#jobs.values()].flatMap(({ demand, ...job }) => (demand === name ? [job] : []));
   }
 
   async advance(durationMs: number): Promise<void> {
@@ -187,10 +185,10 @@ export class TestRuntime implements TestMode {
     const [old, movers] = [this.node, [...this.#movers]];
     this.node = next;
     this.#configure();
-    // The old streams stay until they have reported the end of their items.
+    // The old streams stay until they have reported the end of their jobs.
     old.close();
     await this.#settle();
-    this.#items.clear();
+    this.#jobs.clear();
     this.#tasks.clear();
     this.#errors.length = 0;
     await Promise.all(movers.map(async (move) => move()));
@@ -273,7 +271,7 @@ export class TestRuntime implements TestMode {
         const message =
           `The work that is due has not ended after ${timeoutMs} ms of real time` +
           `${task ? `, and ${task.title} still runs` : ""}. Look for a function that never ` +
-          "returns or for items that add items without end, or raise timeoutMs in `reset`.";
+          "returns or for jobs that add jobs without end, or raise timeoutMs in `reset`.";
         throw new SdkError("TEST_TIMEOUT", message);
       }
       // A function that waits for real I/O, and not for the engine, should have the processor.

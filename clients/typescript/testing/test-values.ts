@@ -2,7 +2,7 @@
 import type { DemandSettings, SessionTierSettings } from "../../../resources/settings/index.ts";
 import type { Optional } from "../work/demand-options.ts";
 import type { Outcome } from "../work/outcome.ts";
-import type { WorkItemOptions } from "../work/item-options.ts";
+import type { JobOptions } from "../work/job-options.ts";
 
 /** The options of `reset`. They hold until the next one. */
 export interface TestOptions {
@@ -29,15 +29,15 @@ export interface TestOptions {
   readonly timeoutMs?: number;
 }
 
-/** An item that the program has added. */
-export interface AddedItem<Req, Res> {
+/** A job that the program has added. */
+export interface AddedJob<Req, Res> {
   /** Its id, for `Demand.result` and `Demand.lookup`. */
   readonly ticket: string;
   /** The request as a worker gets it. */
   readonly request: Req;
   /** The options of the add. */
-  readonly options: WorkItemOptions;
-  /** Undefined until the item has finished. */
+  readonly options: JobOptions;
+  /** Undefined until the job has finished. */
   readonly outcome: Outcome<Res> | undefined;
 }
 

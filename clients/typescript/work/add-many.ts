@@ -3,23 +3,23 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { brandError } from "../error-brand.ts";
-import { ItemError, type Refusal } from "./item-error.ts";
-import type { ItemHandle } from "./item-handle.ts";
+import { JobError, type Refusal } from "./job-error.ts";
+import type { JobHandle } from "./job-handle.ts";
 import type { Submission } from "./producer.ts";
 
-/** A request of `addMany` that has no item, or may have none. */
+/** A request of `addMany` that has no job, or may have none. */
 export interface FailedAdd<Req> {
   /** Its position in the iterable, from 0. */
   readonly index: number;
   readonly request: Req;
-  readonly error: ItemError;
+  readonly error: JobError;
 }
 
 /** A request of `addMany` that the queue has accepted. */
 export interface AcceptedAdd<Res> {
   /** Its position in the iterable, from 0. */
   readonly index: number;
-  readonly item: ItemHandle<Res>;
+  readonly job: JobHandle<Res>;
 }
 
 /**
@@ -34,7 +34,7 @@ export interface AcceptedAdd<Res> {
  *   console.log(error.added.length, error.refused.length, error.unknown.length);
  * }
  */
-export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
+export class AddManyError<Req = unknown, Res = unknown> extends JobError {
   override readonly name = "AddManyError";
   readonly #added: readonly AcceptedAdd<Res>[];
   readonly #failed: readonly FailedAdd<Req>[];
@@ -43,7 +43,7 @@ export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
     brandError(this, "AddManyError");
   }
 
-  constructor(first: ItemError, added: AcceptedAdd<Res>[], failed: FailedAdd<Req>[]) {
+  constructor(first: JobError, added: AcceptedAdd<Res>[], failed: FailedAdd<Req>[]) {
     const unknown = failed.filter(({ error }) => error.mayBeAdded).length;
     const message =
       `addMany has stopped after ${added.length + failed.length} requests: ${added.length} were ` +
@@ -57,7 +57,7 @@ export class AddManyError<Req = unknown, Res = unknown> extends ItemError {
     this.#failed = failed;
   }
 
-  /** The queue has these items. */
+  /** The queue has these jobs. */
   get added(): readonly AcceptedAdd<Res>[] {
     return this.#added;
   }
@@ -87,9 +87,9 @@ const notSent = { code: "NOT_SENT", message: "It was not sent, because an earlie
 export async function addMany<Req, Res>(
   requests: Iterable<Req> | AsyncIterable<Req>,
   add: (request: Req, index: number) => Submission,
-  handleOf: (id: string) => ItemHandle<Res>,
-): Promise<ItemHandle<Res>[]> {
-  const items: (ItemHandle<Res> | undefined)[] = [];
+  handleOf: (id: string) => JobHandle<Res>,
+): Promise<JobHandle<Res>[]> {
+  const jobs: (JobHandle<Res> | undefined)[] = [];
   const failed: FailedAdd<Req>[] = [];
   const pending = { count: 0, bytes: 0, wake: (): void => undefined };
   const response = () => new Promise<void>((resolve) => (pending.wake = resolve));
@@ -98,25 +98,25 @@ export async function addMany<Req, Res>(
     pending.count += 1;
     pending.bytes += sizeBytes;
     void accepted.then((ticket: string | Refusal) => {
-      if (typeof ticket === "string") items[index] = handleOf(ticket);
-      else failed.push({ index, request, error: new ItemError(ticket) });
+      if (typeof ticket === "string") jobs[index] = handleOf(ticket);
+      else failed.push({ index, request, error: new JobError(ticket) });
       pending.count -= 1;
       pending.bytes -= sizeBytes;
       pending.wake();
     });
   };
-  let iterationError: ItemError | undefined;
+  let iterationError: JobError | undefined;
   try {
     for await (const request of requests) {
-      const index = items.push(undefined) - 1;
+      const index = jobs.push(undefined) - 1;
       try {
         // A refusal may have come while the iterable was being read.
         if (failed.length === 0) start(request, index);
-        else failed.push({ index, request, error: new ItemError(notSent) });
+        else failed.push({ index, request, error: new JobError(notSent) });
       } catch (cause) {
         failed.push({ index, request, error: iterationFailed(cause) });
       }
-      if (items.length % addsPerTurn === 0) await nextTurn();
+      if (jobs.length % addsPerTurn === 0) await nextTurn();
       const { windowCommands, windowBytes } = apiLimits;
       while (pending.count >= windowCommands || pending.bytes >= windowBytes) await response();
       if (failed.length > 0) break;
@@ -126,12 +126,12 @@ export async function addMany<Req, Res>(
   }
   while (pending.count > 0) await response();
   const first = failed.sort((one, other) => one.index - other.index)[0]?.error ?? iterationError;
-  if (first === undefined) return items.filter((item) => item !== undefined);
-  const added = items.flatMap((item, index) => (item === undefined ? [] : [{ index, item }]));
+  if (first === undefined) return jobs.filter((job) => job !== undefined);
+  const added = jobs.flatMap((job, index) => (job === undefined ? [] : [{ index, job }]));
   throw new AddManyError(first, added, failed);
 }
 
-function iterationFailed(cause: unknown): ItemError {
+function iterationFailed(cause: unknown): JobError {
   const message = `The requests or their options could not be read: ${errorMessage(cause)}`;
-  return new ItemError({ code: "ITERATION_FAILED", message }, { cause });
+  return new JobError({ code: "ITERATION_FAILED", message }, { cause });
 }

@@ -1,36 +1,36 @@
-/** The calls of a Demand that read or change items, whichever pod has added them. */
+/** The calls of a Demand that read or change jobs, whichever pod has added them. */
 import type {
   Bulk,
   BulkSlice,
-  ItemFilter as FilterMessage,
-  ItemStatus as StatusMessage,
+  JobFilter as FilterMessage,
+  JobStatus as StatusMessage,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { MessageCodec } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { parseBatchId } from "../../../sidecar/work/core/batch-id.ts";
-import { type ItemState, itemStates } from "../../../sidecar/work/core/item.ts";
-import type { ItemBatch } from "../../../sidecar/work/core/item-batches.ts";
+import { type JobState, jobStates } from "../../../sidecar/work/core/job.ts";
+import type { JobBatch } from "../../../sidecar/work/core/job-batches.ts";
 import type { WorkResult } from "../../../sidecar/work/core/refusal.ts";
-import { noItems } from "../../../sidecar/work/items/kinds.ts";
+import { noJobs } from "../../../sidecar/work/jobs/kinds.ts";
 import { readBulk, readQuery } from "../../../sidecar/work/wire/call-messages.ts";
 import { checkOptions, type OptionTypes } from "../option-types.ts";
 import { SdkError } from "../sdk-error.ts";
 import { type Caller, refusalOf, refused, refuseTicket } from "./calls.ts";
-import { ItemError } from "./item-error.ts";
+import { JobError } from "./job-error.ts";
 import { decodeOutcome, type Outcome } from "./outcome.ts";
 
-/** An item at the moment of a `lookup` or a `list`. */
-export interface ItemStatus<Res, Req = unknown> {
+/** A job at the moment of a `lookup` or a `list`. */
+export interface JobStatus<Res, Req = unknown> {
   /** Its id, for `result`, `cancel` and the filter `ids`. */
   readonly id: string;
   /** It waits for a worker if it is `ready`, for its time if `delayed`, and runs if `leased`. */
-  readonly state: ItemState;
+  readonly state: JobState;
   readonly kind: string | undefined;
   /** The id of the batch that has added it. */
   readonly batchId: string | undefined;
   /** The batches that it has begun as a parent, also once it has ended. It is empty in a list. */
-  readonly batches: readonly ItemBatch[];
-  /** Only a list has it, for open and dead items. */
+  readonly batches: readonly JobBatch[];
+  /** Only a list has it, for open and dead jobs. */
   readonly fairnessKey: string | undefined;
   readonly createdAt: Date;
   /** The attempts that have begun since it was added or last redriven. */
@@ -39,63 +39,63 @@ export interface ItemStatus<Res, Req = unknown> {
   readonly failedAttempts: number;
   /** The text of the running attempt's last `heartbeat`. */
   readonly progress: string | undefined;
-  /** A list has it for open and dead items, and a lookup for dead ones, if it can be decoded. */
+  /** A list has it for open and dead jobs, and a lookup for dead ones, if it can be decoded. */
   readonly request: Req | undefined;
-  /** Only in a list: why the item, or its last attempt, has failed. */
+  /** Only in a list: why the job, or its last attempt, has failed. */
   readonly failure: { readonly code: string; readonly message: string } | undefined;
-  /** Undefined until the item has finished. */
+  /** Undefined until the job has finished. */
   readonly outcome: Outcome<Res> | undefined;
 }
 
-/** Selects the items that match all of its fields. */
-export interface ItemFilter {
-  readonly state?: ItemState;
-  /** An empty string selects the items without a kind. */
+/** Selects the jobs that match all of its fields. */
+export interface JobFilter {
+  readonly state?: JobState;
+  /** An empty string selects the jobs without a kind. */
   readonly kind?: string;
-  /** The id of the batch that has added the items. */
+  /** The id of the batch that has added the jobs. */
   readonly batchId?: string;
-  /** An empty string selects the items without a fairness key. */
+  /** An empty string selects the jobs without a fairness key. */
   readonly fairnessKey?: string;
-  /** The key of the add that made the item. Without `kind`, it selects items of all kinds. */
+  /** The key of the add that made the job. Without `kind`, it selects jobs of all kinds. */
   readonly idempotencyKey?: string;
-  /** Without `kind`, it selects items of all kinds. Without `state`, also those that have ended. */
+  /** Without `kind`, it selects jobs of all kinds. Without `state`, also those that have ended. */
   readonly uniqueKey?: string;
   /** Like `idempotencyKey` and `uniqueKey`, it must not be empty. */
   readonly orderingKey?: string;
-  /** The code of the item's error, or of its last attempt's. */
+  /** The code of the job's error, or of its last attempt's. */
   readonly code?: string;
-  /** The least time since the item ended, or else last failed, or else was added, in ms. */
+  /** The least time since the job ended, or else last failed, or else was added, in ms. */
   readonly olderThanMs?: number;
-  /** The ids of 1 to 1,000 items. */
+  /** The ids of 1 to 1,000 jobs. */
   readonly ids?: readonly string[];
-  /** Confirms an empty filter, `kind` or `fairnessKey` in a call that changes items. */
+  /** Confirms an empty filter, `kind` or `fairnessKey` in a call that changes jobs. */
   readonly all?: boolean;
 }
 
-/** The number of items in each state. Items that have ended count while they are retained. */
-export type ItemCounts = Readonly<Record<ItemState, number>>;
+/** The number of jobs in each state. Jobs that have ended count while they are retained. */
+export type JobCounts = Readonly<Record<JobState, number>>;
 
 /** Options of `Demand.list`. */
-export interface ListItemsOptions {
-  /** 1 to 1,000. A page may have fewer items although another follows. @default 100 */
+export interface ListJobsOptions {
+  /** 1 to 1,000. A page may have fewer jobs although another follows. @default 100 */
   readonly limit?: number;
   /** `next` of the page before. @default the first page */
   readonly cursor?: string;
 }
 
 /** One page of `Demand.list`. */
-export interface ItemPage<Res, Req = unknown> {
-  /** The oldest item comes first. */
-  readonly items: ItemStatus<Res, Req>[];
+export interface JobPage<Res, Req = unknown> {
+  /** The oldest job comes first. */
+  readonly jobs: JobStatus<Res, Req>[];
   /** The cursor of the next page. Undefined if this is the last. */
   readonly next: string | undefined;
 }
 
-/** Options of a call that changes all items of a filter. */
+/** Options of a call that changes all jobs of a filter. */
 export interface BulkOptions {
-  /** The most items that are changed. @default no limit */
+  /** The most jobs that are changed. @default no limit */
   readonly limit?: number;
-  /** Is called after each slice, with the number of items that were changed so far. */
+  /** Is called after each slice, with the number of jobs that were changed so far. */
   readonly onProgress?: (changed: number) => void;
   /** Ends the call after its current slice. It then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
@@ -103,32 +103,32 @@ export interface BulkOptions {
 
 /** Options of `Demand.redriveMany`. */
 export interface RedriveOptions extends BulkOptions {
-  /** The items lose their checkpoints, so all their steps run again. @default false */
+  /** The jobs lose their checkpoints, so all their steps run again. @default false */
   readonly restart?: boolean;
 }
 
-/** The result of a call that changes all items of a filter. */
+/** The result of a call that changes all jobs of a filter. */
 export interface BulkResult {
-  /** The number of changed items. It may be too low if the call has outlasted a reconnect. */
+  /** The number of changed jobs. It may be too low if the call has outlasted a reconnect. */
   readonly changed: number;
 }
 
 /** The result of `Demand.redriveMany`. */
 export interface RedriveResult extends BulkResult {
-  /** The number of items that stay dead, because their unique keys have newer requests. */
+  /** The number of jobs that stay dead, because their unique keys have newer requests. */
   readonly skipped: number;
-  /** Items stay dead, because their queue, fairness key or batch has no room. Call again later. */
+  /** Jobs stay dead, because their queue, fairness key or batch has no room. Call again later. */
   readonly isFull: boolean;
 }
 
-/** How the items of a batch have ended. */
+/** How the jobs of a batch have ended. */
 export interface BatchResult {
   /** The id of the batch, for `Demand.lookupBatch` and the filter `batchId`. */
   readonly id: string;
-  /** The number of its items. */
+  /** The number of its jobs. */
   readonly added: number;
   readonly done: number;
-  /** This includes the items that were discarded. */
+  /** This includes the jobs that were discarded. */
   readonly dead: number;
   readonly cancelled: number;
   readonly expired: number;
@@ -136,15 +136,15 @@ export interface BatchResult {
   readonly wasCancelled: boolean;
 }
 
-/** A batch at the moment of its lookup. It has ended when it is sealed and no item is open. */
+/** A batch at the moment of its lookup. It has ended when it is sealed and no job is open. */
 export interface BatchStatus extends BatchResult {
-  /** The number of its items that are ready, delayed or leased. */
+  /** The number of its jobs that are ready, delayed or leased. */
   readonly open: number;
-  /** No further items will be added. */
+  /** No further jobs will be added. */
   readonly isSealed: boolean;
 }
 
-const filterTypes: OptionTypes<ItemFilter> = {
+const filterTypes: OptionTypes<JobFilter> = {
   state: "string",
   kind: "string",
   batchId: "string",
@@ -166,7 +166,7 @@ const bulkTypes: OptionTypes<BulkOptions> = {
 
 /**
  * `Demand` documents these calls. Each is validated with the queue's own rules before it is sent,
- * because a message that is too large or cannot be encoded would end the stream for all its items.
+ * because a message that is too large or cannot be encoded would end the stream for all its jobs.
  */
 export class Admin<Req, Res> {
   readonly #call: Caller;
@@ -181,40 +181,40 @@ export class Admin<Req, Res> {
 
   async cancel(id: string): Promise<boolean> {
     const response = await this.#callWithId("cancel", id);
-    if (response.case === "item") return true;
+    if (response.case === "job") return true;
     const refusal = refusalOf(response);
     if (refusal.code === "ALREADY_ENDED" || refusal.code === "OUTCOME_DROPPED") return false;
-    throw new ItemError(refusal);
+    throw new JobError(refusal);
   }
 
-  async lookup(id: string): Promise<ItemStatus<Res, Req> | undefined> {
+  async lookup(id: string): Promise<JobStatus<Res, Req> | undefined> {
     const response = await this.#callWithId("lookup", id);
-    if (response.case === "item") return this.#statusOf(response.value);
+    if (response.case === "job") return this.#statusOf(response.value);
     const refusal = refusalOf(response);
     if (refusal.code === "UNKNOWN_TICKET" || refusal.code === "OUTCOME_DROPPED") return undefined;
-    throw new ItemError(refusal);
+    throw new JobError(refusal);
   }
 
-  async list(given: ItemFilter, options: ListItemsOptions): Promise<ItemPage<Res, Req>> {
+  async list(given: JobFilter, options: ListJobsOptions): Promise<JobPage<Res, Req>> {
     checkOptions("list", options, { limit: "number", cursor: "string" });
     const { limit = apiLimits.defaultPageSize, cursor } = options;
     const filter = filterMessage("list", given);
-    const value = { $typeName: "spillway.app.v1.ListItems", filter, limit, cursor } as const;
+    const value = { $typeName: "spillway.app.v1.ListJobs", filter, limit, cursor } as const;
     checkValid(readQuery(value));
     if (!Number.isInteger(limit)) throw invalid(`limit is ${limit}. It must be a whole number.`);
     if (refuseTicket(cursor ?? "")) throw invalid("cursor is not the `next` of a page.");
     const response = await this.#call({ case: "list", value });
-    if (response.case !== "page") throw new ItemError(refusalOf(response));
-    const { items, next } = response.value;
-    return { items: items.map((it) => this.#statusOf(it)), next };
+    if (response.case !== "page") throw new JobError(refusalOf(response));
+    const { jobs, next } = response.value;
+    return { jobs: jobs.map((it) => this.#statusOf(it)), next };
   }
 
-  async counts(given: ItemFilter): Promise<ItemCounts> {
+  async counts(given: JobFilter): Promise<JobCounts> {
     const bulk = bulkMessage("count", filterMessage("counts", given));
-    const counts = noItems();
+    const counts = noJobs();
     do {
       const slice = await this.#slice(bulk, 0);
-      for (const state of itemStates) counts[state] += slice.counts?.[state] ?? 0;
+      for (const state of jobStates) counts[state] += slice.counts?.[state] ?? 0;
       bulk.cursor = slice.next;
     } while (bulk.cursor !== undefined);
     return counts;
@@ -222,7 +222,7 @@ export class Admin<Req, Res> {
 
   async change(
     action: "cancel" | "redrive" | "discard",
-    given: ItemFilter,
+    given: JobFilter,
     options: RedriveOptions,
   ): Promise<RedriveResult> {
     const call = `${action}Many`;
@@ -232,7 +232,7 @@ export class Admin<Req, Res> {
     const filter = filterMessage(call, given);
     const [missing] = Object.entries(given).find(([, value]) => value === undefined) ?? [];
     if (missing !== undefined) {
-      const message = `${call}: ${missing} is undefined, which would select more items. Give it a value, or leave it out.`;
+      const message = `${call}: ${missing} is undefined, which would select more jobs. Give it a value, or leave it out.`;
       throw new SdkError("INVALID_OPTION", message);
     }
     const bulk = { ...bulkMessage(action, filter), all: given.all === true, limit, restart };
@@ -240,7 +240,7 @@ export class Admin<Req, Res> {
     do {
       signal?.throwIfAborted();
       const { counts, skipped, isFull, next } = await this.#slice(bulk, result.changed);
-      for (const state of itemStates) result.changed += counts?.[state] ?? 0;
+      for (const state of jobStates) result.changed += counts?.[state] ?? 0;
       result.skipped += skipped;
       result.isFull ||= isFull;
       bulk.cursor = next;
@@ -252,7 +252,7 @@ export class Admin<Req, Res> {
 
   async setPaused(isPaused: boolean): Promise<boolean> {
     const response = await this.#call({ case: "setPaused", value: isPaused });
-    if (response.case !== "hasChanged") throw new ItemError(refusalOf(response));
+    if (response.case !== "hasChanged") throw new JobError(refusalOf(response));
     return response.value;
   }
 
@@ -260,7 +260,7 @@ export class Admin<Req, Res> {
     if (typeof id !== "string" || parseBatchId(id) === undefined) return undefined;
     const value = { $typeName: "spillway.app.v1.BatchCall", id, isSaved: false } as const;
     const response = await this.#call({ case: "batch", value });
-    if (response.case !== "batch") throw new ItemError(refusalOf(response));
+    if (response.case !== "batch") throw new JobError(refusalOf(response));
     const { isKnown, added, open, done, dead, cancelled, expired } = response.value;
     const { isSealed, wasCancelled } = response.value;
     if (!isKnown) return undefined;
@@ -272,36 +272,36 @@ export class Admin<Req, Res> {
     return refusal === undefined ? this.#call({ case: call, value: id }) : refused(refusal);
   }
 
-  /** @param changed the number of items that the slices before it have changed. */
+  /** @param changed the number of jobs that the slices before it have changed. */
   async #slice(bulk: Bulk, changed: number): Promise<BulkSlice> {
     checkValid(readBulk(bulk));
     const response = await this.#call({ case: "bulk", value: { ...bulk } });
     if (response.case === "slice") return response.value;
     const refusal = refusalOf(response);
-    const before = changed > 0 ? ` The call had changed ${changed} items before.` : "";
-    throw new ItemError({ ...refusal, message: refusal.message + before });
+    const before = changed > 0 ? ` The call had changed ${changed} jobs before.` : "";
+    throw new JobError({ ...refusal, message: refusal.message + before });
   }
 
-  #statusOf(item: StatusMessage): ItemStatus<Res, Req> {
-    const { kind, attempts, failedAttempts, progress, failure, outcome } = item;
+  #statusOf(job: StatusMessage): JobStatus<Res, Req> {
+    const { kind, attempts, failedAttempts, progress, failure, outcome } = job;
     return {
-      id: item.ticket,
-      state: itemStates.find((it) => it === item.state) ?? "ready",
+      id: job.ticket,
+      state: jobStates.find((it) => it === job.state) ?? "ready",
       kind,
-      batchId: item.batch,
-      batches: item.batches.map(({ name, demand, id }) => ({ name, demand, id })),
-      fairnessKey: item.fairnessKey,
-      createdAt: new Date(item.createdEpochMs),
+      batchId: job.batch,
+      batches: job.batches.map(({ name, demand, id }) => ({ name, demand, id })),
+      fairnessKey: job.fairnessKey,
+      createdAt: new Date(job.createdEpochMs),
       attempts,
       failedAttempts,
       progress,
-      request: item.request && this.#decodeRequest(item.request),
+      request: job.request && this.#decodeRequest(job.request),
       failure: failure && { code: failure.code, message: failure.message },
       outcome: outcome && decodeOutcome(this.#response, outcome),
     };
   }
 
-  /** An item of an earlier contract must not hide the rest of its page. */
+  /** A job of an earlier contract must not hide the rest of its page. */
   #decodeRequest(bytes: Uint8Array): Req | undefined {
     try {
       return this.#request.fromBinary(bytes);
@@ -312,7 +312,7 @@ export class Admin<Req, Res> {
 }
 
 /** @throws {SdkError} `INVALID_OPTION`. */
-function filterMessage(call: string, filter: ItemFilter): FilterMessage {
+function filterMessage(call: string, filter: JobFilter): FilterMessage {
   checkOptions(call, filter, filterTypes);
   const { state, kind, batchId: batch, code, olderThanMs, ids } = filter;
   const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = filter;
@@ -323,7 +323,7 @@ function filterMessage(call: string, filter: ItemFilter): FilterMessage {
   }
   const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
   const fields = { state, kind, batch, ...keys, code, olderThanMs, tickets: [...(ids ?? [])] };
-  return { $typeName: "spillway.app.v1.ItemFilter", ...fields };
+  return { $typeName: "spillway.app.v1.JobFilter", ...fields };
 }
 
 function bulkMessage(action: string, filter: FilterMessage): Bulk {
@@ -331,9 +331,9 @@ function bulkMessage(action: string, filter: FilterMessage): Bulk {
 }
 
 function checkValid(read: WorkResult<unknown>): void {
-  if (!read.ok) throw new ItemError({ code: read.refusal.code, message: read.refusal.detail });
+  if (!read.ok) throw new JobError({ code: read.refusal.code, message: read.refusal.detail });
 }
 
-function invalid(message: string): ItemError {
-  return new ItemError({ code: "INVALID_ARGUMENT", message });
+function invalid(message: string): JobError {
+  return new JobError({ code: "INVALID_ARGUMENT", message });
 }

@@ -1,8 +1,8 @@
 /** The calls of a producer (`Call` in work.proto). They are sent again after a reconnect. */
 import type { Call, Called } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
-import { pageBytes } from "../../../sidecar/work/queue/item-validation.ts";
-import type { Refusal } from "./item-error.ts";
+import { pageBytes } from "../../../sidecar/work/queue/job-validation.ts";
+import type { Refusal } from "./job-error.ts";
 
 /** Makes one call, which must have been validated. It never rejects. */
 export type Caller = (call: Call["kind"]) => Promise<Called["kind"]>;
@@ -14,7 +14,7 @@ const notRepeated: Refusal = {
   code: "SIDECAR_UNREACHABLE",
   message:
     "The connection to the sidecar was lost during a call with a limit. It may have changed " +
-    "items, so a repeat could exceed the limit. Count the items, and call again.",
+    "jobs, so a repeat could exceed the limit. Count the jobs, and call again.",
 };
 
 interface Pending {
@@ -104,14 +104,14 @@ function sizeBytesOf(kind: Call["kind"]): number {
     return (kind.value.filter?.tickets.length ?? 0) * apiLimits.tokenLength;
   }
   const page = kind.case === "batch" ? kind.value.page : undefined;
-  return page === undefined ? 0 : pageBytes(page.items) + 3 * (page.next?.length ?? 0);
+  return page === undefined ? 0 : pageBytes(page.jobs) + 3 * (page.next?.length ?? 0);
 }
 
-/** Tickets come from visitors, and an oversized message would end the stream for all its items. */
+/** Tickets come from visitors, and an oversized message would end the stream for all its jobs. */
 export function refuseTicket(ticket: unknown): Refusal | undefined {
   const isValid = typeof ticket === "string" && ticket.length <= apiLimits.tokenLength;
   if (isValid && ticket.isWellFormed()) return undefined;
-  return { code: "UNKNOWN_TICKET", message: "This is not the id of an item." };
+  return { code: "UNKNOWN_TICKET", message: "This is not the id of a job." };
 }
 
 /** Says why a response is not the one that its call expects. */

@@ -2,7 +2,7 @@ import type { MessageInput } from "../../../sidecar/contract/message-codec.ts";
 import type { BatchResult } from "./admin.ts";
 import type { ContractOptions } from "./contract-options.ts";
 import type { Demand } from "./demand.ts";
-import type { BatchItemOptions, BatchSource } from "./item-options.ts";
+import type { BatchJobOptions, BatchSource } from "./job-options.ts";
 import type {
   KindName,
   KindOptions,
@@ -19,7 +19,7 @@ export type CapabilityOptions<Req, Res> = ContractOptions<Req, Res> & WorkerOpti
 /** How a Capability works. */
 export interface WorkerOptions<Req, Res> {
   /**
-   * How many items this process works on at once. With a sidecar it can only lower the
+   * How many jobs this process works on at once. With a sidecar it can only lower the
    * manifest's `concurrency`, which limits all processes of a pod together.
    * @default that of the manifest, or 1 without a sidecar
    */
@@ -37,11 +37,11 @@ export interface WorkerOptions<Req, Res> {
 
 /**
  * Runs around each attempt. `next` calls the function of the Capability. What the middleware
- * returns or throws is the attempt's result or error. If the item is given back, as by a sleep,
+ * returns or throws is the attempt's result or error. If the job is given back, as by a sleep,
  * `next` rejects with an {@link InterruptedError}, so the middleware's `finally` runs.
  */
 export type Middleware<Req, Res> = (
-  item: Req,
+  job: Req,
   context: WorkContext,
   next: () => Promise<MessageInput<Res>>,
 ) => MessageInput<Res> | Promise<MessageInput<Res>>;
@@ -49,38 +49,38 @@ export type Middleware<Req, Res> = (
 /**
  * The context that the function of a Capability gets besides the request.
  *
- * `save`, `step`, `sleep`, `snooze` and `batch` may give the item back to its queue. Such a call
+ * `save`, `step`, `sleep`, `snooze` and `batch` may give the job back to its queue. Such a call
  * never settles, so no `catch` and no `finally` of the function runs. Hold connections and locks
  * inside a step or in a middleware.
  */
 export interface WorkContext {
   /**
-   * Aborts when nobody needs the result any more: the item was cancelled, its lease has ended, it
+   * Aborts when nobody needs the result any more: the job was cancelled, its lease has ended, it
    * was given back, or the program is closing.
    */
   readonly signal: AbortSignal;
   /** 1 for the first attempt. Above 1, an earlier attempt may have done a part of the work. */
   readonly attempt: number;
   /**
-   * If this attempt fails and has saved nothing new, the item is dead: it has no attempt left. Once
+   * If this attempt fails and has saved nothing new, the job is dead: it has no attempt left. Once
    * it has saved the failure of a step, it stays the last, whatever else it saves.
    */
   readonly isLastAttempt: boolean;
-  /** How often the item was failed with `holdKeyMs`. `attempt` does not count those. */
+  /** How often the job was failed with `holdKeyMs`. `attempt` does not count those. */
   readonly holds: number;
-  /** When the item was added. */
+  /** When the job was added. */
   readonly createdAt: Date;
-  /** The time of the item's schedule, or its `runAt`. It is the same in every attempt. */
+  /** The time of the job's schedule, or its `runAt`. It is the same in every attempt. */
   readonly scheduledAt: Date | undefined;
-  /** Id of the item, as the producer knows it. */
+  /** Id of the job, as the producer knows it. */
   readonly ticket: string;
-  /** The kind that the add has given the item. */
+  /** The kind that the add has given the job. */
   readonly kind: string | undefined;
-  /** The id of the batch that has added the item. */
+  /** The id of the batch that has added the job. */
   readonly batchId: string | undefined;
   /** Time until the deadline when the work began, in ms. Undefined if there is no deadline. */
   readonly deadlineMs: number | undefined;
-  /** W3C trace context of the item. Undefined if it has none. */
+  /** W3C trace context of the job. Undefined if it has none. */
   readonly traceparent: string | undefined;
   /**
    * Says that the work continues. You need it only if the Demand has a `progressTimeout`.
@@ -92,7 +92,7 @@ export interface WorkContext {
   readonly cursor: unknown;
   /**
    * Saves how far a loop has got, and resolves when the queue has it. A closing worker gives the
-   * item back after the save.
+   * job back after the save.
    * @param cursor any JSON value. With the results of all steps it may have 64 KiB.
    * @example
    * new Capability("imports", async (_request, job) => {
@@ -108,12 +108,12 @@ export interface WorkContext {
    * value is as it is after JSON, so a `Date` is a string. Steps may run concurrently.
    * @param name any text of 1 to 256 bytes. An attempt may use each name once.
    * @param work runs at least once. Its `key` is the same each time, for other systems to detect a
-   *   repeat. All results of an item may have 64 KiB. It must not await a sleep or a batch,
+   *   repeat. All results of a job may have 64 KiB. It must not await a sleep or a batch,
    *   because those wait for it.
    * @throws {StepError} if `work` throws. If that ends the function, the original error decides
    *   about the retry. If the function goes on to a step, sleep, save or batch, the failure is
    *   saved, and `work` never runs again.
-   * @throws {InterruptedError} once, if the item was cancelled, or an invalid name or result has
+   * @throws {InterruptedError} once, if the job was cancelled, or an invalid name or result has
    *   made it dead.
    * @example
    * new Capability("welcome", async (mail: Mail, job) => {
@@ -126,7 +126,7 @@ export interface WorkContext {
     work: (key: string) => Result,
   ) => Promise<AfterJson<Awaited<Result>>>;
   /**
-   * Gives the item back until this time has passed. That frees the slot, and counts no attempt. The
+   * Gives the job back until this time has passed. That frees the slot, and counts no attempt. The
    * function then runs again from its beginning, and this call returns at once.
    * @param name as for a step.
    * @param until a duration in ms or a date, at most 366 days ahead. A time in the past is over.
@@ -139,7 +139,7 @@ export interface WorkContext {
    */
   readonly sleep: (name: string, until: number | Date) => Promise<void>;
   /**
-   * Gives the item back like a sleep, but saves nothing, and never returns. Use it to poll.
+   * Gives the job back like a sleep, but saves nothing, and never returns. Use it to poll.
    * @param until a duration in ms or a date, at most 7 days ahead.
    * @example
    * new Capability("exports", async (url: string, job) => {
@@ -149,9 +149,9 @@ export interface WorkContext {
    */
   readonly snooze: (until: number | Date) => Promise<never>;
   /**
-   * Adds an item to a Demand for each request, exactly once, and returns their counts when all have
-   * ended. Meanwhile this item sleeps. The Demand needs the durability Replicated or Postgres.
-   * A page that can never fit, or an array that changes before its last page, makes this item dead.
+   * Adds a job to a Demand for each request, exactly once, and returns their counts when all have
+   * ended. Meanwhile this job sleeps. The Demand needs the durability Replicated or Postgres.
+   * A page that can never fit, or an array that changes before its last page, makes this job dead.
    * @throws {StepError} like a step: with the code `BATCH_LOST` if the queue of the Demand has lost
    *   the batch, with a refusal such as `UNKNOWN_DEMAND`, or if the source throws.
    * @example
@@ -164,7 +164,7 @@ export interface WorkContext {
 }
 
 /**
- * See {@link WorkContext.batch}. The name is as for a step. The options are those of every item,
+ * See {@link WorkContext.batch}. The name is as for a step. The options are those of every job,
  * or a function that returns those of one.
  */
 export interface BatchFunction {
@@ -173,24 +173,24 @@ export interface BatchFunction {
     demand: Demand<Kinds<Functions>>,
     source: BatchSource<Given & KindRequest<Functions[Kind]>, Cursor>,
     options:
-      | KindOptions<Kind, BatchItemOptions>
-      | ((request: Given) => KindOptions<Kind, BatchItemOptions>),
+      | KindOptions<Kind, BatchJobOptions>
+      | ((request: Given) => KindOptions<Kind, BatchJobOptions>),
   ): Promise<BatchResult>;
   <Req, Res, Cursor = number>(
     name: string,
     demand: Demand<Req, Res>,
     source: BatchSource<NoInfer<MessageInput<Req>>, Cursor>,
-    options?: BatchItemOptions | ((request: NoInfer<MessageInput<Req>>) => BatchItemOptions),
+    options?: BatchJobOptions | ((request: NoInfer<MessageInput<Req>>) => BatchJobOptions),
     ...none: WithoutKinds<Req>
   ): Promise<BatchResult>;
 }
 
 /**
- * Does the work of one item. If it throws, the item is tried again, unless the error is a
+ * Does the work of one job. If it throws, the job is tried again, unless the error is a
  * RejectError.
  */
 export type CapabilityFunction<Req, Res> = (
-  item: Req,
+  job: Req,
   context: WorkContext,
 ) => MessageInput<Res> | Promise<MessageInput<Res>>;
 
@@ -199,7 +199,7 @@ export type CapabilityFunction<Req, Res> = (
  * Capability has one type of request. With `Kinds`, the compiler checks each against its kind.
  */
 export type KindFunctions<Req = unknown, Res = unknown> = unknown extends Req
-  ? Readonly<Record<string, (item: never, context: WorkContext) => unknown>>
+  ? Readonly<Record<string, (job: never, context: WorkContext) => unknown>>
   : [Req] extends [Kinds<infer Functions>]
     ? {
         readonly [Kind in keyof Functions]: CapabilityFunction<

@@ -1,9 +1,9 @@
 /**
- * The provider's API. It takes an item whenever a slot is free, and runs the program's function.
+ * The provider's API. It takes a job whenever a slot is free, and runs the program's function.
  */
 import type { ApplicationError } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
-import { validateKind } from "../../../runtime/pure/item-key.ts";
+import { validateKind } from "../../../runtime/pure/job-key.ts";
 import type { MessageCodec, MessageInput } from "../../../sidecar/contract/message-codec.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import type {
@@ -52,7 +52,7 @@ const forfeitedRetries =
 const realTime: StepsEnvironment = { nowEpochMs: () => Date.now() };
 
 /**
- * A worker: it does the items of every Demand with the same contract. It starts at once, and keeps
+ * A worker: it does the jobs of every Demand with the same contract. It starts at once, and keeps
  * the process alive until it is closed.
  * @example
  * const worker = new Capability("mails", async (mail: Mail) => send(mail), { concurrency: 10 });
@@ -77,8 +77,8 @@ export class Capability<Req = unknown, Res = unknown> {
   /**
    * It replaces an older Capability of this process with the same name and contract.
    * @param name the name of the Capability and of its contract, `{ json: NAME }`.
-   * @param work does one item. Each call begins in the current context of `AsyncLocalStorage`. It
-   *   may be an object with a function for each kind. Items of other kinds are then given back.
+   * @param work does one job. Each call begins in the current context of `AsyncLocalStorage`. It
+   *   may be an object with a function for each kind. Jobs of other kinds are then given back.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    */
   constructor(
@@ -137,7 +137,7 @@ export class Capability<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Takes no new items and waits for the current ones. After `graceMs` it aborts `signal` and gives
+   * Takes no new jobs and waits for the current ones. After `graceMs` it aborts `signal` and gives
    * the rest back, so that other workers do them. This does not count as an attempt.
    * @throws {SdkError} `INVALID_OPTION`.
    */
@@ -172,7 +172,7 @@ export class Capability<Req = unknown, Res = unknown> {
   }
 
   #tracedAttempt(attempt: Attempt): Promise<Settlement> {
-    const { ticket, traceparent } = attempt.item;
+    const { ticket, traceparent } = attempt.job;
     const span = startSpan("process", this.name, traceparent);
     if (span === undefined) return this.#attempt(attempt);
     return span.run(async () => {
@@ -182,13 +182,13 @@ export class Capability<Req = unknown, Res = unknown> {
     });
   }
 
-  /** Runs the function on one item. Never rejects. */
+  /** Runs the function on one job. Never rejects. */
   async #attempt(attempt: Attempt): Promise<Settlement> {
-    const work = this.#functionOf(attempt.item.kind);
-    if (work === undefined) return this.#unknownKind(attempt.item.kind);
-    let item: Req;
+    const work = this.#functionOf(attempt.job.kind);
+    if (work === undefined) return this.#unknownKind(attempt.job.kind);
+    let job: Req;
     try {
-      item = this.#request.fromBinary(attempt.item.request);
+      job = this.#request.fromBinary(attempt.job.request);
     } catch (error) {
       return this.#failed(attempt, { error: this.#unreadable(error) });
     }
@@ -198,8 +198,8 @@ export class Capability<Req = unknown, Res = unknown> {
       (steps ??= new Steps(attempt, execution, this.#program.testMode ?? realTime));
     const [context, middleware] = [contextOf(attempt, stepsOf), this.#middleware];
     const ending = await execution.run<MessageInput<Res>>(
-      () => work(item, context),
-      middleware && ((next) => middleware(item, context, next)),
+      () => work(job, context),
+      middleware && ((next) => middleware(job, context, next)),
     );
     const isPlain = steps === undefined && ending.type === "returned";
     const conclusion = isPlain ? ending : await stepsOf().conclude(ending);
@@ -210,10 +210,10 @@ export class Capability<Req = unknown, Res = unknown> {
 
   #unknownKind(kind = ""): Settlement {
     if (this.#warnedKinds.get(kind) === undefined) {
-      const items = kind === "" ? "items without a kind" : `the kind "${kind}"`;
+      const jobs = kind === "" ? "jobs without a kind" : `the kind "${kind}"`;
       const message =
-        `The Capability ${this.name} has no function for ${items}. It gives such items back, so ` +
-        "that another worker can take them. Add a function, or cancel the items.";
+        `The Capability ${this.name} has no function for ${jobs}. It gives such jobs back, so ` +
+        "that another worker can take them. Add a function, or cancel the jobs.";
       this.#program.warn({ code: "UNKNOWN_KIND", message });
     }
     this.#warnedKinds.set(kind, true);
@@ -239,17 +239,17 @@ export class Capability<Req = unknown, Res = unknown> {
 
   /** The program has made a mistake that no retry could repair. */
   #giveUp(attempt: Attempt, error: RejectError): Settlement {
-    const subject = `Item ${attempt.item.ticket} of the Capability ${this.name}`;
+    const subject = `Job ${attempt.job.ticket} of the Capability ${this.name}`;
     const message = `${subject} is given up. ${error.message}`;
     this.#program.warn({ code: "ATTEMPT_FAILED", message });
     this.#program.testMode?.reportError(error);
     return this.#failed(attempt, { error });
   }
 
-  /** The item was validated when it was added, so this program is at fault. Others may read it. */
+  /** The job was validated when it was added, so this program is at fault. Others may read it. */
   #unreadable(cause: unknown): RetryableError {
     const message =
-      `A worker of the Capability ${this.name} cannot read an item as ` +
+      `A worker of the Capability ${this.name} cannot read a job as ` +
       `${this.#request.typeName} (${toApplicationError(cause).message}), because its generated code ` +
       "does not match the contract. Generate the code again from the .proto files of the " +
       "contract.";
@@ -273,8 +273,8 @@ export class Capability<Req = unknown, Res = unknown> {
     const asked = thrown instanceof RetryableError ? thrown : undefined;
     const isExpected = isRejection || asked !== undefined || savedName === "RetryableError";
     if (!isExpected && !attempt.isAborted) {
-      const { ticket, attempt: number } = attempt.item;
-      const message = `Attempt ${number} at item ${ticket} of the Capability ${this.name} failed.`;
+      const { ticket, attempt: number } = attempt.job;
+      const message = `Attempt ${number} at job ${ticket} of the Capability ${this.name} failed.`;
       this.#program.warn({ code: "ATTEMPT_FAILED", message: message + note, cause: thrown });
       this.#program.testMode?.reportError(thrown);
     }
@@ -333,7 +333,7 @@ function addGetters(context: PlainContext): asserts context is PlainContext & Wo
   Object.defineProperty(context, "cursor", getters.cursor);
 }
 
-/** @param stepsOf creates the steps at their first use, because most items have none. */
+/** @param stepsOf creates the steps at their first use, because most jobs have none. */
 function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
   const {
     ticket,
@@ -345,7 +345,7 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     scheduledEpochMs,
     deadlineMs,
     traceparent,
-  } = attempt.item;
+  } = attempt.job;
   const context: PlainContext = {
     attempt: number,
     isLastAttempt: checkpoint === undefined ? isLastAttempt : stepsOf().isLastAttempt,
@@ -357,8 +357,8 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     traceparent,
     heartbeat: (progress) =>
       attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
-    kind: attempt.item.kind,
-    batchId: attempt.item.batch,
+    kind: attempt.job.kind,
+    batchId: attempt.job.batch,
     save: (cursor) => stepsOf().save(cursor),
     step: (name, work) => stepsOf().step(name, work),
     sleep: (name, until) => stepsOf().sleep(name, until),

@@ -1,4 +1,4 @@
-/** The producer's API. It adds items and delivers their outcomes. */
+/** The producer's API. It adds jobs and delivers their outcomes. */
 import { types } from "node:util";
 import type {
   BatchCall,
@@ -19,11 +19,11 @@ import {
   type BatchStatus,
   type BulkOptions,
   type BulkResult,
-  type ItemCounts,
-  type ItemFilter,
-  type ItemPage,
-  type ItemStatus,
-  type ListItemsOptions,
+  type JobCounts,
+  type JobFilter,
+  type JobPage,
+  type JobStatus,
+  type ListJobsOptions,
   type RedriveOptions,
   type RedriveResult,
 } from "./admin.ts";
@@ -36,9 +36,9 @@ import {
   ignoredSettingsWarning,
   resolveDemandSettings,
 } from "./demand-options.ts";
-import { ItemError, type Refusal, resultOf } from "./item-error.ts";
-import { Handle, type ItemHandle, type ResultOptions } from "./item-handle.ts";
-import { itemOptionTypes, type WorkItemOptions } from "./item-options.ts";
+import { JobError, type Refusal, resultOf } from "./job-error.ts";
+import { Handle, type JobHandle, type ResultOptions } from "./job-handle.ts";
+import { jobOptionTypes, type JobOptions } from "./job-options.ts";
 import type {
   AnyRequest,
   KindName,
@@ -59,21 +59,21 @@ import type { DemandSpec } from "./work-backend.ts";
 
 /** The context that a handler gets besides the request and the outcome. */
 export interface HandlerContext {
-  /** Id of the item. Undefined if it was refused. */
+  /** Id of the job. Undefined if it was refused. */
   readonly ticket: string | undefined;
 }
 
 /** Gets each outcome. If it throws, the SDK reports a warning. */
 export type OutcomeHandler<Req, Res> = (
-  item: Req,
+  job: Req,
   outcome: Outcome<Res>,
   context: HandlerContext,
 ) => void | Promise<void>;
 
-/** The extra time for the handlers of items that `close` ends after its grace period. */
+/** The extra time for the handlers of jobs that `close` ends after its grace period. */
 const handlerGraceMs = 1_000;
 
-/** For how many items with an idempotency key the handled run is remembered. */
+/** For how many jobs with an idempotency key the handled run is remembered. */
 const maxHandledKeyed = 10_000;
 
 type Ended = OutcomeMessage | Refusal;
@@ -84,9 +84,9 @@ interface Watch {
 }
 
 /**
- * A queue, as a producer sees it: its items (jobs) wait until a worker takes them. A Demand
+ * A queue, as a producer sees it: its jobs wait until a worker takes them. A Demand
  * connects at its first use, and keeps the process alive only while the program waits for it.
- * @typeParam Req the type of a request, or {@link Kinds} for several sorts of item.
+ * @typeParam Req the type of a request, or {@link Kinds} for several sorts of job.
  * @typeParam Res the type of a result.
  * @example
  * const mails = new Demand<Mail>("mails");
@@ -140,13 +140,13 @@ export class Demand<Req = unknown, Res = unknown> {
     this: Demand<Kinds<Functions>>,
     request: KindRequest<Functions[Kind]>,
     options: KindOptions<Kind>,
-  ): Promise<ItemHandle<KindResult<Functions[Kind]>>>;
+  ): Promise<JobHandle<KindResult<Functions[Kind]>>>;
   /**
-   * Adds an item, and resolves when the queue has stored it as the Demand's `durability` requires.
-   * Items are added in the order of the calls.
+   * Adds a job, and resolves when the queue has stored it as the Demand's `durability` requires.
+   * Jobs are added in the order of the calls.
    * @param request any value that `JSON.stringify` takes. In a protobuf contract, a message or a
    *   plain object with its fields.
-   * @throws {ItemError} for example `QUEUE_FULL` or `INVALID_PAYLOAD`, or `SIDECAR_UNREACHABLE`
+   * @throws {JobError} for example `QUEUE_FULL` or `INVALID_PAYLOAD`, or `SIDECAR_UNREACHABLE`
    *   after 60 s without a sidecar.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    * @example
@@ -155,10 +155,10 @@ export class Demand<Req = unknown, Res = unknown> {
    */
   add(
     request: MessageInput<Req>,
-    options?: WorkItemOptions,
+    options?: JobOptions,
     ...none: WithoutKinds<Req>
-  ): Promise<ItemHandle<Res>>;
-  async add(request: MessageInput<Req>, options: WorkItemOptions = {}): Promise<ItemHandle<Res>> {
+  ): Promise<JobHandle<Res>>;
+  async add(request: MessageInput<Req>, options: JobOptions = {}): Promise<JobHandle<Res>> {
     return new Handle(ticketOf(await this.#add("add", request, options).accepted), this);
   }
 
@@ -168,13 +168,13 @@ export class Demand<Req = unknown, Res = unknown> {
     client: SqlClient,
     request: KindRequest<Functions[Kind]>,
     options: KindOptions<Kind>,
-  ): Promise<ItemHandle<KindResult<Functions[Kind]>>>;
+  ): Promise<JobHandle<KindResult<Functions[Kind]>>>;
   /**
-   * Adds an item as a part of the program's own transaction: it runs if that commits, and never if
+   * Adds a job as a part of the program's own transaction: it runs if that commits, and never if
    * that rolls back. The Demand must have `durability: Postgres`, on the same database. The call
    * needs no sidecar. The id is unknown to `result`, `lookup` and `cancel` until the commit.
    * @param client the transaction of your driver or ORM. A pool is refused.
-   * @throws {ItemError} for example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
+   * @throws {JobError} for example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
    *   The other errors of the driver are thrown as they are.
    * @throws {SdkError} `INVALID_OPTION`.
    * @example
@@ -186,23 +186,23 @@ export class Demand<Req = unknown, Res = unknown> {
   addInTransaction(
     client: SqlClient,
     request: MessageInput<Req>,
-    options?: WorkItemOptions,
+    options?: JobOptions,
     ...none: WithoutKinds<Req>
-  ): Promise<ItemHandle<Res>>;
+  ): Promise<JobHandle<Res>>;
   async addInTransaction(
     client: SqlClient,
     request: MessageInput<Req>,
-    options: WorkItemOptions = {},
-  ): Promise<ItemHandle<Res>> {
+    options: JobOptions = {},
+  ): Promise<JobHandle<Res>> {
     const bytes = this.#encode(this.#request.create(request));
-    if ("code" in bytes) throw new ItemError(bytes);
+    if ("code" in bytes) throw new JobError(bytes);
     const json = this.#request.toJson(bytes);
     checkSqlAdd(client, json, options);
     const { name: demand } = this;
     const { testMode } = this.#program;
     if (testMode?.isInPostgres(demand) === false) {
       const message = `The Demand ${demand} is not in the database. Give it durability Postgres.`;
-      throw new ItemError({ code: "UNKNOWN_DEMAND", message });
+      throw new JobError({ code: "UNKNOWN_DEMAND", message });
     }
     if (testMode !== undefined) return this.add(request, options);
     const span = startSpan("send", demand, options.traceparent);
@@ -212,7 +212,7 @@ export class Demand<Req = unknown, Res = unknown> {
       span?.end(id, undefined);
       return new Handle(id, this);
     } catch (error) {
-      span?.end(undefined, error instanceof ItemError ? error.code : "_OTHER");
+      span?.end(undefined, error instanceof JobError ? error.code : "_OTHER");
       throw error;
     }
   }
@@ -224,21 +224,21 @@ export class Demand<Req = unknown, Res = unknown> {
     options: KindOptions<Kind> & ResultOptions,
   ): Promise<KindResult<Functions[Kind]>>;
   /**
-   * Adds an item and waits for its result. It saves the round trip of a later `result`. If the
-   * signal aborts before the queue has accepted the item, the item is cancelled.
-   * @throws {ItemError} what `add` and `result` throw.
+   * Adds a job and waits for its result. It saves the round trip of a later `result`. If the
+   * signal aborts before the queue has accepted the job, the job is cancelled.
+   * @throws {JobError} what `add` and `result` throw.
    * @example
    * const signal = AbortSignal.timeout(30_000);
    * const receipt = await mails.addAndWait({ to: "ann@example.com" }, { signal });
    */
   addAndWait(
     request: MessageInput<Req>,
-    options?: WorkItemOptions & ResultOptions,
+    options?: JobOptions & ResultOptions,
     ...none: WithoutKinds<Req>
   ): Promise<Res>;
   async addAndWait(
     request: MessageInput<Req>,
-    { signal, ...options }: WorkItemOptions & ResultOptions = {},
+    { signal, ...options }: JobOptions & ResultOptions = {},
   ): Promise<Res> {
     signal?.throwIfAborted();
     const add = this.#add("addAndWait", request, options);
@@ -252,7 +252,7 @@ export class Demand<Req = unknown, Res = unknown> {
         if (isOnlyWaiter) this.#hold?.value.unwatch(add);
       };
     }, signal);
-    if (add.ticket === undefined && add.refusal !== undefined) throw new ItemError(add.refusal);
+    if (add.ticket === undefined && add.refusal !== undefined) throw new JobError(add.refusal);
     return resultOf(this.#decode(ended), true);
   }
 
@@ -263,12 +263,12 @@ export class Demand<Req = unknown, Res = unknown> {
       | Iterable<Given & KindRequest<Functions[Kind]>>
       | AsyncIterable<Given & KindRequest<Functions[Kind]>>,
     options: KindOptions<Kind> | ((request: Given, index: number) => KindOptions<Kind>),
-  ): Promise<ItemHandle<KindResult<Functions[Kind]>>[]>;
+  ): Promise<JobHandle<KindResult<Functions[Kind]>>[]>;
   /**
-   * Adds an item for each request, in order, and returns their handles. It reads the requests only
+   * Adds a job for each request, in order, and returns their handles. It reads the requests only
    * as fast as the queue accepts them. It is not a transaction: at the first refusal it stops
    * reading. To wait while the queue is full, give the Demand `queue.overflow: Wait`.
-   * @param options for every item, or a function that returns those of one.
+   * @param options for every job, or a function that returns those of one.
    * @throws {AddManyError} which says what was added, what was refused and what is unknown.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    * @example
@@ -277,15 +277,13 @@ export class Demand<Req = unknown, Res = unknown> {
    */
   addMany(
     requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
-    options?: WorkItemOptions | ((request: MessageInput<Req>, index: number) => WorkItemOptions),
+    options?: JobOptions | ((request: MessageInput<Req>, index: number) => JobOptions),
     ...none: WithoutKinds<Req>
-  ): Promise<ItemHandle<Res>[]>;
+  ): Promise<JobHandle<Res>[]>;
   async addMany(
     requests: Iterable<MessageInput<Req>> | AsyncIterable<MessageInput<Req>>,
-    options:
-      | WorkItemOptions
-      | ((request: MessageInput<Req>, index: number) => WorkItemOptions) = {},
-  ): Promise<ItemHandle<Res>[]> {
+    options: JobOptions | ((request: MessageInput<Req>, index: number) => JobOptions) = {},
+  ): Promise<JobHandle<Res>[]> {
     checkManyArguments(requests, options);
     this.announce();
     const optionsOf = typeof options === "function" ? options : () => options;
@@ -297,11 +295,11 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Waits for the result of an item, whichever pod has added it. That works while the item is
+   * Waits for the result of a job, whichever pod has added it. That works while the job is
    * unfinished, and then for as long as its outcome is retained. By default, failed attempts are
    * retried for about two hours.
-   * @throws {WorkerError} if the worker has rejected the item, or its last attempt has failed.
-   * @throws {ItemError} for example `CANCELLED`, `DEADLINE_EXCEEDED`, `UNKNOWN_TICKET` or
+   * @throws {WorkerError} if the worker has rejected the job, or its last attempt has failed.
+   * @throws {JobError} for example `CANCELLED`, `DEADLINE_EXCEEDED`, `UNKNOWN_TICKET` or
    *   `OUTCOME_DROPPED`.
    */
   async result(id: string, options: ResultOptions = {}): Promise<Res> {
@@ -313,78 +311,78 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Cancels an item, whichever pod has added it. If it runs, its worker's `signal` aborts.
-   * @returns false if the item had already ended in another way.
-   * @throws {ItemError} for example `UNKNOWN_TICKET` or `QUEUE_AWAY`.
+   * Cancels a job, whichever pod has added it. If it runs, its worker's `signal` aborts.
+   * @returns false if the job had already ended in another way.
+   * @throws {JobError} for example `UNKNOWN_TICKET` or `QUEUE_AWAY`.
    */
   async cancel(id: string): Promise<boolean> {
     return this.#track(this.#admin.cancel(id));
   }
 
   /**
-   * Reads an item, whichever pod has added it. It does not wait for the outcome.
-   * @returns undefined if the id is unknown, or the item's outcome is no longer retained.
-   * @throws {ItemError} for example `QUEUE_AWAY`.
+   * Reads a job, whichever pod has added it. It does not wait for the outcome.
+   * @returns undefined if the id is unknown, or the job's outcome is no longer retained.
+   * @throws {JobError} for example `QUEUE_AWAY`.
    * @example
    * const status = await mails.lookup(id);
    * console.log(status?.state ?? "unknown");
    */
-  lookup(id: string): Promise<ItemStatus<Res, AnyRequest<Req>> | undefined>;
-  lookup(id: string): Promise<ItemStatus<Res> | undefined> {
+  lookup(id: string): Promise<JobStatus<Res, AnyRequest<Req>> | undefined>;
+  lookup(id: string): Promise<JobStatus<Res> | undefined> {
     return this.#admin.lookup(id);
   }
 
   /**
-   * Reads a page of the items that match a filter, the oldest first. With the durability Memory or
+   * Reads a page of the jobs that match a filter, the oldest first. With the durability Memory or
    * Disk, this call, `counts`, `pause` and the changes by a filter cover only this pod's queue.
-   * @throws {ItemError} for example `INVALID_ARGUMENT` or `QUEUE_AWAY`.
+   * @throws {JobError} for example `INVALID_ARGUMENT` or `QUEUE_AWAY`.
    * @throws {SdkError} `INVALID_OPTION` for an unknown field, a wrong type, or empty `ids`.
    * @example
-   * const { items } = await mails.list({ state: "dead" }, { limit: 20 });
+   * const { jobs } = await mails.list({ state: "dead" }, { limit: 20 });
    */
-  list(filter?: ItemFilter, options?: ListItemsOptions): Promise<ItemPage<Res, AnyRequest<Req>>>;
-  list(filter: ItemFilter = {}, options: ListItemsOptions = {}): Promise<ItemPage<Res>> {
+  list(filter?: JobFilter, options?: ListJobsOptions): Promise<JobPage<Res, AnyRequest<Req>>>;
+  list(filter: JobFilter = {}, options: ListJobsOptions = {}): Promise<JobPage<Res>> {
     return this.#admin.list(filter, options);
   }
 
-  /** Counts the items that match a filter, by state. It throws what `list` throws. */
-  counts(filter: ItemFilter = {}): Promise<ItemCounts> {
+  /** Counts the jobs that match a filter, by state. It throws what `list` throws. */
+  counts(filter: JobFilter = {}): Promise<JobCounts> {
     return this.#admin.counts(filter);
   }
 
   /**
-   * Cancels the open items that match a filter and existed when the call began. It works in slices,
+   * Cancels the open jobs that match a filter and existed when the call began. It works in slices,
    * so the queue goes on. A filter with only a `batchId` also seals that batch.
    * @param filter an empty one needs `all: true`.
-   * @throws {ItemError} as `list` does. The slices before the error stay done.
+   * @throws {JobError} as `list` does. The slices before the error stay done.
    * @throws {SdkError} `INVALID_OPTION`, also for a field of the filter that is undefined.
    */
-  async cancelMany(filter: ItemFilter, options: BulkOptions = {}): Promise<BulkResult> {
+  async cancelMany(filter: JobFilter, options: BulkOptions = {}): Promise<BulkResult> {
     const { changed } = await this.#track(this.#admin.change("cancel", filter, options));
     return { changed };
   }
 
   /**
-   * Runs the dead items that match a filter again, with the steps that they have saved. With the
-   * state `delayed`, it starts the items that wait for a retry. It works in slices and throws like
+   * Runs the dead jobs that match a filter again, with the steps that they have saved. With the
+   * state `delayed`, it starts the jobs that wait for a retry. It works in slices and throws like
    * {@link cancelMany}.
    * @example
    * const { changed } = await mails.redriveMany({ state: "dead" });
    */
-  async redriveMany(filter: ItemFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
+  async redriveMany(filter: JobFilter, options: RedriveOptions = {}): Promise<RedriveResult> {
     return this.#track(this.#admin.change("redrive", filter, options));
   }
 
-  /** Deletes the dead items that match a filter. It works and throws like {@link cancelMany}. */
-  async discardMany(filter: ItemFilter, options: BulkOptions = {}): Promise<BulkResult> {
+  /** Deletes the dead jobs that match a filter. It works and throws like {@link cancelMany}. */
+  async discardMany(filter: JobFilter, options: BulkOptions = {}): Promise<BulkResult> {
     const { changed } = await this.#track(this.#admin.change("discard", filter, options));
     return { changed };
   }
 
   /**
-   * Stops the queue from starting items, until `resume`. Adds and running items go on.
+   * Stops the queue from starting jobs, until `resume`. Adds and running jobs go on.
    * @returns false if a call had already paused it.
-   * @throws {ItemError} for example `QUEUE_AWAY`.
+   * @throws {JobError} for example `QUEUE_AWAY`.
    */
   async pause(): Promise<boolean> {
     return this.#track(this.#admin.setPaused(true));
@@ -393,16 +391,16 @@ export class Demand<Req = unknown, Res = unknown> {
   /**
    * Ends a `pause`.
    * @returns false if the queue was not paused.
-   * @throws {ItemError} for example `INVALID_ARGUMENT` if the manifest has paused the Demand.
+   * @throws {JobError} for example `INVALID_ARGUMENT` if the manifest has paused the Demand.
    */
   async resume(): Promise<boolean> {
     return this.#track(this.#admin.setPaused(false));
   }
 
   /**
-   * Reads the counts of a batch whose items are in this Demand.
+   * Reads the counts of a batch whose jobs are in this Demand.
    * @returns undefined if the id is unknown, or the batch is no longer retained.
-   * @throws {ItemError} for example `QUEUE_AWAY`.
+   * @throws {JobError} for example `QUEUE_AWAY`.
    */
   lookupBatch(id: string): Promise<BatchStatus | undefined> {
     return this.#admin.lookupBatch(id);
@@ -423,10 +421,10 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Adds an item like `add`, but returns a ticket at once.
+   * Adds a job like `add`, but returns a ticket at once.
    * @throws {SdkError} `INVALID_OPTION`, `NOT_CONFIGURED`.
    */
-  addWorkItem(request: MessageInput<Req>, options: WorkItemOptions = {}): Ticket<Res> {
+  addWorkItem(request: MessageInput<Req>, options: JobOptions = {}): Ticket<Res> {
     const add = this.#add("addWorkItem", request, options);
     let isRead = this.#handler !== undefined;
     const read = <T>(promise: Promise<T>): Promise<T> => {
@@ -476,7 +474,7 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Connects, and resolves when the queue accepts items. If a sidecar or a manifest is missing, it
+   * Connects, and resolves when the queue accepts jobs. If a sidecar or a manifest is missing, it
    * waits. It rejects with an SdkError if the Demand is closed before, or cannot start.
    */
   get announced(): Promise<void> {
@@ -487,9 +485,9 @@ export class Demand<Req = unknown, Res = unknown> {
   }
 
   /**
-   * Takes no more items, and waits for the adds that have begun and for the outcomes that the
-   * program awaits. Other items continue in the sidecar. Without a sidecar the queue ends here, so
-   * it waits for all its items. What is left after `graceMs` fails with `DEMAND_CLOSED`.
+   * Takes no more jobs, and waits for the adds that have begun and for the outcomes that the
+   * program awaits. Other jobs continue in the sidecar. Without a sidecar the queue ends here, so
+   * it waits for all its jobs. What is left after `graceMs` fails with `DEMAND_CLOSED`.
    * @throws {SdkError} `INVALID_OPTION`.
    */
   close(options: CloseOptions = {}): Promise<void> {
@@ -509,7 +507,7 @@ export class Demand<Req = unknown, Res = unknown> {
     this.#hold = undefined;
     this.#ended.resolve(closedRefusal);
     await hold?.value.abandon(this);
-    // The handlers of the items that were just ended still run.
+    // The handlers of the jobs that were just ended still run.
     await this.#inFlight.wait(handlerGraceMs);
     this.#program.unreadRefusals.flush();
     await hold?.release();
@@ -531,10 +529,10 @@ export class Demand<Req = unknown, Res = unknown> {
   #add(
     call: string,
     request: MessageInput<Req>,
-    given: WorkItemOptions,
+    given: JobOptions,
     isAdmitted = this.#closed === undefined,
   ): Submission {
-    checkOptions(call, given, itemOptionTypes);
+    checkOptions(call, given, jobOptionTypes);
     this.announce();
     const span = startSpan("send", this.name, given.traceparent);
     // The caller may change its options and its Date before the add is sent.
@@ -558,23 +556,23 @@ export class Demand<Req = unknown, Res = unknown> {
     return add;
   }
 
-  async #observeAdd(add: Submission, options: WorkItemOptions, testMode: TestMode): Promise<void> {
+  async #observeAdd(add: Submission, options: JobOptions, testMode: TestMode): Promise<void> {
     const bytes = add.request;
     const ticket = await add.accepted;
     if (typeof ticket === "string") this.#observe(ticket, bytes, options, testMode);
   }
 
-  async #observeChildren({ id, page }: BatchCall, options: readonly WorkItemOptions[]) {
+  async #observeChildren({ id, page }: BatchCall, options: readonly JobOptions[]) {
     const { testMode } = this.#program;
     if (testMode === undefined || page === undefined) return;
     for (const [index, ticket] of (await testMode.newChildren(this.name, id)).entries()) {
-      const add = page.items[index];
+      const add = page.jobs[index];
       if (add !== undefined) this.#observe(ticket, add.request, { ...options[index] }, testMode);
     }
   }
 
-  /** Keeps the test's queue open until the item has ended, as a sidecar does after `close`. */
-  #observe(ticket: string, bytes: Uint8Array, options: WorkItemOptions, testMode: TestMode): void {
+  /** Keeps the test's queue open until the job has ended, as a sidecar does after `close`. */
+  #observe(ticket: string, bytes: Uint8Array, options: JobOptions, testMode: TestMode): void {
     const { value: producer, release } = this.#program.holdProducer(this.#spec);
     const watch = producer.submissionOf(testMode, ticket);
     const outcome = producer.outcomeOf(watch).then((ended) => this.#decode(ended));
@@ -583,7 +581,7 @@ export class Demand<Req = unknown, Res = unknown> {
     void outcome.then(release);
   }
 
-  #submit(producer: Producer | undefined, message: Req, options: WorkItemOptions): Submission {
+  #submit(producer: Producer | undefined, message: Req, options: JobOptions): Submission {
     if (producer === undefined) return new Submission(this).refuse(closedRefusal);
     const bytes = this.#encode(message);
     if ("code" in bytes) return new Submission(this).refuse(bytes);
@@ -594,7 +592,7 @@ export class Demand<Req = unknown, Res = unknown> {
     try {
       return this.#request.toBinary(request);
     } catch (error) {
-      const message = `The item is not a valid ${this.#request.typeName}: ${errorMessage(error)}.`;
+      const message = `The job is not a valid ${this.#request.typeName}: ${errorMessage(error)}.`;
       return { code: "INVALID_PAYLOAD", message };
     }
   }
@@ -668,14 +666,14 @@ export class Demand<Req = unknown, Res = unknown> {
     const outcome = this.#decode(await this.#outcomeOf(add));
     const { ticket, options } = add;
     if (options.idempotencyKey !== undefined && ticket !== undefined) {
-      // Two adds with one idempotency key are one item, and the handler sees each run of it once.
+      // Two adds with one idempotency key are one job, and the handler sees each run of it once.
       if (outcome.run <= (this.#handledRuns.get(ticket) ?? -1)) return;
       this.#handledRuns.set(ticket, outcome.run);
     }
     try {
       await this.#handler?.(request, outcome, { ticket });
     } catch (error) {
-      const message = `The handler of the Demand ${this.name} threw an error for item ${ticket ?? "(refused)"}.`;
+      const message = `The handler of the Demand ${this.name} threw an error for job ${ticket ?? "(refused)"}.`;
       this.#program.warn({ code: "HANDLER_FAILED", message, cause: error });
       this.#program.testMode?.reportError(error);
     }
@@ -684,11 +682,11 @@ export class Demand<Req = unknown, Res = unknown> {
 
 function ticketOf(response: string | Refusal): string {
   if (typeof response === "string") return response;
-  throw new ItemError(response);
+  throw new JobError(response);
 }
 
 /** @throws {SdkError} `INVALID_OPTION`. */
-function checkManyArguments(requests: unknown, options: WorkItemOptions | object): void {
+function checkManyArguments(requests: unknown, options: JobOptions | object): void {
   const isIterable =
     typeof requests === "object" &&
     requests !== null &&
@@ -698,11 +696,11 @@ function checkManyArguments(requests: unknown, options: WorkItemOptions | object
     throw new SdkError("INVALID_OPTION", message);
   }
   if (typeof options === "function") return;
-  checkOptions("addMany", options, itemOptionTypes);
+  checkOptions("addMany", options, jobOptionTypes);
   const shared = ["idempotencyKey", "uniqueKey"].find(
     (it) => Reflect.get(options, it) !== undefined,
   );
   if (shared === undefined) return;
-  const message = `addMany: one ${shared} would merge all items. Pass a function that returns the options of each.`;
+  const message = `addMany: one ${shared} would merge all jobs. Pass a function that returns the options of each.`;
   throw new SdkError("INVALID_OPTION", message);
 }

@@ -1,10 +1,10 @@
 /** The types with which the compiler checks a request against its kind. */
-import type { WorkItemOptions } from "./item-options.ts";
+import type { JobOptions } from "./job-options.ts";
 
 declare const functions: unique symbol;
 
 /**
- * The type argument of a Demand whose items have kinds. Each add must then name a kind and have its
+ * The type argument of a Demand whose jobs have kinds. Each add must then name a kind and have its
  * request, and gets its result. No value has this type.
  * @typeParam Functions the type of the Capability's object of functions, or a hand-written one.
  * @example
@@ -26,8 +26,8 @@ export type KindRequest<Work> = Work extends (request: infer Req, context: never
 /** The result that the function of a kind returns. */
 export type KindResult<Work> = Work extends (...given: never) => infer Res ? Awaited<Res> : never;
 
-/** The options of an item, which must name its kind. */
-export type KindOptions<Kind, Options = WorkItemOptions> = Options & { readonly kind: Kind };
+/** The options of a job, which must name its kind. */
+export type KindOptions<Kind, Options = JobOptions> = Options & { readonly kind: Kind };
 
 /**
  * No further arguments. With `Kinds` it asks for an impossible one, so the compiler sets this
@@ -38,6 +38,6 @@ export type WithoutKinds<Req> = [Req & object] extends [object & { readonly [fun
   ? []
   : [never];
 
-/** The request of any item of a Demand. With kinds, it is the union of their requests. */
+/** The request of any job of a Demand. With kinds, it is the union of their requests. */
 export type AnyRequest<Req> =
   Req extends Kinds<infer Functions> ? KindRequest<Functions[keyof Functions]> : Req;

@@ -7,7 +7,7 @@ export interface ApplicationError {
   /** The code that the worker set. */
   readonly code: string;
   readonly message: string;
-  /** True if all attempts failed, false if the worker rejected the item. */
+  /** True if all attempts failed, false if the worker rejected the job. */
   readonly retryable: boolean;
   /** The `details` of the worker's error. Undefined if it had none. */
   readonly details: unknown;
@@ -25,9 +25,9 @@ export interface SystemError {
   readonly message: string;
 }
 
-/** How an item ended. `kind` says which of the three it is. */
+/** How a job ended. `kind` says which of the three it is. */
 export type Outcome<Res> = {
-  /** 1, and one more each time that a dead item is tried again. 0 if the item was refused. */
+  /** 1, and one more each time that a dead job is tried again. 0 if the job was refused. */
   readonly run: number;
   /** The pod or program that did the work, if it is known. */
   readonly provider?: string;
@@ -37,7 +37,7 @@ export type Outcome<Res> = {
   | { readonly kind: "system"; readonly system: SystemError }
 );
 
-/** The outcome of an item that never entered a queue, or that the SDK no longer watches. */
+/** The outcome of a job that never entered a queue, or that the SDK no longer watches. */
 export function refusedOutcome({ code, message }: SystemError): Outcome<never> {
   return { run: 0, kind: "system", system: { code, message } };
 }

@@ -2,29 +2,29 @@
  * A program's side of the `Produce` stream (work.proto), and how the SDK reconnects.
  *
  * **The problem.** A stream can end at any time. For an add without a response, the SDK cannot know
- * whether the queue has it. Dropping the add could lose the item, and simply sending it again could
+ * whether the queue has it. Dropping the add could lose the job, and simply sending it again could
  * create a duplicate.
  *
  * **States.** An add waits in the *backlog* until the window has space, and is *pending* until the
  * sidecar responds. Then it is forgotten, here and in the sidecars, unless the program wants its
- * outcome: such an item is *watched* until that arrives. An outcome that is wanted later, or that
- * of another program's item, is requested with a `watch`. One that is no longer wanted gets an
- * `unwatch`. When a stream ends, `Reconnector` opens another. Each watched item then gets a
+ * outcome: such a job is *watched* until that arrives. An outcome that is wanted later, or that
+ * of another program's job, is requested with a `watch`. One that is no longer wanted gets an
+ * `unwatch`. When a stream ends, `Reconnector` opens another. Each watched job then gets a
  * `watch`, and each pending add is sent again as a repeat.
  *
  * **Deduplication.** A producer has one random id for all its streams, and numbers its adds. The
  * queue stores a receipt for each (id, number), and responds to a repeat with the first ticket
- * (work/items/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
+ * (work/jobs/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
  * in the order of their numbers, which also preserves the order within an ordering key.
  *
  * **Failures.**
  * - No stream for 60 s: what no sidecar has accepted fails with `SIDECAR_UNREACHABLE`. An add that
- *   was sent is marked `mayBeAdded`. Accepted items wait without a limit.
+ *   was sent is marked `mayBeAdded`. Accepted jobs wait without a limit.
  * - The sidecar refuses the stream: new and unsent adds fail at once. Pending adds wait for the 60
  *   s.
- * - The queue has lost an accepted item: the watch reports that, and the SDK does not add it again.
+ * - The queue has lost an accepted job: the watch reports that, and the SDK does not add it again.
  * - A worker loses its stream: its leases end, its attempts are aborted, and the queue delivers the
- *   items again (worker.ts). So an item is added at most once, but may be attempted more than once.
+ *   jobs again (worker.ts). So a job is added at most once, but may be attempted more than once.
  */
 import { randomUUID } from "node:crypto";
 import type {
@@ -37,8 +37,8 @@ import type {
 import { type ClientStreamEnd, type Endpoint, Reconnector } from "../client-stream.ts";
 import type { WarningListener } from "../warning.ts";
 import { Calls } from "./calls.ts";
-import type { Refusal } from "./item-error.ts";
-import { addMessage, validateAdd, type WorkItemOptions } from "./item-options.ts";
+import type { Refusal } from "./job-error.ts";
+import { addMessage, validateAdd, type JobOptions } from "./job-options.ts";
 import { contractMessage, type DemandSpec } from "./work-backend.ts";
 
 /** An add fails after this long without a stream. The queue retains its receipt for 10 minutes. */
@@ -68,7 +68,7 @@ const noBytes = new Uint8Array(0);
 export class Submission {
   /** The Demand object that has made it. */
   readonly owner: object;
-  readonly options: WorkItemOptions;
+  readonly options: JobOptions;
   readonly sizeBytes: number;
   readonly madeAtMs = performance.now();
   readonly #accepted = Promise.withResolvers<string | Refusal>();
@@ -85,7 +85,7 @@ export class Submission {
   /** Whether the last command that was sent for it has asked for the outcome. */
   isWatched = false;
 
-  constructor(owner: object, request: Uint8Array = noBytes, options: WorkItemOptions = {}) {
+  constructor(owner: object, request: Uint8Array = noBytes, options: JobOptions = {}) {
     this.owner = owner;
     this.request = request;
     this.sizeBytes = request.length;
@@ -173,7 +173,7 @@ export class Producer {
     return add;
   }
 
-  /** Stands for any item of the Demand, so that `outcomeOf` can request its outcome. */
+  /** Stands for any job of the Demand, so that `outcomeOf` can request its outcome. */
   submissionOf(owner: object, ticket: string): Submission {
     const watch = new Submission(owner);
     if (this.#refusal !== undefined) return watch.refuse(this.#refusal);
@@ -203,7 +203,7 @@ export class Producer {
 
   /**
    * Cancels an add whose outcome is wanted: locally if it was never sent, and otherwise at its
-   * queue. A pending add with an idempotency key or a unique key continues: its item may be that of
+   * queue. A pending add with an idempotency key or a unique key continues: its job may be that of
    * an earlier add, or become that of a later one before the cancellation could be sent.
    */
   cancel(add: Submission): void {
@@ -213,7 +213,7 @@ export class Producer {
     add.isCancelled = true;
     if (add.ticket !== undefined) this.#send({ case: "cancel", value: add.ticket });
     else if (add.sendCount === 0) {
-      const message = "The item was cancelled before it was sent.";
+      const message = "The job was cancelled before it was sent.";
       this.#refuse(add, { code: "CANCELLED", message });
     }
   }
@@ -229,7 +229,7 @@ export class Producer {
     if (own.some(({ isCancelled }) => isCancelled)) await this.#reconnector.stream?.flushed();
   }
 
-  /** Call it after every owner has abandoned its items. */
+  /** Call it after every owner has abandoned its jobs. */
   async close(): Promise<void> {
     this.calls.disconnect(closedRefusal, true);
     await this.#reconnector.close();
@@ -366,7 +366,7 @@ export class Producer {
     if (add.ticket !== undefined || !isInDoubt) return void add.refuse(refusal);
     // The queue's own message says this already.
     const caveat =
-      refusal.code === "QUEUE_AWAY" ? "" : " The item was sent, and may have been added.";
+      refusal.code === "QUEUE_AWAY" ? "" : " The job was sent, and may have been added.";
     add.refuse({ ...refusal, message: refusal.message + caveat, mayBeAdded: true });
   }
 

@@ -1,7 +1,7 @@
-/** Adds an item through the program's own connection to PostgreSQL. It depends on no driver. */
+/** Adds a job through the program's own connection to PostgreSQL. It depends on no driver. */
 import { checkOptions } from "../option-types.ts";
-import { ItemError, type Refusal } from "./item-error.ts";
-import { itemOptionTypes, validateAdd, type WorkItemOptions } from "./item-options.ts";
+import { JobError, type Refusal } from "./job-error.ts";
+import { jobOptionTypes, validateAdd, type JobOptions } from "./job-options.ts";
 import { adapterOf, selectId, serverErrorOf, type SqlClient } from "./sql-clients.ts";
 
 /**
@@ -31,45 +31,45 @@ const remedies: Readonly<Record<string, string>> = {
 /**
  * Refuses what it can without a statement, because a statement that fails aborts the transaction.
  * @throws {SdkError} `INVALID_OPTION`.
- * @throws {ItemError} `INVALID_ARGUMENT`, `INVALID_PAYLOAD`, `PAYLOAD_TOO_LARGE`.
+ * @throws {JobError} `INVALID_ARGUMENT`, `INVALID_PAYLOAD`, `PAYLOAD_TOO_LARGE`.
  */
-export function checkSqlAdd(client: SqlClient, json: string, options: WorkItemOptions): void {
-  checkOptions("addInTransaction", options, itemOptionTypes);
+export function checkSqlAdd(client: SqlClient, json: string, options: JobOptions): void {
+  checkOptions("addInTransaction", options, jobOptionTypes);
   adapterOf(client);
   if (options.uniqueKey !== undefined && options.orderingKey !== undefined) {
-    const message = "An item cannot have both uniqueKey and orderingKey. Leave out orderingKey.";
-    throw new ItemError({ code: "INVALID_ARGUMENT", message });
+    const message = "A job cannot have both uniqueKey and orderingKey. Leave out orderingKey.";
+    throw new JobError({ code: "INVALID_ARGUMENT", message });
   }
   if (options.delayMs !== undefined && options.runAt !== undefined) {
-    const message = "An item cannot have both delayMs and runAt. Leave one out.";
-    throw new ItemError({ code: "INVALID_ARGUMENT", message });
+    const message = "A job cannot have both delayMs and runAt. Leave one out.";
+    throw new JobError({ code: "INVALID_ARGUMENT", message });
   }
   if (/\\u(0000|d[89a-f])/i.test(json.replaceAll("\\\\", ""))) {
     const message = "PostgreSQL cannot store a NUL or half a surrogate pair in JSON. Remove it.";
-    throw new ItemError({ code: "INVALID_PAYLOAD", message });
+    throw new JobError({ code: "INVALID_PAYLOAD", message });
   }
   const refusal = validateAdd(Buffer.from(json), options);
-  if (refusal !== undefined) throw new ItemError(refusal);
+  if (refusal !== undefined) throw new JobError(refusal);
 }
 
 /**
- * @returns the item's id.
- * @throws {ItemError} for a refusal. Any other error of the driver is thrown as it is.
+ * @returns the job's id.
+ * @throws {JobError} for a refusal. Any other error of the driver is thrown as it is.
  */
 export async function addRow(
   client: SqlClient,
-  item: { readonly demand: string; readonly json: string } & WorkItemOptions,
+  job: { readonly demand: string; readonly json: string } & JobOptions,
 ): Promise<string> {
-  const times = [item.runAt?.getTime(), item.delayMs, item.deadlineMs];
-  const keys = [item.fairnessKey, item.orderingKey, item.idempotencyKey, item.traceparent];
-  const given = [item.demand, item.json, item.priority, ...times, ...keys];
-  const named = [item.kind, item.maxAttempts, item.uniqueKey, item.ifExists];
+  const times = [job.runAt?.getTime(), job.delayMs, job.deadlineMs];
+  const keys = [job.fairnessKey, job.orderingKey, job.idempotencyKey, job.traceparent];
+  const given = [job.demand, job.json, job.priority, ...times, ...keys];
+  const named = [job.kind, job.maxAttempts, job.uniqueKey, job.ifExists];
   const values = [...given, ...named].map((it) => it ?? null);
   try {
     return await selectId(client, statement, values);
   } catch (cause) {
     const refusal = cause instanceof Error ? refusalOf(cause) : undefined;
-    throw refusal === undefined ? cause : new ItemError(refusal, { cause });
+    throw refusal === undefined ? cause : new JobError(refusal, { cause });
   }
 }
 

@@ -124,7 +124,7 @@ export function adapterOf(client: SqlClient): Adapter {
     );
   }
   if (!adapter.autocommits(client)) return adapter;
-  throw invalid(`has no transaction, so it would commit the item at once. Pass ${adapter.wanted}`);
+  throw invalid(`has no transaction, so it would commit the job at once. Pass ${adapter.wanted}`);
 }
 
 /** @returns the one string that the statement selects. A library may have renamed its column. */

@@ -1,6 +1,6 @@
 /**
  * Watches the attempts whose `signal` has aborted while their function continues. Nothing can stop
- * a function, so it holds its slot, and the retries of one item that hangs can take all slots.
+ * a function, so it holds its slot, and the retries of one job that hangs can take all slots.
  */
 import type { WarningListener } from "../warning.ts";
 
@@ -8,7 +8,7 @@ import type { WarningListener } from "../warning.ts";
 const warnAfterMs = 5_000;
 
 /** An attempt, as far as a warning names it. */
-type Named = { readonly item: { readonly ticket: string } };
+type Named = { readonly job: { readonly ticket: string } };
 
 /** The aborted attempts of one Capability that still run. */
 export class StuckAttempts {
@@ -47,9 +47,9 @@ export class StuckAttempts {
     for (const attempt of this.#attempts.keys()) this.delete(attempt);
   }
 
-  #warnOf({ item }: Named, slots: number): void {
+  #warnOf({ job }: Named, slots: number): void {
     const message =
-      `The function of the Capability ${this.#name} still works on item ${item.ticket}, although its ` +
+      `The function of the Capability ${this.#name} still works on job ${job.ticket}, although its ` +
       `signal aborted ${warnAfterMs / 1_000} s ago. Such attempts hold ${this.#attempts.size} of ` +
       `${slots} slots. Pass the signal on, or give its calls a timeout.`;
     this.#warn({ code: "ATTEMPT_STUCK", message });

@@ -1,21 +1,21 @@
 import type { Outcome } from "./outcome.ts";
 
 /**
- * What `addWorkItem` returns: promises of an item's id and its outcome. Write `await
- * ticket.outcome`, not `await ticket`. If the item is refused and you have read neither, the SDK
- * warns with `ITEMS_REFUSED`.
+ * What `addWorkItem` returns: promises of a job's id and its outcome. Write `await
+ * ticket.outcome`, not `await ticket`. If the job is refused and you have read neither, the SDK
+ * warns with `JOBS_REFUSED`.
  */
 export interface Ticket<Res> {
-  /** Id of the item. Rejects with an ItemError if the item was refused. */
+  /** Id of the job. Rejects with a JobError if the job was refused. */
   readonly id: Promise<string>;
   /**
-   * How the item ended. It never rejects, because errors are outcomes too. Reading this property
+   * How the job ended. It never rejects, because errors are outcomes too. Reading this property
    * asks the queue for the outcome, which works for as long as it is retained.
    */
   readonly outcome: Promise<Outcome<Res>>;
   /**
-   * Cancels the item. If this came in time, the outcome is `CANCELLED`. Other adds may share an
-   * item with an `idempotencyKey` or a `uniqueKey`. So once such an add was sent, this has no
+   * Cancels the job. If this came in time, the outcome is `CANCELLED`. Other adds may share a
+   * job with an `idempotencyKey` or a `uniqueKey`. So once such an add was sent, this has no
    * effect until `id` has resolved.
    */
   cancel(): void;

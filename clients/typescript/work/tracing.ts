@@ -35,13 +35,13 @@ const kinds: { send: SpanKind.PRODUCER; process: SpanKind.CONSUMER } = { send: 3
 const errorStatus: SpanStatusCode.ERROR = 2;
 
 /** The span of an add or of an attempt. */
-export interface ItemSpan {
+export interface JobSpan {
   /** Its W3C trace context, or that of its parent if tracing is suppressed. */
   readonly traceparent: string | undefined;
   /** Calls a function with the span active. */
   run<Result>(task: () => Result): Result;
   /**
-   * @param ticket undefined if the item was refused.
+   * @param ticket undefined if the job was refused.
    * @param errorCode undefined if it succeeded. Messages stay out, because they may quote payloads.
    */
   end(ticket: string | undefined, errorCode: string | undefined): void;
@@ -57,11 +57,11 @@ export function startSpan(
   operation: "send" | "process",
   name: string,
   traceparent: string | undefined,
-): ItemSpan | undefined {
+): JobSpan | undefined {
   const registry = globals[registryKey];
   if (registry?.trace === undefined) return undefined;
   const manager = registry.context;
-  // The context that is active when an item arrives is that of the code that opened the connection.
+  // The context that is active when a job arrives is that of the code that opened the connection.
   const base = (operation === "send" ? manager?.active() : undefined) ?? contextOf(new Map());
   const remote = parseTraceparent(traceparent);
   const parent = remote === undefined ? base : base.setValue(spanKey, remoteSpan(remote));

@@ -50,9 +50,9 @@ export class UnreadRefusals {
     const { demand, last, count } = tally;
     tally.count = 0;
     const message =
-      `The Demand ${demand} has refused ${count === 1 ? "1 item" : `${count} items`} with ` +
+      `The Demand ${demand} has refused ${count === 1 ? "1 job" : `${count} jobs`} with ` +
       `${last.code}, and the program has not read that. ${last.message} Use \`await ` +
-      "demand.add(…)`, which rejects if an item is refused.";
-    this.#warn({ code: "ITEMS_REFUSED", message });
+      "demand.add(…)`, which rejects if a job is refused.";
+    this.#warn({ code: "JOBS_REFUSED", message });
   }
 }

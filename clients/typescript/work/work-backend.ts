@@ -65,7 +65,7 @@ export function contractMessage(spec: ContractSpec): Contract {
 }
 
 /**
- * Checks a payload's size. An oversized message would end the stream for all its items.
+ * Checks a payload's size. An oversized message would end the stream for all its jobs.
  * @returns an error message, or undefined.
  */
 export function validatePayloadSize({ length }: Uint8Array): string | undefined {

@@ -1,6 +1,6 @@
 /**
- * The errors that a capability function throws to say how an item ended. Any other error is a
- * failed attempt that may be retried: a bug or a lost database should not lose the item.
+ * The errors that a capability function throws to say how a job ended. Any other error is a
+ * failed attempt that may be retried: a bug or a lost database should not lose the job.
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import type { ApplicationErrorInfo } from "../../../sidecar/work/service/work-service.ts";
@@ -17,7 +17,7 @@ export interface WorkErrorOptions extends ErrorOptions {
 }
 
 /**
- * Throw this if the work can never succeed. The item is given up at once, and the producer gets the
+ * Throw this if the work can never succeed. The job is given up at once, and the producer gets the
  * error.
  * @example
  * new Capability("mails", async (mail: Mail) => {
@@ -60,9 +60,9 @@ export class RetryableError extends Error {
   /** Delay before the next attempt, in ms. @default `retry.backoff` of the Demand */
   readonly delayMs: number | undefined;
   /**
-   * No item with this item's fairness key starts for this long, in ms, and the attempt is not
-   * counted. Use it for a 429 of another API. Items without a fairness key share one. If each pod
-   * has its own queue, only the item's queue holds the key. @default none
+   * No job with this job's fairness key starts for this long, in ms, and the attempt is not
+   * counted. Use it for a 429 of another API. Jobs without a fairness key share one. If each pod
+   * has its own queue, only the job's queue holds the key. @default none
    */
   readonly holdKeyMs: number | undefined;
 
@@ -88,8 +88,8 @@ export class RetryableError extends Error {
 }
 
 /**
- * The attempt is over, for example because its item sleeps. A middleware gets this from `next()`.
- * The function gets it once, and only after a cancellation or a mistake that makes the item dead.
+ * The attempt is over, for example because its job sleeps. A middleware gets this from `next()`.
+ * The function gets it once, and only after a cancellation or a mistake that makes the job dead.
  * It is no failure, and catching it changes nothing: let it pass, and do not log it.
  */
 export class InterruptedError extends Error {

@@ -5,12 +5,12 @@
  * is suspended, also if its stream has ended, so never more than `concurrency` functions run.
  */
 import type {
-  Item,
+  Job,
   Settle,
   WorkCommand,
   WorkEvent,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { Refusal } from "./item-error.ts";
+import type { Refusal } from "./job-error.ts";
 import type { StuckAttempts } from "./stuck-attempts.ts";
 import { WaitGroup } from "./wait-group.ts";
 import { type ClientStream, type Endpoint, Reconnector } from "../client-stream.ts";
@@ -30,14 +30,14 @@ const shuttingDown = "The worker is shutting down.";
 
 const leaseEnded: Refusal = { code: "STALE_LEASE", message: "its lease has ended" };
 
-/** One attempt at an item. */
+/** One attempt at a job. */
 export class Attempt {
-  readonly item: Item;
-  /** Its worker is closing, so it should give the item back at its next step. */
+  readonly job: Job;
+  /** Its worker is closing, so it should give the job back at its next step. */
   isClosing = false;
   /** Its lease has ended. */
   isAborted = false;
-  /** Its lease has ended because the item was cancelled or has expired. */
+  /** Its lease has ended because the job was cancelled or has expired. */
   isWithdrawn = false;
   onAbort: (() => void) | undefined;
   /** Gets the response to the save in flight. */
@@ -48,8 +48,8 @@ export class Attempt {
   #abort: AbortController | undefined;
   #reportedStep = "";
 
-  constructor(item: Item, stream: ClientStream<WorkCommand> | undefined) {
-    this.item = item;
+  constructor(job: Job, stream: ClientStream<WorkCommand> | undefined) {
+    this.job = job;
     this.#stream = stream;
   }
 
@@ -74,7 +74,7 @@ export class Attempt {
   async save(checkpoint: Uint8Array): Promise<Refusal | undefined> {
     const stream = this.#stream;
     if (stream === undefined || this.isAborted) return leaseEnded;
-    const { delivery } = this.item;
+    const { delivery } = this.job;
     const value = { $typeName: "spillway.app.v1.Save", delivery, checkpoint } as const;
     stream.send(command({ case: "save", value }), checkpoint.length);
     return new Promise((resolve) => (this.onSaved = resolve));
@@ -82,7 +82,7 @@ export class Attempt {
 
   /** Resolves when the heartbeat has left this process, so the function may block afterwards. */
   async heartbeat(progress: string | undefined): Promise<void> {
-    const { delivery } = this.item;
+    const { delivery } = this.job;
     const value = { $typeName: "spillway.app.v1.Heartbeat", delivery, progress } as const;
     this.#stream?.send(command({ case: "heartbeat", value }));
     await this.#stream?.flushed();
@@ -92,7 +92,7 @@ export class Attempt {
   reportStep(step = ""): void {
     if (step === this.#reportedStep || this.isAborted) return;
     this.#reportedStep = step;
-    const { delivery } = this.item;
+    const { delivery } = this.job;
     const value = { $typeName: "spillway.app.v1.Heartbeat", delivery, step } as const;
     this.#stream?.send(command({ case: "heartbeat", value }));
   }
@@ -101,7 +101,7 @@ export class Attempt {
   settle(kind: Settlement): void {
     const value = {
       $typeName: "spillway.app.v1.Settle",
-      delivery: this.item.delivery,
+      delivery: this.job.delivery,
       kind,
     } as const;
     // An error has at most 24,896 characters, of up to 3 bytes each.
@@ -130,7 +130,7 @@ export class Worker {
   readonly #attempts = new Map<bigint, Attempt>();
   /** Counts the functions that run, and a `drain` that has no response. */
   readonly #inFlight = new WaitGroup();
-  /** Resolves when no item can arrive any more. */
+  /** Resolves when no job can arrive any more. */
   readonly #drained = Promise.withResolvers<void>();
   #slots = 0;
   #running = 0;
@@ -157,7 +157,7 @@ export class Worker {
     });
   }
 
-  /** Takes no more items, waits up to `graceMs` for the others, and releases the rest. */
+  /** Takes no more jobs, waits up to `graceMs` for the others, and releases the rest. */
   async close(graceMs: number): Promise<void> {
     const reconnector = this.#reconnector;
     this.#phase = "draining";
@@ -193,7 +193,7 @@ export class Worker {
       case "concurrency":
         this.#setSlots(kind.value);
         break;
-      case "item":
+      case "job":
         this.#credit -= 1;
         void this.#run(new Attempt(kind.value, this.#reconnector.stream));
         break;
@@ -208,13 +208,13 @@ export class Worker {
         break;
       case "refused": {
         const { ticket, refusal } = kind.value;
-        const message = `The outcome of item ${ticket} was not accepted: ${refusal?.message}`;
+        const message = `The outcome of job ${ticket} was not accepted: ${refusal?.message}`;
         warn({ code: "RESULT_LOST", message });
         break;
       }
       case "suspended": {
         const { code } = kind.value;
-        const message = `The Capability ${this.#spec.name} takes no items: ${kind.value.message}`;
+        const message = `The Capability ${this.#spec.name} takes no jobs: ${kind.value.message}`;
         if (code === "DRAINING") break;
         warn({ code: code === "CONTRACT_MISMATCH" ? code : "REFUSED", message });
         break;
@@ -248,7 +248,7 @@ export class Worker {
       attempt.settle({ case: "release", value: shuttingDown });
       return;
     }
-    const { delivery } = attempt.item;
+    const { delivery } = attempt.job;
     attempt.isClosing = this.#phase === "draining";
     this.#attempts.set(delivery, attempt);
     this.#running += 1;

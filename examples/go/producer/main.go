@@ -36,7 +36,7 @@ func produce(texts []string) error {
 
 	open := &pb.OpenProducer{Demand: "words", Contract: &pb.Contract{Json: "count-words"}}
 	commands := []*pb.ProduceCommand{{Kind: &pb.ProduceCommand_Open{Open: open}}}
-	// A producer with many items must keep its pending adds within the window of `opened`.
+	// A producer with many jobs must keep its pending adds within the window of `opened`.
 	for i, text := range texts {
 		request, _ := json.Marshal(text)
 		add := &pb.Add{Number: uint64(i + 1), Request: request}

@@ -1,4 +1,4 @@
-// The worker counts the words of several texts at once. On SIGTERM it finishes the items that it
+// The worker counts the words of several texts at once. On SIGTERM it finishes the jobs that it
 // has. If its stream breaks, it exits, and `spillway up` or Kubernetes starts it again.
 package main
 
@@ -25,14 +25,14 @@ func main() {
 	}
 }
 
-func countWords(item *pb.Item) *pb.Settle {
+func countWords(job *pb.Job) *pb.Settle {
 	var text string
-	if err := json.Unmarshal(item.Request, &text); err != nil || text == "" {
+	if err := json.Unmarshal(job.Request, &text); err != nil || text == "" {
 		reject := &pb.ApplicationError{Code: "NO_TEXT", Message: "Send a string that is not empty."}
-		return &pb.Settle{Delivery: item.Delivery, Kind: &pb.Settle_Reject{Reject: reject}}
+		return &pb.Settle{Delivery: job.Delivery, Kind: &pb.Settle_Reject{Reject: reject}}
 	}
 	result, _ := json.Marshal(len(strings.Fields(text)))
-	return &pb.Settle{Delivery: item.Delivery, Kind: &pb.Settle_Complete{Complete: result}}
+	return &pb.Settle{Delivery: job.Delivery, Kind: &pb.Settle_Complete{Complete: result}}
 }
 
 func work() error {
@@ -55,8 +55,8 @@ func work() error {
 		defer sending.Unlock()
 		_ = stream.Send(&pb.WorkRequest{Commands: commands})
 	}
-	credit := func(items uint32) *pb.WorkCommand {
-		return &pb.WorkCommand{Kind: &pb.WorkCommand_Credit{Credit: items}}
+	credit := func(jobs uint32) *pb.WorkCommand {
+		return &pb.WorkCommand{Kind: &pb.WorkCommand_Credit{Credit: jobs}}
 	}
 
 	open := &pb.OpenWorker{Capability: "words", Contract: &pb.Contract{Json: "count-words"}}
@@ -82,13 +82,13 @@ func work() error {
 			switch kind := event.Kind.(type) {
 			case *pb.WorkEvent_Opened:
 				send(credit(kind.Opened.Concurrency))
-			case *pb.WorkEvent_Item:
+			case *pb.WorkEvent_Job:
 				running.Go(func() {
-					settle := &pb.WorkCommand_Settle{Settle: countWords(kind.Item)}
+					settle := &pb.WorkCommand_Settle{Settle: countWords(kind.Job)}
 					send(&pb.WorkCommand{Kind: settle}, credit(1))
 				})
 			case *pb.WorkEvent_Refused:
-				log.Printf("item %s: %s", kind.Refused.Ticket, kind.Refused.Refusal.Message)
+				log.Printf("job %s: %s", kind.Refused.Ticket, kind.Refused.Refusal.Message)
 			case *pb.WorkEvent_Suspended:
 				log.Print(kind.Suspended.Message)
 			case *pb.WorkEvent_Drained:

@@ -27,7 +27,7 @@ spec:
   lease:
     maxRuntime: 30s
   retry:
-    # A worker may be killed with an item in hand, and the next one too.
+    # A worker may be killed with a job in hand, and the next one too.
     maxAttempts: 8
 ---
 # What each worker program can do.

@@ -11,13 +11,13 @@ const newUsers = [
 const mails = new Demand<WelcomeMail, Sent>("welcome-mails");
 
 // Adding a mail waits only for the queue, and not for a worker. It throws if the queue refuses it.
-// Both replicas of this program add every mail. With the same key they get the same item.
-const items = await mails.addMany(newUsers, (user) => ({ idempotencyKey: user.to }));
+// Both replicas of this program add every mail. With the same key they get the same job.
+const jobs = await mails.addMany(newUsers, (user) => ({ idempotencyKey: user.to }));
 
 // You need not wait for the results, but you can.
-for (const item of items) {
+for (const job of jobs) {
   try {
-    console.log(`sent: ${(await item.result()).subject}`);
+    console.log(`sent: ${(await job.result()).subject}`);
   } catch (error) {
     console.log("not sent:", error);
   }

@@ -263,9 +263,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A worker takes no items.
+          summary: A worker takes no jobs.
           description: >-
-            The program in pod {{ $labels.namespace }}/{{ $labels.pod }} has not accepted items of Capability
+            The program in pod {{ $labels.namespace }}/{{ $labels.pod }} has not accepted jobs of Capability
             {{ $labels.capability }} for 10 minutes. Either it does not listen on its port, or it says that it is not
             ready.
           runbook_url: docs/runbooks/application-not-accepting.md
@@ -351,35 +351,35 @@ groups:
       - alert: SpillwayNoProviders
         expr: >-
           sum by (namespace, demand) (
-            spillway_demand_items{state="ready"} unless ignoring (state) spillway_demand_paused == 1
+            spillway_demand_jobs{state="ready"} unless ignoring (state) spillway_demand_paused == 1
           ) > 0
           and sum by (namespace, demand) (spillway_demand_providers) == 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: Items wait, but no worker is connected.
+          summary: Jobs wait, but no worker is connected.
           description: >-
-            {{ $value | humanize }} items of Demand {{ $labels.namespace }}/{{ $labels.demand }} wait, and no provider
+            {{ $value | humanize }} jobs of Demand {{ $labels.namespace }}/{{ $labels.demand }} wait, and no provider
             has been connected to any of its queues for 5 minutes.
           runbook_url: docs/runbooks/no-providers.md
 
       - alert: SpillwayProviderDeficit
         expr: >-
           sum by (namespace, demand) (spillway_demand_provider_deficit) > 0
-          and sum by (namespace, demand) (spillway_demand_items{state="ready"}) > 0
+          and sum by (namespace, demand) (spillway_demand_jobs{state="ready"}) > 0
           and sum by (namespace, demand) (spillway_demand_providers) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: Items wait, and there are too few workers.
+          summary: Jobs wait, and there are too few workers.
           description: >-
-            For 15 minutes, items have waited in the queues of Demand {{ $labels.namespace }}/{{ $labels.demand }}
+            For 15 minutes, jobs have waited in the queues of Demand {{ $labels.namespace }}/{{ $labels.demand }}
             while providers were missing. Now {{ $value | humanize }} are missing.
           runbook_url: docs/runbooks/provider-deficit.md
 
-      - alert: SpillwayItemsWaitTooLong
+      - alert: SpillwayJobsWaitTooLong
         expr: >-
           max by (namespace, demand) (
             spillway_demand_oldest_ready_seconds unless spillway_demand_paused == 1
@@ -388,15 +388,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: An item has waited for more than 5 minutes.
+          summary: A job has waited for more than 5 minutes.
           description: >-
-            The oldest ready item of Demand {{ $labels.namespace }}/{{ $labels.demand }} has waited for
+            The oldest ready job of Demand {{ $labels.namespace }}/{{ $labels.demand }} has waited for
             {{ $value | humanizeDuration }}. The alert fires above 5 minutes.
-          runbook_url: docs/runbooks/items-wait-too-long.md
+          runbook_url: docs/runbooks/jobs-wait-too-long.md
 
       - alert: SpillwayQueueNearlyFull
         expr: >-
-          max by (namespace, demand) (spillway_demand_pending_items / spillway_demand_max_pending_items) > 0.8
+          max by (namespace, demand) (spillway_demand_pending_jobs / spillway_demand_max_pending_jobs) > 0.8
           or
           max by (namespace, demand) (spillway_demand_pending_bytes / spillway_demand_max_pending_bytes) > 0.8
         for: 10m
@@ -406,18 +406,18 @@ groups:
           summary: A queue is nearly full.
           description: >-
             The fullest queue of Demand {{ $labels.namespace }}/{{ $labels.demand }} has been above 80% of
-            queue.maxItems or queue.maxBytes for 10 minutes. Now it is at {{ $value | humanizePercentage }}.
+            queue.maxJobs or queue.maxBytes for 10 minutes. Now it is at {{ $value | humanizePercentage }}.
           runbook_url: docs/runbooks/queue-nearly-full.md
 
       - alert: SpillwayQueueRefusing
-        expr: sum by (namespace, demand) (rate(spillway_demand_items_refused_full_total[5m])) > 0
+        expr: sum by (namespace, demand) (rate(spillway_demand_jobs_refused_full_total[5m])) > 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: A queue is full and refuses items.
+          summary: A queue is full and refuses jobs.
           description: >-
-            For 5 minutes, queues of Demand {{ $labels.namespace }}/{{ $labels.demand }} have refused items because
+            For 5 minutes, queues of Demand {{ $labels.namespace }}/{{ $labels.demand }} have refused jobs because
             they are full. Now it is {{ $value | humanize }} a second. Producers get the error QUEUE_FULL or
             TOO_MANY_WAITERS.
           runbook_url: docs/runbooks/queue-refusing.md
@@ -434,7 +434,7 @@ groups:
           summary: A replicated queue has no backup, or no primary.
           description: >-
             For 10 minutes, the queue of Demand {{ $labels.namespace }}/{{ $labels.demand }} has not been kept by two
-            pods. If its primary is lost, its items are lost too. Without a primary, adds fail.
+            pods. If its primary is lost, its jobs are lost too. Without a primary, adds fail.
           runbook_url: docs/runbooks/queue-not-redundant.md
 
       - alert: SpillwayBacklogTooLarge
@@ -445,7 +445,7 @@ groups:
         annotations:
           summary: A queue may be lost if its primary and its backup stop together.
           description: >-
-            For 10 minutes, the primary of Demand {{ $labels.namespace }}/{{ $labels.demand }} has had more items than
+            For 10 minutes, the primary of Demand {{ $labels.namespace }}/{{ $labels.demand }} has had more jobs than
             a pod on a busy node can copy within the grace period. The Demand's condition Redundant has the remedy.
           runbook_url: docs/runbooks/backlog-too-large.md
 
@@ -486,44 +486,44 @@ groups:
           summary: A queue cannot use its database.
           description: >-
             For 1 minute, the primary or all pods of Demand {{ $labels.namespace }}/{{ $labels.demand }} have not been
-            able to use its database. Adds fail, and no item is started. The Demand's condition Ready has the cause.
+            able to use its database. Adds fail, and no job is started. The Demand's condition Ready has the cause.
           runbook_url: docs/runbooks/database-away.md
 
-      - alert: SpillwayItemsLost
-        expr: max by (namespace, demand) (spillway_operator_items_lost) > 0
+      - alert: SpillwayJobsLost
+        expr: max by (namespace, demand) (spillway_operator_jobs_lost) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: Unfinished items were lost with a pod or its sidecar.
+          summary: Unfinished jobs were lost with a pod or its sidecar.
           description: >-
             In the last 60 minutes, Demand {{ $labels.namespace }}/{{ $labels.demand }} has lost about
-            {{ $value | humanize }} unfinished items, as last reported. Items of a pod that has stopped responding count
+            {{ $value | humanize }} unfinished jobs, as last reported. Jobs of a pod that has stopped responding count
             too, until it comes back.
-          runbook_url: docs/runbooks/items-lost.md
+          runbook_url: docs/runbooks/jobs-lost.md
 
       - alert: SpillwayDeadLetters
-        expr: sum by (namespace, demand) (increase(spillway_demand_items_dead_total[15m])) > 0
+        expr: sum by (namespace, demand) (increase(spillway_demand_jobs_dead_total[15m])) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: Items were given up.
+          summary: Jobs were given up.
           description: >-
-            {{ $value | humanize }} items of Demand {{ $labels.namespace }}/{{ $labels.demand }} were given up in the
+            {{ $value | humanize }} jobs of Demand {{ $labels.namespace }}/{{ $labels.demand }} were given up in the
             last 15 minutes: a worker rejected them, or all attempts failed.
           runbook_url: docs/runbooks/dead-letters.md
 
       - alert: SpillwayKindUnknown
-        # Such items neither fail nor stay ready, so no other alert sees them.
+        # Such jobs neither fail nor stay ready, so no other alert sees them.
         expr: max by (namespace, demand) (spillway_demand_unknown_kinds) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: Workers give items back, because they lack their kind.
+          summary: Workers give jobs back, because they lack their kind.
           description: >-
-            For 15 minutes, workers have given items of Demand {{ $labels.namespace }}/{{ $labels.demand }} back,
+            For 15 minutes, workers have given jobs of Demand {{ $labels.namespace }}/{{ $labels.demand }} back,
             because they have no code for their kind. spillway status names the kinds.
           runbook_url: docs/runbooks/kind-unknown.md
 
@@ -539,6 +539,6 @@ groups:
           summary: Many attempts fail.
           description: >-
             {{ $value | humanizePercentage }} of the attempts for Demand {{ $labels.namespace }}/{{ $labels.demand }}
-            failed in the last 15 minutes. The alert fires above 20%, with more than 10 failed attempts. The items are
+            failed in the last 15 minutes. The alert fires above 20%, with more than 10 failed attempts. The jobs are
             tried again until they are given up.
           runbook_url: docs/runbooks/attempts-failing.md

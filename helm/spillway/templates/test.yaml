@@ -1,6 +1,6 @@
 {{- /*
 `helm test`: a Job whose pod gets a sidecar by injection, hosts a queue and provides for it. It adds
-an item, does it, and compares the outcome. The release's own namespace is never injected, so it is
+a job, does it, and compares the outcome. The release's own namespace is never injected, so it is
 a namespace made for the test, or one that the operator watches and that stays.
 
 A custom resource counts as done at once, so the Job itself waits until the sidecar has been told.

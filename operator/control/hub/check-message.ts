@@ -36,7 +36,7 @@ const maxNumber = 2n ** 62n;
 /** Integers up to this are exact in JavaScript and in every JSON parser. */
 const maxExact = Number.MAX_SAFE_INTEGER;
 /**
- * The limit for gauges, such as the items in a queue. It is ten times the largest queue that a
+ * The limit for gauges, such as the jobs in a queue. It is ten times the largest queue that a
  * Demand may have, and the sum over all streams still fits into a status.
  */
 const maxCount = 10_000_000;

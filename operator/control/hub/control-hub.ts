@@ -33,7 +33,7 @@
  * Reports. The sidecar acknowledges each configuration that it has applied. It sends a report at a
  * fixed interval, which also serves as its heartbeat, and sooner after an important change.
  *
- * Quiescing. Before the controller removes replicas, it asks pods to stop taking items for some
+ * Quiescing. Before the controller removes replicas, it asks pods to stop taking jobs for some
  * capabilities. The sidecar confirms which of them are idle. An order has a sequence number and a
  * TTL. A confirmation counts only for the current order and on the current stream.
  *
@@ -57,7 +57,7 @@
  *   Otherwise it would remove peers that have not reconnected yet. The additions cannot wait,
  *   because a rollout may replace a majority of a tier's relief pods in that time.
  * - A sidecar fails: its last report and its peer address are retained until the pod is deleted.
- *   After a restart it attaches with a new incarnation, and the old report shows how many items
+ *   After a restart it attaches with a new incarnation, and the old report shows how many jobs
  *   were lost.
  * - The API server fails: open streams continue until their tokens expire. New streams need a token
  *   whose review is cached.

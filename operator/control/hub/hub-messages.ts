@@ -43,7 +43,7 @@ export type HubInput =
   | { readonly type: "assigned"; readonly assignment: PodAssignment }
   /** The pod was deleted. */
   | { readonly type: "released"; readonly podUid: string }
-  /** These capabilities of a pod must stop taking items. An empty list resumes all of them. */
+  /** These capabilities of a pod must stop taking jobs. An empty list resumes all of them. */
   | {
       readonly type: "quiesce";
       readonly podUid: string;

@@ -17,7 +17,7 @@ import type { Attachment } from "./attachment.ts";
 import type { SidecarState } from "./sidecar-state.ts";
 import { SnapshotHistory } from "../config/snapshot.ts";
 
-/** The capabilities that must stop taking items, and until when. */
+/** The capabilities that must stop taking jobs, and until when. */
 export interface QuiesceOrder {
   readonly sequence: bigint;
   readonly uids: ReadonlySet<string>;
@@ -134,7 +134,7 @@ export class PodRecord {
     });
   }
 
-  /** Saves the last report of the previous incarnation, which shows how many items were lost. */
+  /** Saves the last report of the previous incarnation, which shows how many jobs were lost. */
   #newIncarnation(incarnation: bigint, nowMs: number): void {
     const { report, incarnation: before } = this.#state;
     this.#update({ incarnation });

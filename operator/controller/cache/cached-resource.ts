@@ -116,8 +116,8 @@ export interface SpecSummary {
   readonly desiredProviders?: number;
   /** For a Demand, the limit of providers of one queue. */
   readonly maxProviders?: number;
-  /** For a Demand, the limit of items in one queue. */
-  readonly maxItems?: number;
+  /** For a Demand, the limit of jobs in one queue. */
+  readonly maxJobs?: number;
   /** Only for a Demand with durability Replicated. */
   readonly isReplicated?: boolean;
   /** Only for a Demand with durability Postgres. */
@@ -242,7 +242,7 @@ const transformWithoutTerm = createTransform(
     ...contractSummary(resource),
     desiredProviders: resource.spec.desiredProviders,
     maxProviders: resource.spec.maxProviders,
-    maxItems: resource.spec.queue.maxItems,
+    maxJobs: resource.spec.queue.maxJobs,
     ...(resource.spec.queue.durability === "Replicated" && { isReplicated: true }),
     ...(resource.spec.queue.durability === "Postgres" && { isInDatabase: true }),
     ...(hasStandbys(resource.spec) && { hasStandbys: true }),

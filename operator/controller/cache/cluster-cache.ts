@@ -338,8 +338,8 @@ export class ClusterCache extends Caches {
       if (term === undefined || dedicated !== undefined) return [];
       const members = term.closed === true ? [] : [term.primary, term.backup ?? []].flat();
       const primary = this.podOf(members[0]?.uid ?? "");
-      const items = primary && this.#queuePod(demand, this.#podState(primary)).report?.part?.items;
-      const count = items ? items.ready + items.delayed + items.leased + items.dead : 0;
+      const jobs = primary && this.#queuePod(demand, this.#podState(primary)).report?.part?.jobs;
+      const count = jobs ? jobs.ready + jobs.delayed + jobs.leased + jobs.dead : 0;
       const hasProducerBesides = (podUids: ReadonlySet<string>): boolean =>
         this.podsSelectedBy(demand).some((it) => {
           const { uid, deleted, terminated, pending } = observedPod(it);
@@ -482,15 +482,15 @@ export class ClusterCache extends Caches {
     const reported = reportedOf(demands, state?.report?.demands, cached);
     const known = new Set(reported.filter((it) => reportsQueue(it, of)));
     const queues = [...known].map((it) => {
-      const { maxItems = 0, maxProviders = 0 } = it.cachedSpec?.summary ?? {};
-      return { ...this.#queuePod(it, of), maxItems, maxProviders };
+      const { maxJobs = 0, maxProviders = 0 } = it.cachedSpec?.summary ?? {};
+      return { ...this.#queuePod(it, of), maxJobs, maxProviders };
     });
     const { pending, terminated } = observedPod(cached);
     if (pending || terminated) return queues;
     // One unreported queue is enough to make the pod's work unknown.
     for (const demand of demands.values()) {
       if (known.has(demand) || !hasQueue(demand, cached) || !isGivenTo(demand, cached)) continue;
-      return [...queues, { pod: observedPod(cached), maxItems: 0, maxProviders: 0 }];
+      return [...queues, { pod: observedPod(cached), maxJobs: 0, maxProviders: 0 }];
     }
     return queues;
   }
@@ -548,7 +548,7 @@ function selectingIn<Cached extends CachedAny & ApiObject>(
     .filter((it) => isGivenTo(it, pod));
 }
 
-/** Only the primary of a replicated queue counts, so its items and limits count once. */
+/** Only the primary of a replicated queue counts, so its jobs and limits count once. */
 function hasQueue({ cachedSpec, term }: CachedDemand, pod: CachedPod): boolean {
   return cachedSpec?.summary?.isReplicated !== true || term?.primary.uid === pod.metadata.uid;
 }
@@ -583,7 +583,7 @@ function unreportedQueueOf(
     podName,
     state: removedAtMs === undefined ? unreachable : "PodEnded",
     sinceMs: removedAtMs ?? leaderSinceMs,
-    unsavedItems: undefined,
+    unsavedJobs: undefined,
     isOnDisk: false,
   };
 }
@@ -609,8 +609,8 @@ function queueIncarnationsOf(
     if (report === undefined) return [];
     const { isOnDisk } = report;
     const start = `${podUid}/${incarnation}`;
-    const unsavedItems = report.unsavedItems;
-    return [{ start, podUid, podName, unsavedItems, isOnDisk, ...since }];
+    const unsavedJobs = report.unsavedJobs;
+    return [{ start, podUid, podName, unsavedJobs, isOnDisk, ...since }];
   };
   const currentState = (): Pick<QueueIncarnation, "state" | "sinceMs"> => {
     const sinceMs = state.sinceMs + originMs;

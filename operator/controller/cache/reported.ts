@@ -32,11 +32,11 @@ export function primaryReportsOf(state: SidecarState | undefined): readonly Queu
   return state?.report?.demands.filter(({ primaryTerm }) => primaryTerm > 0n) ?? [];
 }
 
-/** Items in a database do not count, because no pod has to copy them. */
+/** Jobs in a database do not count, because no pod has to copy them. */
 export function backlogOf(queues: readonly QueueReport[]): Backlog {
-  const copied = queues.filter(({ unsavedItems }) => unsavedItems > 0);
+  const copied = queues.filter(({ unsavedJobs }) => unsavedJobs > 0);
   return {
-    items: copied.reduce((sum, it) => sum + it.unsavedItems, 0),
+    jobs: copied.reduce((sum, it) => sum + it.unsavedJobs, 0),
     bytes: copied.reduce((sum, it) => sum + Number(it.pendingBytes), 0),
   };
 }

@@ -10,7 +10,7 @@ import {
   type Report,
   type TierReport,
 } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { ItemCountsSchema } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { JobCountsSchema } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type {
   Acknowledged,
   FrontReport,
@@ -64,7 +64,7 @@ export function observedMember(
     node: cached.spec?.nodeName ?? "",
     isLost: cached.isOnLostNode === true && state?.attached !== true,
     graceSeconds: cached.spec?.terminationGracePeriodSeconds ?? 30,
-    items: queues.find(({ resource }) => resource?.uid === demandUid)?.unsavedItems,
+    jobs: queues.find(({ resource }) => resource?.uid === demandUid)?.unsavedJobs,
     cpuMillicores: cached.cpuMillicores ?? 0,
     backlog: backlogOf(queues),
   };
@@ -80,7 +80,7 @@ export function poolReport(state: SidecarState, context: ReportContext): Sidecar
 }
 
 /**
- * Why a Capability's application accepts no items, although it has joined queues and was not asked
+ * Why a Capability's application accepts no jobs, although it has joined queues and was not asked
  * to stop. Undefined if it accepts them, or if that is not known.
  */
 export function whyNotDelivering({ report }: SidecarState, uid: string): string | undefined {
@@ -106,8 +106,8 @@ export function frontReport(
 function queueOf(report: QueueMessage, desiredProviders: number): QueueReport {
   const { counts, oldestReady, connectedProviders, primaryTerm, isRedundant } = report;
   return {
-    items: counts ?? create(ItemCountsSchema),
-    blockedItems: report.blockedItems,
+    jobs: counts ?? create(JobCountsSchema),
+    blockedJobs: report.blockedJobs,
     ...(report.isPausedByCall && { isPausedByCall: true }),
     providers: connectedProviders,
     ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),

@@ -240,7 +240,7 @@ function namespaceOf(key: string): string {
 }
 
 const noScaling: ObservedScaling = {
-  work: { items: 0, queues: [], unreported: [], changesAfterMs: Number.POSITIVE_INFINITY },
+  work: { jobs: 0, queues: [], unreported: [], changesAfterMs: Number.POSITIVE_INFINITY },
 };
 
 /** The status if the scaling actions were not carried out: `scale` stays as it was. */

@@ -8,7 +8,7 @@ import { lossMetrics } from "../metrics.ts";
 
 type Named = Pick<StoredMetadata, "namespace" | "name" | "uid">;
 
-const kinds = ["items", "sessions", "nodeLost", "backlogTooLarge"] as const;
+const kinds = ["jobs", "sessions", "nodeLost", "backlogTooLarge"] as const;
 type Kind = (typeof kinds)[number];
 
 /** The gauges of losses, and of the risk of one. Only the affected resources have a series. */

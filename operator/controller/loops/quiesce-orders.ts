@@ -1,5 +1,5 @@
 /**
- * Orders pods to accept no more items. A pod is removed as a whole, so all its Capabilities are
+ * Orders pods to accept no more jobs. A pod is removed as a whole, so all its Capabilities are
  * quiesced, whichever of them is scaling it in.
  */
 import type { Clock } from "../../../runtime/pure/ports.ts";

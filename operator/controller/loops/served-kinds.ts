@@ -65,12 +65,12 @@ export function servedDemands(
         { ...observed, ...supply, removed, replication, placement, dedicated, isInDatabase },
         nowMs,
       );
-      // Each loss counts at least one item, so that the alert fires.
+      // Each loss counts at least one job, so that the alert fires.
       const lost = (outcome.status.losses ?? []).reduce(
-        (sum, { items = 0, deadItems = 0 }) => sum + Math.max(1, items + deadItems),
+        (sum, { jobs = 0, deadJobs = 0 }) => sum + Math.max(1, jobs + deadJobs),
         0,
       );
-      gauges.set("items", metadata, lost);
+      gauges.set("jobs", metadata, lost);
       const reasons = outcome.status.conditions.map(({ reason }) => reason);
       gauges.set("nodeLost", metadata, Number(reasons.includes("NodeLost")));
       gauges.set("backlogTooLarge", metadata, Number(reasons.includes("BacklogTooLarge")));

@@ -15,7 +15,7 @@
  *   reconcile, and the notice and the pods' statuses are charged to the namespace's quota.
  */
 import type { QueueReport } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import type { ItemLoss, StoredTerm } from "../../../resources/index.ts";
+import type { JobLoss, StoredTerm } from "../../../resources/index.ts";
 import {
   type DemandPod,
   hasEnded,
@@ -85,7 +85,7 @@ interface Queue {
   pods: readonly DemandPod[];
   /** The last report of a primary. */
   report?: QueueReport | undefined;
-  loss?: ItemLoss;
+  loss?: JobLoss;
   notice?: TermNotice;
   observed?: ObservedTerm;
 }
@@ -211,7 +211,7 @@ export class TermLoop {
     const events = failoverEvents(before, attempt.term);
     if (isLoss(attempt.decision)) {
       const dead = report?.counts?.dead ?? 0;
-      const reported = report && { items: report.unsavedItems, deadItems: dead };
+      const reported = report && { jobs: report.unsavedJobs, deadJobs: dead };
       const lost = { demand: metadata.name, term: before, decision: attempt.decision, reported };
       const { loss, event } = lossOfTerm(lost, cluster.nowMs());
       queue.loss = loss;

@@ -112,7 +112,7 @@ function antiAffinity(labelSelector: Json): Json {
 export interface PodRole {
   readonly roleLabels: Readonly<Record<string, string>>;
   readonly options: ReliefPodOptions | undefined;
-  /** The memory for sessions or items, as a byte quantity. */
+  /** The memory for sessions or jobs, as a byte quantity. */
   readonly dataMemory: string;
   /** The additional memory that the default limit allows beyond `dataMemory`. */
   readonly spareMemory?: string;

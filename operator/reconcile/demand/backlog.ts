@@ -1,14 +1,14 @@
 /** The size of a pod's backlog, and how long another pod takes to copy it. */
 
-/** The unfinished items of all replicated queues whose primary is one pod. */
+/** The unfinished jobs of all replicated queues whose primary is one pod. */
 export interface Backlog {
-  readonly items: number;
+  readonly jobs: number;
   /** The size of their requests. */
   readonly bytes: number;
 }
 
-/** An item's record takes as long to copy as this much of a request. */
-const itemBytes = 1_024;
+/** A job's record takes as long to copy as this much of a request. */
+const jobBytes = 1_024;
 
 /**
  * On a busy node, a pod gets CPU time in proportion to its request. There we measured 5 MB a second
@@ -21,8 +21,8 @@ const usableMillicores = { min: 10, max: 1_000 } as const;
 /** The size classes begin here. Below the first, even a busy node copies within a few seconds. */
 const classBytes = [4_000_000, 16_000_000, 64_000_000] as const;
 
-export function copyBytesOf({ items, bytes }: Backlog): number {
-  return bytes + items * itemBytes;
+export function copyBytesOf({ jobs, bytes }: Backlog): number {
+  return bytes + jobs * jobBytes;
 }
 
 /** An estimate for a busy node. */

@@ -1,13 +1,13 @@
-/** Reconciles a Demand: the pods that host its queues, their items, and their providers. */
+/** Reconciles a Demand: the pods that host its queues, their jobs, and their providers. */
 import type { Demand, DemandStatus, Selector } from "../../../resources/index.ts";
 import { acceptance } from "../accepted.ts";
 import { degradedBy, notReadyBy } from "../application-conditions.ts";
 import { type ConditionValue, stableTime } from "../conditions.ts";
 import { databaseQueueOf } from "./database-demand.ts";
 import { dedicatedPodsMissing, type ObservedDedicatedPods } from "./dedicated-pods.ts";
-import { withItemLosses } from "../losses.ts";
+import { withJobLosses } from "../losses.ts";
 import type {
-  ItemCounts,
+  JobCounts,
   Observed,
   ObservedTerm,
   Placement,
@@ -96,12 +96,12 @@ export const reconcileDemand = createReconciler<
   },
   statusOf: (counts, frame) => ({ ...counts, ...frame }),
   withLosses: (outcome, { pods, removed = [], replication }, before) => {
-    if (replication) return withItemLosses(outcome, [], { ...before, loss: replication.loss });
+    if (replication) return withJobLosses(outcome, [], { ...before, loss: replication.loss });
     const queues = [...removed, ...pods.flatMap(({ starts = [] }) => starts)];
     const connectedPodUids = new Set(
       pods.flatMap(({ pod, report }) => (report?.connected ? [pod.uid] : [])),
     );
-    return withItemLosses(outcome, queues, { ...before, connectedPodUids });
+    return withJobLosses(outcome, queues, { ...before, connectedPodUids });
   },
 });
 
@@ -124,8 +124,8 @@ function oldCaOf({ unreported, settling }: Survey<QueueReport>, { dedicated }: O
   if (dedicated?.hasOldCa === false) return authorityReplaced(unreported);
   const fate =
     dedicated?.workload.kind === "StatefulSet"
-      ? "The items stay on the disks of the dedicated pods."
-      : "New pods cannot take their items over, so unfinished ones are lost, unless they are on a volume that outlives its pod. Let the old workers finish them first.";
+      ? "The jobs stay on the disks of the dedicated pods."
+      : "New pods cannot take their jobs over, so unfinished ones are lost, unless they are on a volume that outlives its pod. Let the old workers finish them first.";
   return authorityReplaced(unreported, fate);
 }
 
@@ -186,14 +186,14 @@ function countsOf(
 
 function knownCounts(parts: readonly QueueReport[]) {
   return {
-    items: itemSums(parts),
+    jobs: jobSums(parts),
     connectedProviders: new Set(parts.flatMap(({ providers }) => providers)).size,
     providerDeficit: sum(parts.map(({ deficit }) => deficit)),
   };
 }
 
-function itemSums(parts: readonly QueueReport[]): ItemCounts {
-  const of = (state: keyof ItemCounts): number => sum(parts.map(({ items }) => items[state]));
+function jobSums(parts: readonly QueueReport[]): JobCounts {
+  const of = (state: keyof JobCounts): number => sum(parts.map(({ jobs }) => jobs[state]));
   return {
     ready: of("ready"),
     delayed: of("delayed"),
@@ -250,9 +250,9 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
   };
 }
 
-function withoutProviders({ items }: Counts, { scaledBy }: Supply): ConditionValue {
+function withoutProviders({ jobs }: Counts, { scaledBy }: Supply): ConditionValue {
   if (scaledBy === undefined) return noProviders;
-  const isIdle = items?.ready === 0 && items.leased === 0;
+  const isIdle = jobs?.ready === 0 && jobs.leased === 0;
   if (scaledBy.atZero && isIdle) return scaledToZero;
   const message = `No provider is connected yet. Capability ${scaledBy.name} starts them. If it stays like this, look at its conditions.`;
   return { ...noProviders, message };
@@ -261,7 +261,7 @@ function withoutProviders({ items }: Counts, { scaledBy }: Supply): ConditionVal
 const scaledToZero: ConditionValue = {
   status: "True",
   reason: "ScaledToZero",
-  message: "There is no work, so no providers run. New items start them.",
+  message: "There is no work, so no providers run. New jobs start them.",
 };
 
 const noProviders: ConditionValue = {
@@ -287,12 +287,12 @@ const servingAtStandbys: ConditionValue = {
 const queuePaused: ConditionValue = {
   status: "False",
   reason: "Paused",
-  message: "spec.paused is true, so items wait. Set it to false to continue.",
+  message: "spec.paused is true, so jobs wait. Set it to false to continue.",
 };
 
 const pausedByCall: ConditionValue = {
   ...queuePaused,
-  message: "A call has paused the queue, so items wait. Run spillway resume to continue.",
+  message: "A call has paused the queue, so jobs wait. Run spillway resume to continue.",
 };
 
 const tooFewProviders: ConditionValue = {

@@ -21,11 +21,11 @@ export function nodeLost(
   const living = members.filter(({ role }) => !ended.includes(role));
   if (living.length === 0 || !living.every(({ isLost }) => isLost)) return undefined;
   const nodes = [...new Set(living.map(({ node }) => node))].join(" and ");
-  const items = members.find(({ role }) => role === "primary")?.items;
-  const count = items === undefined ? "an unknown number" : `${String(items)} as last reported`;
+  const jobs = members.find(({ role }) => role === "primary")?.jobs;
+  const count = jobs === undefined ? "an unknown number" : `${String(jobs)} as last reported`;
   const price = hasDisks
     ? "New pods continue it from the disks, once these can be attached"
-    : `A new queue then begins, and the unfinished items (${count}), dead items and keys are lost`;
+    : `A new queue then begins, and the unfinished jobs (${count}), dead jobs and keys are lost`;
   const message =
     `The queue waits and adds fail, because its only replicas are on ${nodes}, which stopped ` +
     "responding. It continues if that ends. To stop waiting, make sure that " +
@@ -47,7 +47,7 @@ export function backupOnSameNode({ members, sharesNode }: Placement): ConditionV
 /** Warns if a replacement is unlikely to have its replica before a stopping member is killed. */
 export function backlogTooLarge({ members }: Placement): ConditionValue | undefined {
   const primary = members.find(({ role }) => role === "primary");
-  if (!primary?.items || copyBytesOf(primary.backlog) < minBlamedBytes) return undefined;
+  if (!primary?.jobs || copyBytesOf(primary.backlog) < minBlamedBytes) return undefined;
   // The slower end sets the pace, and a replacement requests as much as the pod that it replaces.
   const cpuMillicores = Math.min(...members.map((it) => it.cpuMillicores));
   const copySeconds = copySecondsOf(primary.backlog, cpuMillicores);

@@ -1,5 +1,5 @@
 /** The status and the events of a Demand that describe its replicated queue. */
-import { formatItemLoss, type ItemLoss, type StoredTerm } from "../../../resources/index.ts";
+import { formatJobLoss, type JobLoss, type StoredTerm } from "../../../resources/index.ts";
 import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
 import { type ConditionValue, formatTime } from "../conditions.ts";
 import type { ObservedTerm, QueueReport, SelectedPod } from "../observed.ts";
@@ -59,7 +59,7 @@ const notSelected: ConditionValue = {
   status: "False",
   reason: "NoPrimary",
   message:
-    "The queue waits, because the selector no longer matches the pods in status.term. Restore the selector or their labels within 10 minutes of the change, and it continues. After that, or when these pods have ended, its items are lost and a new queue begins.",
+    "The queue waits, because the selector no longer matches the pods in status.term. Restore the selector or their labels within 10 minutes of the change, and it continues. After that, or when these pods have ended, its jobs are lost and a new queue begins.",
 };
 
 const noSecondPod: ConditionValue = {
@@ -97,7 +97,7 @@ const confirmed: ConditionValue = {
 export function failoverEvents(before: StoredTerm, after: StoredTerm): ReconcileEvent[] {
   const isTakeOver = before.queueId === after.queueId && before.primarySince !== after.primarySince;
   if (!isTakeOver || after.backup?.uid === before.primary.uid) return [];
-  const note = `The primary ${before.primary.pod} has ended or does not respond. Pod ${after.primary.pod} continues the queue with all items.`;
+  const note = `The primary ${before.primary.pod} has ended or does not respond. Pod ${after.primary.pod} continues the queue with all jobs.`;
   return [{ type: "Warning", reason: "Failover", note }];
 }
 
@@ -105,26 +105,26 @@ export function failoverEvents(before: StoredTerm, after: StoredTerm): Reconcile
 interface LostTerm {
   readonly demand: string;
   readonly term: StoredTerm;
-  readonly decision: Pick<TermDecision, "cause" | "deadItems">;
+  readonly decision: Pick<TermDecision, "cause" | "deadJobs">;
   /** The primary's last report. Undefined if none has reported to this leader. */
-  readonly reported: { readonly items: number; readonly deadItems: number } | undefined;
+  readonly reported: { readonly jobs: number; readonly deadJobs: number } | undefined;
 }
 
-/** The record and the event of the items that were lost with the members of a term. */
+/** The record and the event of the jobs that were lost with the members of a term. */
 export function lossOfTerm(
   { demand, term: { primary }, decision, reported }: LostTerm,
   nowMs: number,
-): { readonly loss: ItemLoss; readonly event: ReconcileEvent } {
-  const { items, deadItems = 0 } =
-    decision.deadItems === undefined ? { ...reported } : { items: 0, ...decision };
-  const loss: ItemLoss = {
+): { readonly loss: JobLoss; readonly event: ReconcileEvent } {
+  const { jobs, deadJobs = 0 } =
+    decision.deadJobs === undefined ? { ...reported } : { jobs: 0, ...decision };
+  const loss: JobLoss = {
     pod: primary.pod,
     start: `${primary.uid}/${primary.incarnation}`,
     cause: decision.cause === "oldReplica" ? "OldReplica" : "PairEnded",
-    ...(items !== undefined && { items }),
-    ...(deadItems > 0 && { deadItems }),
+    ...(jobs !== undefined && { jobs }),
+    ...(deadJobs > 0 && { deadJobs }),
     time: formatTime(nowMs),
   };
-  const note = formatItemLoss(demand, loss);
+  const note = formatJobLoss(demand, loss);
   return { loss, event: { type: "Warning", reason: "QueueLost", note } };
 }

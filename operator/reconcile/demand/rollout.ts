@@ -7,7 +7,7 @@
  *
  * **A pod is held** for each queue that it adds to or works for:
  * - until it reaches the queue, if a *sibling* does, which is a ready pod of the same workload. A
- *   worker only needs a connection, because a healthy one may get neither admission nor items.
+ *   worker only needs a connection, because a healthy one may get neither admission nor jobs.
  * - until a stop of the next pod cannot take the last replica. The term must name the new pod, or
  *   two pods that stay.
  *
@@ -175,9 +175,9 @@ function causeOf({ reason }: Wait, facts: WaitFacts): [ReconcileEvent["type"], s
 }
 
 function riskOf({ reason }: Wait, { outlivesPods }: WaitFacts): string {
-  if (reason === "otherDatabase") return "the items in the old database no longer run";
-  const loss = "every queue that only the old pods have is lost with all its items";
+  if (reason === "otherDatabase") return "the jobs in the old database no longer run";
+  const loss = "every queue that only the old pods have is lost with all its jobs";
   if (reason === "copy") return `${loss}, unless its copy ends within their grace period`;
-  const outage = "adds may fail and items may not run";
-  return outlivesPods ? `this queue keeps its items, but ${outage}` : `${outage}, and ${loss}`;
+  const outage = "adds may fail and jobs may not run";
+  return outlivesPods ? `this queue keeps its jobs, but ${outage}` : `${outage}, and ${loss}`;
 }

@@ -22,9 +22,9 @@ export interface StabilizationState {
 }
 
 export interface DesiredReplicasInput {
-  /** The known number of ready and leased items. */
-  readonly items: number;
-  /** Replicas that can get some of these items. */
+  /** The known number of ready and leased jobs. */
+  readonly jobs: number;
+  /** Replicas that can get some of these jobs. */
   readonly usable: number;
   /** Some queues have not reported. */
   readonly unknown: boolean;
@@ -38,7 +38,7 @@ export interface DesiredReplicas {
   readonly desired: number;
   /** Fewer replicas would do for the known work, but some queues have not reported. */
   readonly heldByUnknown: boolean;
-  /** The items call for more replicas, but those would get no work. */
+  /** The jobs call for more replicas, but those would get no work. */
   readonly isLimited: boolean;
   /** When time alone may change the result. Infinity if only a change of the work can. */
   readonly changesAfterMs: number;
@@ -62,13 +62,13 @@ export function desiredReplicas(
   input: DesiredReplicasInput,
   { state, nowMs }: { readonly state: StabilizationState; readonly nowMs: number },
 ): DesiredReplicas {
-  const { items, usable, unknown, current } = input;
+  const { jobs, usable, unknown, current } = input;
   const windowMs = durationMs(scale.stabilization);
-  const lastWorkAtMs = items > 0 || unknown ? nowMs : state.lastWorkAtMs;
+  const lastWorkAtMs = jobs > 0 || unknown ? nowMs : state.lastWorkAtMs;
   const idleAtMs = lastWorkAtMs + durationMs(scale.idleAfter);
   const idle = nowMs >= idleAtMs;
   const atLeast = idle ? scale.minReplicas : Math.max(scale.minReplicas, 1);
-  const needed = Math.min(Math.ceil(items / scale.itemsPerReplica), scale.maxReplicas);
+  const needed = Math.min(Math.ceil(jobs / scale.jobsPerReplica), scale.maxReplicas);
   // Scale up from 0 only for work that a replica can get, or for `minReplicas`.
   const floor = current === 0 && usable === 0 ? scale.minReplicas : atLeast;
   const replicas = Math.min(Math.max(Math.min(needed, usable), floor), scale.maxReplicas);
@@ -83,7 +83,7 @@ export function desiredReplicas(
   const down = Math.min(current, Math.max(replicas, stabilized));
   const desired = replicas > current ? replicas : unknown ? current : down;
   const expiries = recommendations.slice(0, -1).map(({ atMs }) => atMs + windowMs - nowMs);
-  if (!idle && !unknown && items === 0 && current > 0) expiries.push(idleAtMs - nowMs);
+  if (!idle && !unknown && jobs === 0 && current > 0) expiries.push(idleAtMs - nowMs);
   return {
     state: { recommendations, lastWorkAtMs },
     desired,

@@ -7,7 +7,7 @@ export interface KeptQueue {
   readonly isPrimaryStandby: boolean;
   /** Its workers may stand by. */
   readonly hasStandbys: boolean;
-  /** It has unfinished items, dead items or schedules. */
+  /** It has unfinished jobs, dead jobs or schedules. */
   readonly hasState: boolean;
   /** Whether a producer outside these pods runs, and is neither stopping nor a Kubernetes Job's. */
   readonly hasProducerBesides: (podUids: ReadonlySet<string>) => boolean;

@@ -39,7 +39,7 @@ export interface ScaleInInput {
 /** One step of a scale-in. Its state is valid only if its actions succeed. */
 export interface ScaleInStep {
   readonly state: ScaleInState;
-  /** The uids of the pods that must accept no more items. */
+  /** The uids of the pods that must accept no more jobs. */
   readonly quiesced: readonly string[];
   /** Pods that are to be removed first. */
   readonly marked: readonly Pod[];

@@ -7,7 +7,7 @@
  * pod, and lowers the replicas only when that pod is idle.
  *
  * **Desired replicas** (`desired-replicas.ts`). The recommendation is the number of ready and
- * leased items divided by `itemsPerReplica`. It is capped by the replicas that could get work
+ * leased jobs divided by `jobsPerReplica`. It is capped by the replicas that could get work
  * (`usable-replicas.ts`), and stays within `minReplicas` and `maxReplicas`. The target scales out
  * to it in one step. It scales in only to the highest recommendation of the `stabilization` window,
  * so a short gap in the work removes no pod. The last replica goes only after `idleAfter` without
@@ -16,8 +16,8 @@
  * **Scale-in** (`scale-in.ts`). Replicas that have no pod are dropped at once. For the rest of the
  * surplus, `removal-order.ts` chooses candidates. A candidate is in one of three states:
  *
- * - quiescing: its sidecar was asked to accept no more items. It becomes lowered when a later
- *   report confirms that its credit is 0 and no item is in flight. A pod that never ran needs no
+ * - quiescing: its sidecar was asked to accept no more jobs. It becomes lowered when a later
+ *   report confirms that its credit is 0 and no job is in flight. A pod that never ran needs no
  *   confirmation. It resumes work if it is no longer surplus.
  * - lowered: the replicas were lowered by one for it. Before that, a Deployment's pod got a low
  *   deletion cost. It becomes terminating when its deletion begins. It resumes work, and loses the
@@ -28,7 +28,7 @@
  *
  * **Workers that keep a queue** (`kept-queues.ts`). The members of a term are removed last, and one
  * at a time, so that each can hand over to a pod that stays. One replica stays, or is started,
- * while a queue with unfinished items, dead items or schedules has no producer that could keep it.
+ * while a queue with unfinished jobs, dead jobs or schedules has no producer that could keep it.
  *
  * **Failures.**
  *
@@ -139,7 +139,7 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
   const idleSinceMs =
     previous?.idleSince === undefined ? undefined : Date.parse(previous.idleSince);
   const usable = usableReplicas(observed.work.queues, {
-    itemsPerReplica: scale.itemsPerReplica,
+    jobsPerReplica: scale.jobsPerReplica,
     maxDemands: input.maxDemands,
     podUids: new Set(input.pods.map(({ pod }) => pod.uid)),
   });
@@ -148,7 +148,7 @@ export function decideScaling(input: ScalingInput): ScalingOutcome {
   const recommendation = desiredReplicas(
     { ...scale, minReplicas },
     {
-      items: observed.work.items,
+      jobs: observed.work.jobs,
       usable,
       unknown: observed.work.unreported.length > 0,
       current: target.replicas,
@@ -188,7 +188,7 @@ function outcomeOf(
   const changed = replicas !== current;
   const earlier = state?.lastScaleTime ?? previous?.lastScaleTime;
   const lastScaleTime = changed ? formatTime(nowMs) : earlier;
-  const idle = observed.work.items === 0 && observed.work.unreported.length === 0;
+  const idle = observed.work.jobs === 0 && observed.work.unreported.length === 0;
   const actions: Action[] = [
     { type: "quiesce", podUids: step.quiesced },
     ...markActions(own, step),
@@ -237,7 +237,7 @@ const scalingLimited: ConditionValue = {
   status: "False",
   reason: "ScalingLimited",
   message:
-    "Items wait, but more replicas would get none of them. Raise maxProviders of the Demand, unless the items wait for their keys or for a limit, or the Demand is paused.",
+    "Jobs wait, but more replicas would get none of them. Raise maxProviders of the Demand, unless the jobs wait for their keys or for a limit, or the Demand is paused.",
 };
 
 function progressOf(
@@ -268,7 +268,7 @@ function eventsOf(
     note: `Pod ${pod.name} should have been removed, but still exists after 30 s. It takes work again.`,
   }));
   if (to === from) return events;
-  const note = `${target}: replicas ${from} → ${to}, for ${observed.work.items} ready and leased items.`;
+  const note = `${target}: replicas ${from} → ${to}, for ${observed.work.jobs} ready and leased jobs.`;
   return [...events, { type: "Normal", reason: to > from ? "ScaledUp" : "ScaledDown", note }];
 }
 

@@ -4,9 +4,9 @@
  * A queue has `maxProviders` slots, less those that pods of other Capabilities hold. Two limits
  * follow from that, and the lower one applies:
  *
- * 1. The work. Each queue needs a replica for every `itemsPerReplica` items, but it cannot use more
- *    replicas than it has slots or unblocked items. These needs are added up.
- * 2. The slots. A worker joins every queue that has a free slot, with or without items, up to
+ * 1. The work. Each queue needs a replica for every `jobsPerReplica` jobs, but it cannot use more
+ *    replicas than it has slots or unblocked jobs. These needs are added up.
+ * 2. The slots. A worker joins every queue that has a free slot, with or without jobs, up to
  *    `maxDemands` queues (`sidecar/work/provider/placement.ts`). So the slots of several queues do
  *    not add up: the first ten workers fill two queues of ten slots, and both refuse the
  *    eleventh. More workers find a slot only if there are more queues than one worker joins.
@@ -15,7 +15,7 @@ import type { QueueWork } from "../route.ts";
 
 /** The Capability whose replicas are counted. */
 export interface Workers {
-  readonly itemsPerReplica: number;
+  readonly jobsPerReplica: number;
   readonly maxDemands: number;
   /** The uids of the pods that it selects. */
   readonly podUids: ReadonlySet<string>;
@@ -24,19 +24,19 @@ export interface Workers {
 /** The most replicas that the queues need and can give work to. It is 0 without work. */
 export function usableReplicas(
   queues: readonly QueueWork[],
-  { itemsPerReplica, maxDemands, podUids }: Workers,
+  { jobsPerReplica, maxDemands, podUids }: Workers,
 ): number {
   const slotCounts: number[] = [];
-  let usableItems = 0;
+  let usableJobs = 0;
   let maxBusySlots = 0;
-  for (const { items, unblockedItems, maxProviders, providers } of queues) {
+  for (const { jobs, unblockedJobs, maxProviders, providers } of queues) {
     const slots = Math.max(0, maxProviders - providers.filter((it) => !podUids.has(it)).length);
     slotCounts.push(slots);
-    usableItems += Math.min(items, Math.min(slots, unblockedItems) * itemsPerReplica);
-    if (items > 0) maxBusySlots = Math.max(maxBusySlots, slots);
+    usableJobs += Math.min(jobs, Math.min(slots, unblockedJobs) * jobsPerReplica);
+    if (jobs > 0) maxBusySlots = Math.max(maxBusySlots, slots);
   }
   // An empty queue with very many slots must not raise the limit for the queues that have work.
   const allSlots = slotCounts.reduce((sum, slots) => sum + Math.min(slots, maxBusySlots), 0);
   const admitted = Math.max(maxBusySlots, Math.ceil(allSlots / maxDemands));
-  return Math.min(Math.ceil(usableItems / itemsPerReplica), admitted);
+  return Math.min(Math.ceil(usableJobs / jobsPerReplica), admitted);
 }

@@ -206,7 +206,7 @@ export function writeCall(to: WireWriter, it: Init<pb.Call>): number {
   if (it.kind?.case === "batch") to.uint32(58, writeBatchCall(to, it.kind.value));
   if (it.kind?.case === "setPaused") to.bool(48, it.kind.value);
   if (it.kind?.case === "bulk") to.uint32(42, writeBulk(to, it.kind.value));
-  if (it.kind?.case === "list") to.uint32(34, writeListItems(to, it.kind.value));
+  if (it.kind?.case === "list") to.uint32(34, writeListJobs(to, it.kind.value));
   if (it.kind?.case === "cancel") to.string(26, it.kind.value);
   if (it.kind?.case === "lookup") to.string(18, it.kind.value);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
@@ -220,7 +220,7 @@ export function readCall(from: WireReader, end: number): pb.Call {
     case 8: it.number = from.uint64(); break;
     case 18: it.kind = { case: "lookup", value: from.string() }; break;
     case 26: it.kind = { case: "cancel", value: from.string() }; break;
-    case 34: it.kind = { case: "list", value: readListItems(from, from.end()) }; break;
+    case 34: it.kind = { case: "list", value: readListJobs(from, from.end()) }; break;
     case 42: it.kind = { case: "bulk", value: readBulk(from, from.end()) }; break;
     case 48: it.kind = { case: "setPaused", value: from.bool() }; break;
     case 58: it.kind = { case: "batch", value: readBatchCall(from, from.end()) }; break;
@@ -234,9 +234,9 @@ export function writeCalled(to: WireWriter, it: Init<pb.Called>): number {
   if (it.kind?.case === "batch") to.uint32(58, writeBatch(to, it.kind.value));
   if (it.kind?.case === "hasChanged") to.bool(48, it.kind.value);
   if (it.kind?.case === "slice") to.uint32(42, writeBulkSlice(to, it.kind.value));
-  if (it.kind?.case === "page") to.uint32(34, writeItemPage(to, it.kind.value));
+  if (it.kind?.case === "page") to.uint32(34, writeJobPage(to, it.kind.value));
   if (it.kind?.case === "refusal") to.uint32(26, app_refusal.writeRefusal(to, it.kind.value));
-  if (it.kind?.case === "item") to.uint32(18, writeItemStatus(to, it.kind.value));
+  if (it.kind?.case === "job") to.uint32(18, writeJobStatus(to, it.kind.value));
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
@@ -246,9 +246,9 @@ export function readCalled(from: WireReader, end: number): pb.Called {
   const it: pb.Called = { $typeName: "spillway.app.v1.Called", number: 0n, kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
-    case 18: it.kind = { case: "item", value: readItemStatus(from, from.end()) }; break;
+    case 18: it.kind = { case: "job", value: readJobStatus(from, from.end()) }; break;
     case 26: it.kind = { case: "refusal", value: app_refusal.readRefusal(from, from.end()) }; break;
-    case 34: it.kind = { case: "page", value: readItemPage(from, from.end()) }; break;
+    case 34: it.kind = { case: "page", value: readJobPage(from, from.end()) }; break;
     case 42: it.kind = { case: "slice", value: readBulkSlice(from, from.end()) }; break;
     case 48: it.kind = { case: "hasChanged", value: from.bool() }; break;
     case 58: it.kind = { case: "batch", value: readBatch(from, from.end()) }; break;
@@ -257,9 +257,9 @@ export function readCalled(from: WireReader, end: number): pb.Called {
   return it;
 }
 
-export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number {
+export function writeJobStatus(to: WireWriter, it: Init<pb.JobStatus>): number {
   const end = to.size;
-  for (let at = it.batches?.length ?? 0; at-- > 0; ) to.uint32(106, writeItemBatch(to, it.batches![at]!));
+  for (let at = it.batches?.length ?? 0; at-- > 0; ) to.uint32(106, writeJobBatch(to, it.batches![at]!));
   if (it.fairnessKey !== undefined) to.string(98, it.fairnessKey);
   if (it.failure !== undefined) to.uint32(90, app_refusal.writeRefusal(to, it.failure));
   if (it.request !== undefined) to.bytes(82, it.request);
@@ -275,9 +275,9 @@ export function writeItemStatus(to: WireWriter, it: Init<pb.ItemStatus>): number
   return to.size - end;
 }
 
-export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
+export function readJobStatus(from: WireReader, end: number): pb.JobStatus {
   from.count(13);
-  const it: pb.ItemStatus = { $typeName: "spillway.app.v1.ItemStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined, batches: [] };
+  const it: pb.JobStatus = { $typeName: "spillway.app.v1.JobStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined, batches: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 16: it.attempts = from.uint32(); break;
@@ -291,13 +291,13 @@ export function readItemStatus(from: WireReader, end: number): pb.ItemStatus {
     case 82: it.request = from.bytes(); break;
     case 90: it.failure = app_refusal.readRefusal(from, from.end()); break;
     case 98: it.fairnessKey = from.string(); break;
-    case 106: it.batches.push(readItemBatch(from, from.end())); break;
+    case 106: it.batches.push(readJobBatch(from, from.end())); break;
     default: from.skip(tag);
   }
   return it;
 }
 
-export function writeItemBatch(to: WireWriter, it: Init<pb.ItemBatch>): number {
+export function writeJobBatch(to: WireWriter, it: Init<pb.JobBatch>): number {
   const end = to.size;
   if (it.id !== undefined && it.id !== "") to.string(26, it.id);
   if (it.demand !== undefined && it.demand !== "") to.string(18, it.demand);
@@ -305,9 +305,9 @@ export function writeItemBatch(to: WireWriter, it: Init<pb.ItemBatch>): number {
   return to.size - end;
 }
 
-export function readItemBatch(from: WireReader, end: number): pb.ItemBatch {
+export function readJobBatch(from: WireReader, end: number): pb.JobBatch {
   from.count(3);
-  const it: pb.ItemBatch = { $typeName: "spillway.app.v1.ItemBatch", name: "", demand: "", id: "" };
+  const it: pb.JobBatch = { $typeName: "spillway.app.v1.JobBatch", name: "", demand: "", id: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.name = from.string(); break;
     case 18: it.demand = from.string(); break;
@@ -317,7 +317,7 @@ export function readItemBatch(from: WireReader, end: number): pb.ItemBatch {
   return it;
 }
 
-export function writeItemFilter(to: WireWriter, it: Init<pb.ItemFilter>): number {
+export function writeJobFilter(to: WireWriter, it: Init<pb.JobFilter>): number {
   const end = to.size;
   if (it.orderingKey !== undefined) to.string(82, it.orderingKey);
   if (it.uniqueKey !== undefined) to.string(74, it.uniqueKey);
@@ -332,9 +332,9 @@ export function writeItemFilter(to: WireWriter, it: Init<pb.ItemFilter>): number
   return to.size - end;
 }
 
-export function readItemFilter(from: WireReader, end: number): pb.ItemFilter {
+export function readJobFilter(from: WireReader, end: number): pb.JobFilter {
   from.count(10);
-  const it: pb.ItemFilter = { $typeName: "spillway.app.v1.ItemFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, tickets: [], idempotencyKey: undefined, uniqueKey: undefined, orderingKey: undefined };
+  const it: pb.JobFilter = { $typeName: "spillway.app.v1.JobFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, tickets: [], idempotencyKey: undefined, uniqueKey: undefined, orderingKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 18: it.kind = from.string(); break;
@@ -351,19 +351,19 @@ export function readItemFilter(from: WireReader, end: number): pb.ItemFilter {
   return it;
 }
 
-export function writeListItems(to: WireWriter, it: Init<pb.ListItems>): number {
+export function writeListJobs(to: WireWriter, it: Init<pb.ListJobs>): number {
   const end = to.size;
   if (it.cursor !== undefined) to.string(26, it.cursor);
   if (it.limit !== undefined && it.limit !== 0) to.uint32(16, it.limit);
-  if (it.filter !== undefined) to.uint32(10, writeItemFilter(to, it.filter));
+  if (it.filter !== undefined) to.uint32(10, writeJobFilter(to, it.filter));
   return to.size - end;
 }
 
-export function readListItems(from: WireReader, end: number): pb.ListItems {
+export function readListJobs(from: WireReader, end: number): pb.ListJobs {
   from.count(3);
-  const it: pb.ListItems = { $typeName: "spillway.app.v1.ListItems", filter: undefined, limit: 0, cursor: undefined };
+  const it: pb.ListJobs = { $typeName: "spillway.app.v1.ListJobs", filter: undefined, limit: 0, cursor: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.filter = readItemFilter(from, from.end()); break;
+    case 10: it.filter = readJobFilter(from, from.end()); break;
     case 16: it.limit = from.uint32(); break;
     case 26: it.cursor = from.string(); break;
     default: from.skip(tag);
@@ -371,18 +371,18 @@ export function readListItems(from: WireReader, end: number): pb.ListItems {
   return it;
 }
 
-export function writeItemPage(to: WireWriter, it: Init<pb.ItemPage>): number {
+export function writeJobPage(to: WireWriter, it: Init<pb.JobPage>): number {
   const end = to.size;
   if (it.next !== undefined) to.string(18, it.next);
-  for (let at = it.items?.length ?? 0; at-- > 0; ) to.uint32(10, writeItemStatus(to, it.items![at]!));
+  for (let at = it.jobs?.length ?? 0; at-- > 0; ) to.uint32(10, writeJobStatus(to, it.jobs![at]!));
   return to.size - end;
 }
 
-export function readItemPage(from: WireReader, end: number): pb.ItemPage {
+export function readJobPage(from: WireReader, end: number): pb.JobPage {
   from.count(2);
-  const it: pb.ItemPage = { $typeName: "spillway.app.v1.ItemPage", items: [], next: undefined };
+  const it: pb.JobPage = { $typeName: "spillway.app.v1.JobPage", jobs: [], next: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.items.push(readItemStatus(from, from.end())); break;
+    case 10: it.jobs.push(readJobStatus(from, from.end())); break;
     case 18: it.next = from.string(); break;
     default: from.skip(tag);
   }
@@ -395,7 +395,7 @@ export function writeBulk(to: WireWriter, it: Init<pb.Bulk>): number {
   if (it.cursor !== undefined) to.string(42, it.cursor);
   if (it.limit !== undefined) to.uint32(32, it.limit);
   if (it.all !== undefined && it.all !== false) to.bool(24, it.all);
-  if (it.filter !== undefined) to.uint32(18, writeItemFilter(to, it.filter));
+  if (it.filter !== undefined) to.uint32(18, writeJobFilter(to, it.filter));
   if (it.action !== undefined && it.action !== "") to.string(10, it.action);
   return to.size - end;
 }
@@ -405,7 +405,7 @@ export function readBulk(from: WireReader, end: number): pb.Bulk {
   const it: pb.Bulk = { $typeName: "spillway.app.v1.Bulk", action: "", filter: undefined, all: false, limit: undefined, cursor: undefined, restart: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.action = from.string(); break;
-    case 18: it.filter = readItemFilter(from, from.end()); break;
+    case 18: it.filter = readJobFilter(from, from.end()); break;
     case 24: it.all = from.bool(); break;
     case 32: it.limit = from.uint32(); break;
     case 42: it.cursor = from.string(); break;
@@ -420,7 +420,7 @@ export function writeBulkSlice(to: WireWriter, it: Init<pb.BulkSlice>): number {
   if (it.next !== undefined) to.string(34, it.next);
   if (it.isFull !== undefined && it.isFull !== false) to.bool(24, it.isFull);
   if (it.skipped !== undefined && it.skipped !== 0) to.uint32(16, it.skipped);
-  if (it.counts !== undefined) to.uint32(10, writeItemCounts(to, it.counts));
+  if (it.counts !== undefined) to.uint32(10, writeJobCounts(to, it.counts));
   return to.size - end;
 }
 
@@ -428,7 +428,7 @@ export function readBulkSlice(from: WireReader, end: number): pb.BulkSlice {
   from.count(4);
   const it: pb.BulkSlice = { $typeName: "spillway.app.v1.BulkSlice", counts: undefined, skipped: 0, isFull: false, next: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.counts = readItemCounts(from, from.end()); break;
+    case 10: it.counts = readJobCounts(from, from.end()); break;
     case 16: it.skipped = from.uint32(); break;
     case 24: it.isFull = from.bool(); break;
     case 34: it.next = from.string(); break;
@@ -437,7 +437,7 @@ export function readBulkSlice(from: WireReader, end: number): pb.BulkSlice {
   return it;
 }
 
-export function writeItemCounts(to: WireWriter, it: Init<pb.ItemCounts>): number {
+export function writeJobCounts(to: WireWriter, it: Init<pb.JobCounts>): number {
   const end = to.size;
   if (it.expired !== undefined && it.expired !== 0) to.uint32(56, it.expired);
   if (it.cancelled !== undefined && it.cancelled !== 0) to.uint32(48, it.cancelled);
@@ -449,9 +449,9 @@ export function writeItemCounts(to: WireWriter, it: Init<pb.ItemCounts>): number
   return to.size - end;
 }
 
-export function readItemCounts(from: WireReader, end: number): pb.ItemCounts {
+export function readJobCounts(from: WireReader, end: number): pb.JobCounts {
   from.count(7);
-  const it: pb.ItemCounts = { $typeName: "spillway.app.v1.ItemCounts", ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  const it: pb.JobCounts = { $typeName: "spillway.app.v1.JobCounts", ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.ready = from.uint32(); break;
     case 16: it.leased = from.uint32(); break;
@@ -491,17 +491,17 @@ export function writeBatchPage(to: WireWriter, it: Init<pb.BatchPage>): number {
   const end = to.size;
   if (it.fence !== undefined) to.double(33, it.fence);
   if (it.next !== undefined) to.string(26, it.next);
-  for (let at = it.items?.length ?? 0; at-- > 0; ) to.uint32(18, writeAdd(to, it.items![at]!));
+  for (let at = it.jobs?.length ?? 0; at-- > 0; ) to.uint32(18, writeAdd(to, it.jobs![at]!));
   if (it.number !== undefined && it.number !== 0) to.uint32(8, it.number);
   return to.size - end;
 }
 
 export function readBatchPage(from: WireReader, end: number): pb.BatchPage {
   from.count(4);
-  const it: pb.BatchPage = { $typeName: "spillway.app.v1.BatchPage", number: 0, items: [], next: undefined, fence: undefined };
+  const it: pb.BatchPage = { $typeName: "spillway.app.v1.BatchPage", number: 0, jobs: [], next: undefined, fence: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint32(); break;
-    case 18: it.items.push(readAdd(from, from.end())); break;
+    case 18: it.jobs.push(readAdd(from, from.end())); break;
     case 26: it.next = from.string(); break;
     case 33: it.fence = from.double(); break;
     default: from.skip(tag);
@@ -893,7 +893,7 @@ export function writeWorkEvent(to: WireWriter, it: Init<pb.WorkEvent>): number {
   if (it.kind?.case === "suspended") to.uint32(42, app_refusal.writeRefusal(to, it.kind.value));
   if (it.kind?.case === "refused") to.uint32(34, writeSettleRefused(to, it.kind.value));
   if (it.kind?.case === "cancellation") to.uint32(26, writeCancellation(to, it.kind.value));
-  if (it.kind?.case === "item") to.uint32(18, writeItem(to, it.kind.value));
+  if (it.kind?.case === "job") to.uint32(18, writeJob(to, it.kind.value));
   if (it.kind?.case === "opened") to.uint32(10, writeWorkerOpened(to, it.kind.value));
   return to.size - end;
 }
@@ -903,7 +903,7 @@ export function readWorkEvent(from: WireReader, end: number): pb.WorkEvent {
   const it: pb.WorkEvent = { $typeName: "spillway.app.v1.WorkEvent", kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.kind = { case: "opened", value: readWorkerOpened(from, from.end()) }; break;
-    case 18: it.kind = { case: "item", value: readItem(from, from.end()) }; break;
+    case 18: it.kind = { case: "job", value: readJob(from, from.end()) }; break;
     case 26: it.kind = { case: "cancellation", value: readCancellation(from, from.end()) }; break;
     case 34: it.kind = { case: "refused", value: readSettleRefused(from, from.end()) }; break;
     case 42: it.kind = { case: "suspended", value: app_refusal.readRefusal(from, from.end()) }; break;
@@ -931,7 +931,7 @@ export function readWorkerOpened(from: WireReader, end: number): pb.WorkerOpened
   return it;
 }
 
-export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
+export function writeJob(to: WireWriter, it: Init<pb.Job>): number {
   const end = to.size;
   if (it.createdEpochMs !== undefined) to.double(121, it.createdEpochMs);
   if (it.run !== undefined) to.uint32(112, it.run);
@@ -951,9 +951,9 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   return to.size - end;
 }
 
-export function readItem(from: WireReader, end: number): pb.Item {
+export function readJob(from: WireReader, end: number): pb.Job {
   from.count(15);
-  const it: pb.Item = { $typeName: "spillway.app.v1.Item", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0, run: undefined, createdEpochMs: undefined };
+  const it: pb.Job = { $typeName: "spillway.app.v1.Job", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0, run: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
     case 18: it.ticket = from.string(); break;

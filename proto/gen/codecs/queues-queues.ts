@@ -5,7 +5,7 @@ import type * as pb from "../spillway/queues/v1/queues_pb.ts";
 import * as app_work from "./app-work.ts";
 
 export const toQueueCodec = new Codec(writeToQueue, readToQueue);
-export const itemCodec = new Codec(writeItem, readItem);
+export const jobCodec = new Codec(writeJob, readJob);
 
 export function writeToQueue(to: WireWriter, it: Init<pb.ToQueue>): number {
   const end = to.size;
@@ -62,17 +62,17 @@ export function readRecords(from: WireReader, end: number): pb.Records {
 export function writeRecord(to: WireWriter, it: Init<pb.Record>): number {
   const end = to.size;
   if (it.hasSameRequest !== undefined && it.hasSameRequest !== false) to.bool(24, it.hasSameRequest);
-  if (it.item !== undefined) to.uint32(18, writeItem(to, it.item));
+  if (it.job !== undefined) to.uint32(18, writeJob(to, it.job));
   if (it.sequence !== undefined && it.sequence !== 0n) to.uint64(8, it.sequence);
   return to.size - end;
 }
 
 export function readRecord(from: WireReader, end: number): pb.Record {
   from.count(3);
-  const it: pb.Record = { $typeName: "spillway.queues.v1.Record", sequence: 0n, item: undefined, hasSameRequest: false };
+  const it: pb.Record = { $typeName: "spillway.queues.v1.Record", sequence: 0n, job: undefined, hasSameRequest: false };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.sequence = from.uint64(); break;
-    case 18: it.item = readItem(from, from.end()); break;
+    case 18: it.job = readJob(from, from.end()); break;
     case 24: it.hasSameRequest = from.bool(); break;
     default: from.skip(tag);
   }
@@ -119,7 +119,7 @@ export function readLiftHoldsCall(from: WireReader, end: number): pb.LiftHoldsCa
   return it;
 }
 
-export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
+export function writeJobInfo(to: WireWriter, it: Init<pb.JobInfo>): number {
   const end = to.size;
   if (it.createdEpochMs !== undefined) to.double(241, it.createdEpochMs);
   if (it.fairnessKey !== undefined) to.string(138, it.fairnessKey);
@@ -128,7 +128,7 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
   if (it.sequence !== undefined) to.double(113, it.sequence);
   if (it.batch !== undefined) to.string(106, it.batch);
   if (it.kind !== undefined) to.string(98, it.kind);
-  if (it.details !== undefined) to.uint32(90, writeItemDetails(to, it.details));
+  if (it.details !== undefined) to.uint32(90, writeJobDetails(to, it.details));
   if (it.progress !== undefined) to.uint32(82, writeProgress(to, it.progress));
   if (it.createdMsAgo !== undefined && it.createdMsAgo !== 0) to.double(73, it.createdMsAgo);
   if (it.failed !== undefined && it.failed !== 0) to.uint32(64, it.failed);
@@ -141,9 +141,9 @@ export function writeItemInfo(to: WireWriter, it: Init<pb.ItemInfo>): number {
   return to.size - end;
 }
 
-export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
+export function readJobInfo(from: WireReader, end: number): pb.JobInfo {
   from.count(17);
-  const it: pb.ItemInfo = { $typeName: "spillway.queues.v1.ItemInfo", ticket: "", state: "", outcome: undefined, provider: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
+  const it: pb.JobInfo = { $typeName: "spillway.queues.v1.JobInfo", ticket: "", state: "", outcome: undefined, provider: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
@@ -154,7 +154,7 @@ export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
     case 64: it.failed = from.uint32(); break;
     case 73: it.createdMsAgo = from.double(); break;
     case 82: it.progress = readProgress(from, from.end()); break;
-    case 90: it.details = readItemDetails(from, from.end()); break;
+    case 90: it.details = readJobDetails(from, from.end()); break;
     case 98: it.kind = from.string(); break;
     case 106: it.batch = from.string(); break;
     case 113: it.sequence = from.double(); break;
@@ -167,9 +167,9 @@ export function readItemInfo(from: WireReader, end: number): pb.ItemInfo {
   return it;
 }
 
-export function writeItemDetails(to: WireWriter, it: Init<pb.ItemDetails>): number {
+export function writeJobDetails(to: WireWriter, it: Init<pb.JobDetails>): number {
   const end = to.size;
-  for (let at = it.batches?.length ?? 0; at-- > 0; ) to.uint32(82, app_work.writeItemBatch(to, it.batches![at]!));
+  for (let at = it.batches?.length ?? 0; at-- > 0; ) to.uint32(82, app_work.writeJobBatch(to, it.batches![at]!));
   if (it.durationMs !== undefined && it.durationMs !== 0) to.double(41, it.durationMs);
   if (it.startedMsAgo !== undefined && it.startedMsAgo !== 0) to.double(33, it.startedMsAgo);
   if (it.worker !== undefined && it.worker !== "") to.string(26, it.worker);
@@ -177,21 +177,21 @@ export function writeItemDetails(to: WireWriter, it: Init<pb.ItemDetails>): numb
   return to.size - end;
 }
 
-export function readItemDetails(from: WireReader, end: number): pb.ItemDetails {
+export function readJobDetails(from: WireReader, end: number): pb.JobDetails {
   from.count(5);
-  const it: pb.ItemDetails = { $typeName: "spillway.queues.v1.ItemDetails", errors: [], worker: "", startedMsAgo: 0, durationMs: 0, batches: [] };
+  const it: pb.JobDetails = { $typeName: "spillway.queues.v1.JobDetails", errors: [], worker: "", startedMsAgo: 0, durationMs: 0, batches: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 18: it.errors.push(readAttemptError(from, from.end())); break;
     case 26: it.worker = from.string(); break;
     case 33: it.startedMsAgo = from.double(); break;
     case 41: it.durationMs = from.double(); break;
-    case 82: it.batches.push(app_work.readItemBatch(from, from.end())); break;
+    case 82: it.batches.push(app_work.readJobBatch(from, from.end())); break;
     default: from.skip(tag);
   }
   return it;
 }
 
-export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
+export function writeJob(to: WireWriter, it: Init<pb.Job>): number {
   const end = to.size;
   if (it.createdEpochMs !== undefined) to.double(561, it.createdEpochMs);
   if (it.isSleepDelay !== undefined) to.bool(536, it.isSleepDelay);
@@ -238,9 +238,9 @@ export function writeItem(to: WireWriter, it: Init<pb.Item>): number {
   return to.size - end;
 }
 
-export function readItem(from: WireReader, end: number): pb.Item {
+export function readJob(from: WireReader, end: number): pb.Job {
   from.count(42);
-  const it: pb.Item = { $typeName: "spillway.queues.v1.Item", ticket: "", state: "", options: undefined, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, digest: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, batch: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
+  const it: pb.Job = { $typeName: "spillway.queues.v1.Job", ticket: "", state: "", options: undefined, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, digest: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, batch: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;

@@ -285,7 +285,7 @@ export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd
 
 export function writeResults(to: WireWriter, it: Init<pb.Results>): number {
   const end = to.size;
-  for (let at = it.ended?.length ?? 0; at-- > 0; ) to.uint32(26, queues_queues.writeItemInfo(to, it.ended![at]!));
+  for (let at = it.ended?.length ?? 0; at-- > 0; ) to.uint32(26, queues_queues.writeJobInfo(to, it.ended![at]!));
   for (let at = it.adds?.length ?? 0; at-- > 0; ) to.uint32(18, writeAddResult(to, it.adds![at]!));
   if (it.round !== undefined && it.round !== 0) to.double(9, it.round);
   return to.size - end;
@@ -297,7 +297,7 @@ export function readResults(from: WireReader, end: number): pb.Results {
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.round = from.double(); break;
     case 18: it.adds.push(readAddResult(from, from.end())); break;
-    case 26: it.ended.push(queues_queues.readItemInfo(from, from.end())); break;
+    case 26: it.ended.push(queues_queues.readJobInfo(from, from.end())); break;
     default: from.skip(tag);
   }
   return it;

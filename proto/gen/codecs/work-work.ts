@@ -470,15 +470,15 @@ export function readIncompatible(from: WireReader, end: number): pb.Incompatible
 
 export function writeDeliver(to: WireWriter, it: Init<pb.Deliver>): number {
   const end = to.size;
-  for (let at = it.items?.length ?? 0; at-- > 0; ) to.uint32(10, writeDelivery(to, it.items![at]!));
+  for (let at = it.jobs?.length ?? 0; at-- > 0; ) to.uint32(10, writeDelivery(to, it.jobs![at]!));
   return to.size - end;
 }
 
 export function readDeliver(from: WireReader, end: number): pb.Deliver {
   from.count(1);
-  const it: pb.Deliver = { $typeName: "spillway.work.v1.Deliver", items: [] };
+  const it: pb.Deliver = { $typeName: "spillway.work.v1.Deliver", jobs: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.items.push(readDelivery(from, from.end())); break;
+    case 10: it.jobs.push(readDelivery(from, from.end())); break;
     default: from.skip(tag);
   }
   return it;

@@ -18,7 +18,7 @@ export interface DemandSettings {
   };
   /** What happens after a failed attempt. */
   readonly retry: {
-    /** After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours. 1 to 100. @default 35 */
+    /** After this many failed attempts a job is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours. 1 to 100. @default 35 */
     readonly maxAttempts: number;
     /** Delay before the next attempt. After the n-th failure it is a random time from 0 to min(max, initial × factor^(n − 1)). */
     readonly backoff: {
@@ -32,17 +32,17 @@ export interface DemandSettings {
   };
   /** Limits of the queue, and what it survives. */
   readonly queue: {
-    /** Most items that the queue may have at once: ready, delayed and leased. 1 to 1,000,000. @default 100,000 */
-    readonly maxItems: number;
-    /** Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
-    readonly maxItemsPerKey?: number;
-    /** Most bytes that these items may take. With Postgres, it limits only those that the primary has in memory. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
+    /** Most jobs that the queue may have at once: ready, delayed and leased. 1 to 1,000,000. @default 100,000 */
+    readonly maxJobs: number;
+    /** Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
+    readonly maxJobsPerKey?: number;
+    /** Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
     readonly maxBytes: number;
-    /** What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room. @default "refuse" */
+    /** What happens to a new job when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room. @default "refuse" */
     readonly overflow: "refuse" | "wait";
-    /** Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. ms, 1,000 to 604,800,000. */
+    /** Deadline of jobs that are added without one. It is counted from the moment the job can start. If absent, such jobs never expire. ms, 1,000 to 604,800,000. */
     readonly deadlineMs?: number;
-    /** What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose items are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later. @default "memory" */
+    /** What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose jobs are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later. @default "memory" */
     readonly durability: "memory" | "replicated" | "disk" | "postgres";
     /** Runs two pods that have only a sidecar, and only these keep the queue. The work then outlives every producer. It needs `durability: Replicated`, and cannot be added or removed later. */
     readonly dedicated?: {
@@ -50,17 +50,17 @@ export interface DemandSettings {
       readonly storage?: number;
     };
   };
-  /** How many dead items are kept, and for how long. */
+  /** How many dead jobs are kept, and for how long. */
   readonly deadLetter: {
-    /** Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`. 0 to 1,000,000. */
-    readonly maxItems?: number;
-    /** How long a dead item is kept. ms, 1,000 to 2,592,000,000. @default 86,400,000 */
+    /** Most dead jobs that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxJobs`. 0 to 1,000,000. */
+    readonly maxJobs?: number;
+    /** How long a dead job is kept. ms, 1,000 to 2,592,000,000. @default 86,400,000 */
     readonly maxAgeMs: number;
   };
   /** How many outcomes are kept, and for how long. */
   readonly retention: {
     /** Most outcomes that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 10,000 */
-    readonly maxItems: number;
+    readonly maxJobs: number;
     /** Most bytes that these outcomes may take. bytes, 1,024 to 17,179,869,184. @default 67,108,864 */
     readonly maxBytes: number;
     /** How long an outcome is kept. ms, 1,000 to 2,592,000,000. @default 3,600,000 */
@@ -68,36 +68,36 @@ export interface DemandSettings {
     /** Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket. */
     readonly keys: {
       /** Most such keys that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 100,000 */
-      readonly maxItems: number;
+      readonly maxJobs: number;
       /** How long after its add a key is kept. ms, 1,000 to 2,592,000,000. @default 86,400,000 */
       readonly maxAgeMs: number;
     };
   };
-  /** How many items may run at once. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
+  /** How many jobs may run at once. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly maxRunning?: {
-    /** Most items of the whole queue that run at once. 1 to 1,000,000. */
+    /** Most jobs of the whole queue that run at once. 1 to 1,000,000. */
     readonly demand?: number;
-    /** Most items of one fairness key that run at once. Items without one share a key. 1 to 1,000,000. */
+    /** Most jobs of one fairness key that run at once. Jobs without one share a key. 1 to 1,000,000. */
     readonly perKey?: number;
   };
-  /** How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
+  /** How fast jobs are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly rateLimit?: {
     /** The rate of the whole queue. */
     readonly demand?: {
-      /** Items given to providers per second, on average. 0.001 to 1,000,000. */
+      /** Jobs given to providers per second, on average. 0.001 to 1,000,000. */
       readonly perSecond: number;
-      /** Items that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
+      /** Jobs that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
       readonly burst: number;
     };
-    /** The rate of each fairness key. Items without one share a key. */
+    /** The rate of each fairness key. Jobs without one share a key. */
     readonly perKey?: {
-      /** Items given to providers per second, on average. 0.001 to 1,000,000. */
+      /** Jobs given to providers per second, on average. 0.001 to 1,000,000. */
       readonly perSecond: number;
-      /** Items that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
+      /** Jobs that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
       readonly burst: number;
     };
   };
-  /** Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
+  /** Each adds a job at the times of a cron expression. A time is skipped while the job before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly schedules: readonly {
     /** Its name in status and metrics. */
     readonly name: string;
@@ -105,12 +105,12 @@ export interface DemandSettings {
     readonly cron: string;
     /** The time zone of `cron`, such as `Europe/Berlin`. @default "UTC" */
     readonly timeZone: string;
-    /** The request of each item, as a string of JSON that fits the contract. @default "{}" */
+    /** The request of each job, as a string of JSON that fits the contract. @default "{}" */
     readonly request: string;
-    /** The kind of each item. */
+    /** The kind of each job. */
     readonly kind?: string;
   }[];
-  /** If true, providers get no items. Items can still be added. @default false */
+  /** If true, providers get no jobs. Jobs can still be added. @default false */
   readonly paused: boolean;
 }
 
@@ -170,8 +170,8 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "queue",
       is: "group",
       fields: [
-        { name: "maxItems", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 100000 },
-        { name: "maxItemsPerKey", is: "number", isWhole: true, min: 1, max: 1000000 },
+        { name: "maxJobs", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 100000 },
+        { name: "maxJobsPerKey", is: "number", isWhole: true, min: 1, max: 1000000 },
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 268435456 },
         { name: "overflow", is: "choice", of: ["refuse", "wait"], otherwise: "refuse" },
         { name: "deadline", is: "duration", min: 1000, max: 604800000 },
@@ -193,7 +193,7 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "deadLetter",
       is: "group",
       fields: [
-        { name: "maxItems", is: "number", isWhole: true, min: 0, max: 1000000 },
+        { name: "maxJobs", is: "number", isWhole: true, min: 0, max: 1000000 },
         { name: "maxAge", is: "duration", min: 1000, max: 2592000000, otherwise: 86400000 },
       ],
     },
@@ -201,7 +201,7 @@ export const demandSettings: Settings<DemandSettings> = {
       name: "retention",
       is: "group",
       fields: [
-        { name: "maxItems", is: "number", isWhole: true, min: 0, max: 1000000, otherwise: 10000 },
+        { name: "maxJobs", is: "number", isWhole: true, min: 0, max: 1000000, otherwise: 10000 },
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 67108864 },
         { name: "maxAge", is: "duration", min: 1000, max: 2592000000, otherwise: 3600000 },
         {
@@ -209,7 +209,7 @@ export const demandSettings: Settings<DemandSettings> = {
           is: "group",
           fields: [
             {
-              name: "maxItems",
+              name: "maxJobs",
               is: "number",
               isWhole: true,
               min: 0,
@@ -297,17 +297,17 @@ export const demandSettings: Settings<DemandSettings> = {
 
 /** What work can be done, which pods do it, and how much at once. */
 export interface CapabilitySettings {
-  /** Most items that one pod works on at once. 1 to 1,000. @default 1 */
+  /** Most jobs that one pod works on at once. 1 to 1,000. @default 1 */
   readonly concurrency: number;
-  /** Most queues from which one pod takes items. 1 to 1,000. @default 8 */
+  /** Most queues from which one pod takes jobs. 1 to 1,000. @default 8 */
   readonly maxDemands: number;
-  /** Send each item to the application over HTTP. If absent, the application asks for items itself. */
+  /** Send each job to the application over HTTP. If absent, the application asks for jobs itself. */
   readonly deliver?: {
     /** Port on which the application listens. With `spillway up`, write the same port into apps.yaml. 1 to 65,535. */
     readonly port: number;
-    /** Path to which each item is sent, as a POST. @default "/" */
+    /** Path to which each job is sent, as a POST. @default "/" */
     readonly path: string;
-    /** Path that answers 2xx when the application is ready for items. If absent, it is ready when it accepts a connection. */
+    /** Path that answers 2xx when the application is ready for jobs. If absent, it is ready when it accepts a connection. */
     readonly readyPath?: string;
   };
 }

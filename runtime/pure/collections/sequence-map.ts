@@ -1,5 +1,5 @@
 /**
- * A map whose keys are sequence numbers, such as those of items and calls. A key selects a page and
+ * A map whose keys are sequence numbers, such as those of jobs and calls. A key selects a page and
  * a slot in it, and an empty page is removed. Unlike a Map, it does not retain deleted members (see
  * churn-map.ts). Operations take O(1). Memory is one page of 64 slots for each range of 64 keys
  * that has a member.

@@ -13,7 +13,7 @@ export type NameOf = (uid: string) => string | undefined;
 
 /**
  * Tracks the current quiesce order and what has been confirmed. The operator only removes replicas
- * whose sidecars have confirmed that they have no item running or on its way.
+ * whose sidecars have confirmed that they have no job running or on its way.
  */
 export class Quiescence {
   #sequence = 0n;
@@ -48,7 +48,7 @@ export class Quiescence {
     return true;
   }
 
-  /** The names of the capabilities that must not take new items. */
+  /** The names of the capabilities that must not take new jobs. */
   names(nameOf: NameOf): ReadonlySet<string> {
     return new Set(this.#uids.map(nameOf).filter((name) => name !== undefined));
   }

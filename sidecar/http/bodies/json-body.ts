@@ -22,9 +22,9 @@ export function parseJsonBody(bytes: Buffer): unknown {
   }
 }
 
-/** Like `parseJsonBody`, but each `items[].request` is left as JSON bytes. */
+/** Like `parseJsonBody`, but each `jobs[].request` is left as JSON bytes. */
 export function parseBulkAddBody(bytes: Buffer): unknown {
-  return parseAroundPayloads(bytes, { list: "items", member: "request" });
+  return parseAroundPayloads(bytes, { list: "jobs", member: "request" });
 }
 
 /** Like `parseJsonBody`, but each `settle[].complete` is left as JSON bytes. */

@@ -13,7 +13,7 @@ import {
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 
 /**
- * @param at path of the payload inside the body, for example `items[2].request`; empty for the
+ * @param at path of the payload inside the body, for example `jobs[2].request`; empty for the
  *   body.
  * @returns the refusal that names type, field and rule.
  */

@@ -130,7 +130,7 @@ function describeViolation({ keyword, message = "is not allowed" }: Violation): 
   return keyword === "required" ? "is missing" : message;
 }
 
-/** Turns `/items/2/options` into `items[2].options`, and appends an unknown or missing field. */
+/** Turns `/jobs/2/options` into `jobs[2].options`, and appends an unknown or missing field. */
 function fieldPathOf(violation: Violation): string {
   const { instancePath, params } = violation;
   const extra = params["additionalProperty"] ?? params["missingProperty"];

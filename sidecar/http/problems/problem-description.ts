@@ -23,7 +23,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   UNAUTHENTICATED: {
     title: "Unauthenticated",
     meaning:
-      "A call to the sidecar's port, or for items or a search on its operations listener, has no valid token.",
+      "A call to the sidecar's port, or for jobs or a search on its operations listener, has no valid token.",
     remedy:
       "Send the header `Authorization: Bearer TOKEN` with the content of the token file. For the operations listener, get a token with `POST /v1/ops-tokens`.",
   },
@@ -42,7 +42,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning:
       "The sidecar has no Demand of this name for your program, or the ticket belongs to a Demand that it does not have.",
     remedy:
-      "`GET /v1/demands` lists the ones it has. The Demand's `spec.selector` must match the labels of every pod that adds items, also those of a worker that does.",
+      "`GET /v1/demands` lists the ones it has. The Demand's `spec.selector` must match the labels of every pod that adds jobs, also those of a worker that does.",
   },
   UNKNOWN_CAPABILITY: {
     title: "Unknown capability",
@@ -52,8 +52,8 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   UNKNOWN_TICKET: {
     title: "Unknown ticket",
-    meaning: "There was never an item with this ticket.",
-    remedy: "Use the `ticket` from the answer when you added the item.",
+    meaning: "There was never a job with this ticket.",
+    remedy: "Use the `ticket` from the answer when you added the job.",
   },
   UNKNOWN_LEASE: {
     title: "Unknown lease",
@@ -70,7 +70,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning:
       "The Demand has no batch with this id. A batch is forgotten an hour after its parent has " +
       "saved its counts, or after 7 idle days.",
-    remedy: "Name the Demand of the batch's items, and not that of its parent.",
+    remedy: "Name the Demand of the batch's jobs, and not that of its parent.",
   },
   REQUEST_TIMEOUT: {
     title: "Request timeout",
@@ -79,13 +79,13 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   ALREADY_ENDED: {
     title: "Already ended",
-    meaning: "The item has already ended with another outcome.",
-    remedy: "Read the outcome with `GET /v1/items/{ticket}`.",
+    meaning: "The job has already ended with another outcome.",
+    remedy: "Read the outcome with `GET /v1/jobs/{ticket}`.",
   },
   IDEMPOTENCY_CONFLICT: {
     title: "Idempotency conflict",
     meaning: "The idempotency key was already used with another payload.",
-    remedy: "Use a new key for a new item, or the same payload for the same item.",
+    remedy: "Use a new key for a new job, or the same payload for the same job.",
   },
   CONTRACT_MISMATCH: {
     title: "Contract mismatch",
@@ -95,20 +95,20 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   STALE_LEASE: {
     title: "Stale lease",
     meaning:
-      "The lease has ended: its time was over, the item was settled before, or it was cancelled.",
+      "The lease has ended: its time was over, the job was settled before, or it was cancelled.",
     remedy:
-      "Drop the result. Another worker may have the item. If the work takes long, send heartbeats.",
+      "Drop the result. Another worker may have the job. If the work takes long, send heartbeats.",
   },
   QUEUE_LOST: {
     title: "Queue lost",
     meaning:
-      "The item's queue has ended or its pod was deleted, and no pod or disk that remains has the item or its outcome. The work may have been done. A pod that was deleted while its node was unreachable may even still run.",
+      "The job's queue has ended or its pod was deleted, and no pod or disk that remains has the job or its outcome. The work may have been done. A pod that was deleted while its node was unreachable may even still run.",
     remedy:
-      "Add the item again if you still need it. docs/jobs/queues.md says what each kind of queue survives.",
+      "Add the job again if you still need it. docs/jobs/queues.md says what each kind of queue survives.",
   },
   OUTCOME_DROPPED: {
     title: "Outcome dropped",
-    meaning: "The item has ended, and its outcome is no longer kept.",
+    meaning: "The job has ended, and its outcome is no longer kept.",
     remedy: "Read outcomes sooner, or raise `retention` of the Demand.",
   },
   PAYLOAD_TOO_LARGE: {
@@ -132,9 +132,9 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   QUEUE_FULL: {
     title: "Queue full",
     meaning:
-      "The queue has as many items or bytes as the Demand allows, or its primary or backup has no memory for more.",
+      "The queue has as many jobs or bytes as the Demand allows, or its primary or backup has no memory for more.",
     remedy:
-      "Try again after `Retry-After`. If it happens often, start more workers, or raise `queue.maxItems` or `queue.maxBytes` of the Demand, or the annotation `spillway.dev/memory-limit`. The message says which.",
+      "Try again after `Retry-After`. If it happens often, start more workers, or raise `queue.maxJobs` or `queue.maxBytes` of the Demand, or the annotation `spillway.dev/memory-limit`. The message says which.",
   },
   TOO_MANY_WAITERS: {
     title: "Too many waiters",
@@ -159,9 +159,9 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   QUEUE_AWAY: {
     title: "Queue away",
     meaning:
-      "The item was not found, but it may still exist: the primary or the pod that has the item does not respond.",
+      "The job was not found, but it may still exist: the primary or the pod that has the job does not respond.",
     remedy:
-      "Try again after `Retry-After`. If it lasts, run `spillway status`. Without `Retry-After`, the pod may be gone for good, but an item that you add again may be done twice.",
+      "Try again after `Retry-After`. If it lasts, run `spillway status`. Without `Retry-After`, the pod may be gone for good, but a job that you add again may be done twice.",
   },
   DRAINING: {
     title: "Draining",

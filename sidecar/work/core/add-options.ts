@@ -1,6 +1,6 @@
 /**
  * The options of an add are one message, `AddOptions` of work.proto. A program's add, a forwarded
- * add, an item and its record all hold that message, and none of them copies its fields. So a new
+ * add, a job and its record all hold that message, and none of them copies its fields. So a new
  * option needs code only where it is given, checked and used. The holders share one object, which
  * nobody may change. An add without options has no message.
  */

@@ -1,9 +1,9 @@
-/** The ids of batches, and the limits of their pages. ../items/batches.ts explains batches. */
+/** The ids of batches, and the limits of their pages. ../jobs/batches.ts explains batches. */
 
 export const batchLimits = {
   levels: 4,
-  pageItems: 1_000,
-  /** The most items, and the most pages, of one batch. Their counts have 32 bits. */
+  pageJobs: 1_000,
+  /** The most jobs, and the most pages, of one batch. Their counts have 32 bits. */
   size: 4_000_000_000,
   cursorLength: 4_096,
   idLength: 512,

@@ -11,6 +11,6 @@ export const maxUnconfirmed = 1_000;
 
 /**
  * The most leases in one Hello. A lease that it leaves out lapses, so this covers `maxUnconfirmed`,
- * the largest concurrency and the items that are leased ahead.
+ * the largest concurrency and the jobs that are leased ahead.
  */
 export const maxHeldLeases = 2_500;

@@ -1,14 +1,14 @@
 /**
- * Fairness between the keys of one queue. The grantable items of one key and one priority form a
- * lane, and the lanes of a priority take turns. This is deficit round robin in which every item
- * costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so its item
+ * Fairness between the keys of one queue. The grantable jobs of one key and one priority form a
+ * lane, and the lanes of a priority take turns. This is deficit round robin in which every job
+ * costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so its job
  * waits for at most one grant of each other key.
  *
  * Source: M. Shreedhar, G. Varghese, "Efficient Fair Queuing Using Deficit Round Robin", 1995.
  */
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 
-/** The fields of an item that a lane needs. */
+/** The fields of a job that a lane needs. */
 interface Queued {
   readonly order: number;
   readonly failed: number;
@@ -20,14 +20,14 @@ const maxSearchedLanes = 1_000;
 
 const byOrder: HeapAccess<Queued> = {
   before: (left, right) => left.order < right.order,
-  indexOf: (item) => item.readyIndex,
-  setIndex: (item, index) => {
-    item.readyIndex = index;
+  indexOf: (job) => job.readyIndex,
+  setIndex: (job, index) => {
+    job.readyIndex = index;
   },
 };
 
 /** Apart from `byOrder`, because V8 compiles functions best that see objects of one class. */
-const byFirstItem: HeapAccess<{ readonly order: number; ageIndex: number }> = {
+const byFirstJob: HeapAccess<{ readonly order: number; ageIndex: number }> = {
   before: (left, right) => left.order < right.order,
   indexOf: (lane) => lane.ageIndex,
   setIndex: (lane, index) => {
@@ -47,17 +47,17 @@ export interface Usage {
 
 /** The state of one fairness key. */
 export class FairnessKey<T extends Queued> implements Usage {
-  /** Empty for the items without a key. */
+  /** Empty for the jobs without a key. */
   readonly name: string;
   /** One for each priority that the key has used. */
   lanes: readonly Lane<T>[] = [];
-  /** Its ready, delayed and leased items. */
-  openItems = 0;
-  /** The items in its lanes. */
-  queuedItems = 0;
+  /** Its ready, delayed and leased jobs. */
+  openJobs = 0;
+  /** The jobs in its lanes. */
+  queuedJobs = 0;
   /** A limit keeps its lanes out of the round. */
   isBlocked = false;
-  /** An item has held the key, so its next grant goes to its oldest item of any priority. */
+  /** A job has held the key, so its next grant goes to its oldest job of any priority. */
   owesTurn = false;
   running = 0;
   unsent = 0;
@@ -75,17 +75,17 @@ export class FairnessKey<T extends Queued> implements Usage {
   }
 }
 
-/** The grantable items of one key and one priority, first in, first out. */
+/** The grantable jobs of one key and one priority, first in, first out. */
 export class Lane<T extends Queued> {
   readonly key: FairnessKey<T>;
   readonly level: Level<T>;
   readonly firstAttempts = new IndexedHeap<T>(byOrder);
-  /** The items that have failed before. Most lanes never have one. */
+  /** The jobs that have failed before. Most lanes never have one. */
   retries: IndexedHeap<T> | undefined;
   /** Its neighbours in the round, while it takes part. */
   next: Lane<T> = this;
   previous: Lane<T> = this;
-  /** The order of its first item, and its index in the level's heap or -1. */
+  /** The order of its first job, and its index in the level's heap or -1. */
   order = 0;
   ageIndex = -1;
 
@@ -95,29 +95,29 @@ export class Lane<T extends Queued> {
   }
 
   first(): T | undefined {
-    const item = this.firstAttempts.peek();
+    const job = this.firstAttempts.peek();
     const retry = this.retries?.peek();
-    return retry !== undefined && retry.order < (item?.order ?? Infinity) ? retry : item;
+    return retry !== undefined && retry.order < (job?.order ?? Infinity) ? retry : job;
   }
 
-  add(item: T): void {
-    if (item.failed === 0) this.firstAttempts.put(item);
-    else (this.retries ??= new IndexedHeap<T>(byOrder)).put(item);
+  add(job: T): void {
+    if (job.failed === 0) this.firstAttempts.put(job);
+    else (this.retries ??= new IndexedHeap<T>(byOrder)).put(job);
   }
 
-  remove(item: T): void {
-    (this.retries?.has(item) === true ? this.retries : this.firstAttempts).remove(item);
+  remove(job: T): void {
+    (this.retries?.has(job) === true ? this.retries : this.firstAttempts).remove(job);
   }
 }
 
-/** The lanes of one priority that have an item to grant. */
+/** The lanes of one priority that have a job to grant. */
 export class Level<T extends Queued> {
   readonly priority: number;
   /** The grants that higher priorities got by their rank while this one waited (ready-queue.ts). */
   passedOver = 0;
   /** The lane whose turn it is. */
   #current: Lane<T> | undefined;
-  readonly #byAge = new IndexedHeap<Lane<T>>(byFirstItem);
+  readonly #byAge = new IndexedHeap<Lane<T>>(byFirstJob);
 
   constructor(priority: number) {
     this.priority = priority;
@@ -128,28 +128,28 @@ export class Level<T extends Queued> {
     return this.#byAge.size;
   }
 
-  /** The item whose turn it is. */
+  /** The job whose turn it is. */
   next(): T | undefined {
     return this.#current?.first();
   }
 
-  /** The next item in the round that has not failed before. */
+  /** The next job in the round that has not failed before. */
   nextFirstAttempt(): T | undefined {
     let lane = this.#current;
     for (let left = Math.min(this.size, maxSearchedLanes); left > 0; left -= 1) {
-      const item = lane?.firstAttempts.peek();
-      if (item !== undefined) return item;
+      const job = lane?.firstAttempts.peek();
+      if (job !== undefined) return job;
       lane = lane?.next;
     }
     return undefined;
   }
 
-  /** The item that has waited longest. */
+  /** The job that has waited longest. */
   oldest(): T | undefined {
     return this.#byAge.peek()?.first();
   }
 
-  /** Passes the turn on, because an item of this lane is being granted. */
+  /** Passes the turn on, because a job of this lane is being granted. */
   endTurn(lane: Lane<T>): void {
     if (this.#current === lane) this.#current = lane.next;
   }

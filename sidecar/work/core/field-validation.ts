@@ -1,5 +1,5 @@
 /** Validates single fields of adds and calls. Each function returns undefined for a valid one. */
-import { maxKeyLength, validateKey } from "../../../runtime/pure/item-key.ts";
+import { maxKeyLength, validateKey } from "../../../runtime/pure/job-key.ts";
 import { batchLimits, parseBatchId } from "./batch-id.ts";
 import type { WorkRefusal } from "./refusal.ts";
 

@@ -4,7 +4,7 @@ export const maxDurationMs = 7 * 24 * 3_600_000;
 /** The longest delay of an add: a year, even a leap year. */
 export const maxDelayMs = 366 * 24 * 3_600_000;
 
-/** The latest date that an item may be scheduled for, in 2286. */
+/** The latest date that a job may be scheduled for, in 2286. */
 export const maxEpochMs = 1e13 - 1;
 
 /** The longest time that a lease can last without a renewal. */
@@ -16,10 +16,10 @@ export const maxLeaseMs = 3_600_000;
  */
 export const largestPayloadBytes = 16 * 1_048_576 - 131_072;
 
-/** The limit on the total characters in an item's attempts and its error outcome. */
+/** The limit on the total characters in a job's attempts and its error outcome. */
 export const maxErrorChars = 36_864;
 
-/** An item in a final state retains this much of its request. */
+/** A job in a final state retains this much of its request. */
 export const maxExcerptBytes = 1_024;
 
 /** The largest checkpoint. */

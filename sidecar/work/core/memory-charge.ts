@@ -4,7 +4,7 @@
  * **Problem.** A measurement shows what a queue takes now, at its primary. It must also fit at its
  * backup, and during a change of role, when a pod has each record twice but each payload once.
  *
- * **Charge.** The primary computes the charge of its queue (items/item-store.ts), and sends it with
+ * **Charge.** The primary computes the charge of its queue (jobs/job-store.ts), and sends it with
  * its changes. Each pod adds up its queues and replicas (host/memory-ledger.ts). A backup sends its
  * limit, and the charge of its other Demands, with each confirmation.
  *
@@ -14,19 +14,19 @@
  * **The reserve** is an eighth more. It takes what grows without an add (results and errors), and
  * the adds that several primaries admit before they hear of each other. So a new pod with the same
  * limit can take a full queue. Beyond the reserve:
- * - a pod declines a fill whose open items do not fit, unless it is the backup already;
+ * - a pod declines a fill whose open jobs do not fit, unless it is the backup already;
  * - a pod that is being filled drops its old replica, unless it is the backup.
  *
- * Checkpoints may use the reserve too (../items/checkpoints.ts), and so may one page of each level
- * of batches (../queue/batch-calls.ts). A queue that is full could not end its items otherwise.
+ * Checkpoints may use the reserve too (../jobs/checkpoints.ts), and so may one page of each level
+ * of batches (../queue/batch-calls.ts). A queue that is full could not end its jobs otherwise.
  *
- * **Ended items give way.** Outcomes, dead items and retained keys have limits for each Demand, but
+ * **Ended jobs give way.** Outcomes, dead jobs and retained keys have limits for each Demand, but
  * many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
  * ones, until they take half of the charge. Beyond the reserve they keep only 1/32.
  *
  * **Expendable records go first.** Nobody needs the records of ended batches
- * (../items/batches.ts). They are evicted above three quarters of the limit, down to none, and they
- * never count towards the eviction of an ended item of any Demand.
+ * (../jobs/batches.ts). They are evicted above three quarters of the limit, down to none, and they
+ * never count towards the eviction of an ended job of any Demand.
  *
  * All other memory is only measured (runtime/process/memory-alarm.ts).
  */
@@ -40,7 +40,7 @@ export interface Charge {
   readonly endedBytes: number;
   /** The part of `endedBytes` that is evicted first. It is all on the heap. */
   readonly expendableBytes: number;
-  /** Demands divide the memory for unsaved records by this weight (../items/batches.ts). */
+  /** Demands divide the memory for unsaved records by this weight (../jobs/batches.ts). */
   readonly batchWeight: number;
 }
 
@@ -58,24 +58,24 @@ export interface PodMemory {
 
 /** The needs of an add or a page. An add that replaces a request needs only the difference. */
 export interface Growth {
-  readonly items: number;
+  readonly jobs: number;
   readonly bytes: number;
 }
 
 /**
- * The heap of a record without its strings and payloads. An item takes about 700 bytes in a queue
+ * The heap of a record without its strings and payloads. A job takes about 700 bytes in a queue
  * and 800 in a replica, and a change of role doubles that. Two replicas share the record of a
- * retained key or a receipt. An open item that has options is also charged for their message,
+ * retained key or a receipt. An open job that has options is also charged for their message,
  * twice. A test compares these with the heap.
  */
-export const recordBytes = { item: 2_048, options: 256, other: 1_024 } as const;
+export const recordBytes = { job: 2_048, options: 256, other: 1_024 } as const;
 
 /** A queue below these limits never lacks memory, so that one full queue does not stop others. */
-export const exemptLimits = { maxItems: 100, maxBytes: 1_048_576 } as const;
+export const exemptLimits = { maxJobs: 100, maxBytes: 1_048_576 } as const;
 
 const reserveShare = 1 / 8;
 
-/** Above each share of a pod's limit, ended items are evicted down to a share of its charge. */
+/** Above each share of a pod's limit, ended jobs are evicted down to a share of its charge. */
 const evictions = [
   { aboveShare: 1 - reserveShare, endedShare: 1 / 2 },
   { aboveShare: 1 + reserveShare, endedShare: 1 / 32 },
@@ -108,7 +108,7 @@ export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
 
 /**
  * Whether a Demand with this charge would exceed even the pod's reserve.
- * @param counted with `open`, ended items do not count, because their primaries will evict them.
+ * @param counted with `open`, ended jobs do not count, because their primaries will evict them.
  * @param usable the part of the reserve that it may use.
  */
 export function exceedsReserve(
@@ -124,7 +124,7 @@ export function exceedsReserve(
   return excessBytes(needed, limit, 1 + usable * reserveShare) > 0;
 }
 
-/** The shares of its expendable records and ended items that each Demand of the pod must evict. */
+/** The shares of its expendable records and ended jobs that each Demand of the pod must evict. */
 export function sharesToEvict(
   charge: Charge,
   { limit, others }: PodMemory,

@@ -23,13 +23,13 @@ export function toDemand(kind: ToDemandKind): ToDemand {
   return { $typeName: "spillway.work.v1.ToDemand", kind };
 }
 
-/** The wire identifier of one delivery of an item. */
+/** The wire identifier of one delivery of a job. */
 export function leaseOf(sequence: number, delivery: number): Lease {
   return { $typeName: "spillway.work.v1.Lease", sequence: BigInt(sequence), delivery };
 }
 
-export function deliver(items: Delivery[]): ToProvider {
-  return toProvider({ case: "deliver", value: { $typeName: "spillway.work.v1.Deliver", items } });
+export function deliver(jobs: Delivery[]): ToProvider {
+  return toProvider({ case: "deliver", value: { $typeName: "spillway.work.v1.Deliver", jobs } });
 }
 
 /** Reports the same status for several leases. */

@@ -9,7 +9,7 @@ import { oneLine } from "./one-line.ts";
 /** A demand retains at most this many characters of the detail. */
 const maxDetailLength = 256;
 
-/** Why an application with push delivery cannot accept items. Providers report this to demands. */
+/** Why an application with push delivery cannot accept jobs. Providers report this to demands. */
 export interface NotReadyReason {
   readonly kind: "notListening" | "notReady";
   /** The application's port. */

@@ -48,7 +48,7 @@ export interface DemandComponents {
    * instead of the node's incarnation, so their leases outlive the node.
    */
   readonly queueId?: number;
-  /** The ticket for the next item of a schedule. @default one from `tickets` */
+  /** The ticket for the next job of a schedule. @default one from `tickets` */
   readonly scheduledTicket?: () => string | undefined;
 }
 

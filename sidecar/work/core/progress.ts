@@ -7,7 +7,7 @@ const maxProgressLength = 256;
 /** Clients allow a step's name this many bytes, so none of theirs is cut. */
 export const maxStepLength = 256;
 
-/** The progress that an application last reported for an item, in a heartbeat. */
+/** The progress that an application last reported for a job, in a heartbeat. */
 export interface Progress {
   /** One line of free text. */
   readonly text: string;

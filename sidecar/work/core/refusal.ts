@@ -36,7 +36,7 @@ export interface WorkRefusal {
 /** The refusal for a string that no sidecar can have issued as a ticket. */
 export const invalidTicket: WorkRefusal = {
   code: "UNKNOWN_TICKET",
-  detail: "This is not a valid ticket. Use the ticket from the answer when the item was added.",
+  detail: "This is not a valid ticket. Use the ticket from the answer when the job was added.",
 };
 
 export const invalidCursor: WorkRefusal = {
@@ -48,7 +48,7 @@ export const invalidCursor: WorkRefusal = {
 export function removedDemand(name: string): WorkRefusal {
   const detail =
     `The Demand ${name} was removed, or no longer selects this program. Restore its manifest ` +
-    "to add items.";
+    "to add jobs.";
   return { code: "UNKNOWN_DEMAND", detail };
 }
 
@@ -88,5 +88,5 @@ export type WorkErrorCode = "INVALID_OPTION" | "BROKEN_INVARIANT";
 export class WorkError extends CodedError<WorkErrorCode> {}
 
 export function foreignTicket(demand: string): WorkRefusal {
-  return { code: "UNKNOWN_TICKET", detail: `The Demand ${demand} has no item with this ticket.` };
+  return { code: "UNKNOWN_TICKET", detail: `The Demand ${demand} has no job with this ticket.` };
 }

@@ -1,7 +1,7 @@
 /**
  * SipHash-2-4 of a number: 64 bits that cannot be predicted without the key, even from many known
  * pairs of number and hash. It is computed in 32-bit words for speed, because it runs at least once
- * for each item.
+ * for each job.
  *
  * Source: J.-P. Aumasson, D. J. Bernstein, "SipHash: a fast short-input PRF", 2012.
  */

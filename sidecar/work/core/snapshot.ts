@@ -1,7 +1,7 @@
 /** Read-only views of the engines. They are plain values, built on request and not cached. */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
-import type { ItemInfo } from "./item.ts";
+import type { JobInfo } from "./job.ts";
 
 /** The counters of a DemandQueue since it was created. */
 export interface DemandTotals {
@@ -10,13 +10,13 @@ export interface DemandTotals {
   /** The refusals that were caused by a full queue, or by too many waiting adds. */
   readonly refusedFull: number;
   readonly granted: number;
-  /** Items that got their result. */
+  /** Jobs that got their result. */
   readonly done: number;
   /** Failed attempts, including lapsed leases. */
   readonly failed: number;
   /** Attempts that failed because their lease lapsed. */
   readonly lapsed: number;
-  /** Items that became dead. */
+  /** Jobs that became dead. */
   readonly dead: number;
   readonly staleSettlements: number;
   /** Results of lapsed leases that were still accepted. */
@@ -29,12 +29,12 @@ export interface DemandTotals {
 
 /** The report of a queue, and the numbers that only metrics and the operator get. */
 export interface DemandSnapshot extends DemandReport {
-  /** The number of ready, delayed and leased items. */
-  readonly pendingItems: number;
+  /** The number of ready, delayed and leased jobs. */
+  readonly pendingJobs: number;
   /** The size of their requests. */
   readonly pendingBytes: number;
-  /** Ready items that cannot be leased now: a pause, a busy key or a limit stops them. */
-  readonly blockedItems: number;
+  /** Ready jobs that cannot be leased now: a pause, a busy key or a limit stops them. */
+  readonly blockedJobs: number;
   /** The number of adds that wait for capacity. */
   readonly waiters: number;
   readonly totals: DemandTotals;
@@ -42,17 +42,17 @@ export interface DemandSnapshot extends DemandReport {
 
 /** A queue's possible loss. Reported ahead, so that a loss is known after the process is gone. */
 export interface QueueExposure {
-  /** Unfinished items that would be lost with the pod, because no volume claim has them. */
-  readonly unsavedItems: number;
-  /** The items are in a file, so they outlive a restart of the sidecar. */
+  /** Unfinished jobs that would be lost with the pod, because no volume claim has them. */
+  readonly unsavedJobs: number;
+  /** The jobs are in a file, so they outlive a restart of the sidecar. */
   readonly isOnDisk: boolean;
 }
 
 /**
- * How long items waited and attempts ran. The engine collects these samples until the host takes
+ * How long jobs waited and attempts ran. The engine collects these samples until the host takes
  * them.
  */
-export interface ItemTimes {
+export interface JobTimes {
   /**
    * The time from becoming ready to the first grant. The producer's delay and the backoff between
    * attempts are not included.
@@ -67,17 +67,17 @@ export interface ItemTimes {
 
 /** The numbers that the history of a queue records after each tick. */
 export interface QueueTally extends Pick<DemandTotals, "added" | "done" | "failed"> {
-  /** The number of ready items. */
+  /** The number of ready jobs. */
   readonly waiting: number;
-  /** The number of leased items. */
+  /** The number of leased jobs. */
   readonly running: number;
   readonly delayed: number;
 }
 
-export interface ItemPage {
+export interface JobPage {
   /** In the order of their sequences. */
-  readonly items: readonly ItemInfo[];
-  /** Whether more items follow the last one. */
+  readonly jobs: readonly JobInfo[];
+  /** Whether more jobs follow the last one. */
   readonly more: boolean;
 }
 
@@ -97,8 +97,8 @@ export interface CapabilityChannelSnapshot {
   readonly state: CapabilityChannelState;
   readonly score?: number;
   readonly rttMs?: number;
-  /** The time since the application last got an item of this queue. */
-  readonly lastItemSeconds?: number;
+  /** The time since the application last got a job of this queue. */
+  readonly lastJobSeconds?: number;
   /** The number of leases held from this demand. */
   readonly leased: number;
   /** The number of deliveries that may still arrive. */
@@ -113,14 +113,14 @@ export interface CapabilitySnapshot {
   readonly running: number;
   /** The total number of slots. */
   readonly slots: number;
-  /** For how long the application has asked for more items than it has got. */
+  /** For how long the application has asked for more jobs than it has got. */
   readonly freeSeconds?: number;
   readonly demands: readonly CapabilityChannelSnapshot[];
   /** The primary of a replicated queue does not respond. Only the operator can name the next. */
   readonly waitsForPrimary?: true;
   /** The node ids of the joined demands. */
   readonly joinedNodes: readonly NodeId[];
-  /** How many more items the joined demands may deliver. */
+  /** How many more jobs the joined demands may deliver. */
   readonly credit: number;
   readonly waitingPulls: number;
   readonly presences: number;
@@ -130,7 +130,7 @@ export interface CapabilitySnapshot {
   readonly idleMs: number;
   readonly quiesced: boolean;
   readonly draining: boolean;
-  /** One sentence that says why the application gets no items. Absent if it can get them. */
+  /** One sentence that says why the application gets no jobs. Absent if it can get them. */
   readonly notDelivering?: string;
   /** Push delivery finds no listener, no route, or an application that is not ready. */
   readonly isNotReady: boolean;

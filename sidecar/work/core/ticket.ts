@@ -1,5 +1,5 @@
 /**
- * The two opaque identifiers that applications see. A ticket identifies an item, and is the
+ * The two opaque identifiers that applications see. A ticket identifies a job, and is the
  * base64url of a work.v1.Ticket. A lease token identifies one delivery, and consists of the ticket,
  * a dot and the base64url of a work.v1.LeaseToken.
  */
@@ -38,11 +38,11 @@ export interface LeaseTokenParts {
   readonly providerIncarnation: Incarnation;
 }
 
-/** The refusal for a ticket whose item its queue has lost. */
-export const lostItem: WorkRefusal = {
+/** The refusal for a ticket whose job its queue has lost. */
+export const lostJob: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
-    "The item was lost with its queue, or in a power cut, and may have finished before that. Add " +
+    "The job was lost with its queue, or in a power cut, and may have finished before that. Add " +
     "it again if you still need it. It may then be done twice.",
 };
 
@@ -52,7 +52,7 @@ export const lostItem: WorkRefusal = {
  *
  * Programs give tickets to their own clients, so one ticket must not reveal another. Each ticket
  * therefore has a MAC of its sequence under a secret key, which needs no storage. Only this
- * incarnation can verify the MAC. Any other queue that has the item stores the whole ticket, and
+ * incarnation can verify the MAC. Any other queue that has the job stores the whole ticket, and
  * compares that instead.
  *
  * A ticket takes about 0.4 µs, because everything except sequence and MAC is encoded only once.
@@ -103,7 +103,7 @@ export class Tickets {
     return tickets;
   }
 
-  /** @returns the sequence of the next item. Sequences start at 1. */
+  /** @returns the sequence of the next job. Sequences start at 1. */
   next(): number {
     this.#counter.last += 1;
     return this.#counter.last;
@@ -141,12 +141,12 @@ export class Tickets {
     if (parts === undefined) return refused(invalidTicket);
     const { nodeId, incarnation, sequence } = parts;
     if (nodeId !== this.#self.nodeId || incarnation < this.#self.incarnation) {
-      return refused(lostItem);
+      return refused(lostJob);
     }
     if (!constantTimeEqual(text, this.write(sequence))) {
       return refused({
         code: "UNKNOWN_TICKET",
-        detail: "There was never an item with this ticket.",
+        detail: "There was never a job with this ticket.",
       });
     }
     return { ok: true, value: sequence };
@@ -155,7 +155,7 @@ export class Tickets {
 
 /**
  * Builds the lease tokens of one incarnation of a node. A token takes about 0.1 µs, because the
- * suffix is cached and most deliveries are an item's first.
+ * suffix is cached and most deliveries are a job's first.
  */
 export class LeaseTokenWriter {
   readonly #incarnation: Incarnation;
@@ -257,12 +257,12 @@ export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   }
 }
 
-/** The refusal for a valid ticket whose item is no longer in any queue. */
+/** The refusal for a valid ticket whose job is no longer in any queue. */
 export function droppedOutcome(): WorkRefusal {
   return {
     code: "OUTCOME_DROPPED",
     detail:
-      "The item has ended, and its outcome is no longer kept. Raise `retention` of the Demand " +
+      "The job has ended, and its outcome is no longer kept. Raise `retention` of the Demand " +
       "to keep outcomes longer.",
   };
 }

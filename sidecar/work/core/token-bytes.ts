@@ -1,6 +1,6 @@
 /**
  * Hand-written varints and unpadded base64url for tickets and lease tokens. They run once for each
- * item, and take 0.3 µs where the generated codec takes about 5 µs. A test checks that both produce
+ * job, and take 0.3 µs where the generated codec takes about 5 µs. A test checks that both produce
  * the same bytes.
  */
 

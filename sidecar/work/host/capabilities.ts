@@ -5,7 +5,7 @@ import type {
   Settlement,
   ProviderService,
   LeaseListener,
-  PulledItem,
+  PulledJob,
   Unsubscribe,
   SettlementResult,
 } from "../service/work-service.ts";
@@ -64,7 +64,7 @@ export class Capabilities implements ProviderService {
     capability: string,
     options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
     signal?: AbortSignal,
-  ): Promise<Result<readonly PulledItem[]>> {
+  ): Promise<Result<readonly PulledJob[]>> {
     const host = this.#hosts.get(capability);
     return host === undefined ? this.#unknown(capability) : host.pull(options, signal);
   }
@@ -113,7 +113,7 @@ export class Capabilities implements ProviderService {
   }
 
   /**
-   * Stops the named Capabilities from taking new items, and resumes all others. It does not affect
+   * Stops the named Capabilities from taking new jobs, and resumes all others. It does not affect
    * Capabilities that are configured later.
    */
   quiesce(names: ReadonlySet<string>): void {
@@ -122,12 +122,12 @@ export class Capabilities implements ProviderService {
     }
   }
 
-  /** Stops taking items. Resolves when no leases are held. */
+  /** Stops taking jobs. Resolves when no leases are held. */
   async drain(): Promise<void> {
     await Promise.all([...this.#hosts.values()].map((host) => host.drain()));
   }
 
-  /** Releases the items that still run, and tells their workers to stop. */
+  /** Releases the jobs that still run, and tells their workers to stop. */
   releaseRunning(reason: string): void {
     for (const host of this.#hosts.values()) host.notify({ type: "releaseRunning", reason });
   }
@@ -184,13 +184,13 @@ function viewOf(host: CapabilityHost): CapabilityView {
     slots,
     freeSeconds,
     demands: demands.map(
-      ({ nodeId: node, demand, state, score, rttMs, lastItemSeconds, reason }) => ({
+      ({ nodeId: node, demand, state, score, rttMs, lastJobSeconds, reason }) => ({
         demand,
         node,
         state,
         score,
         rttMs,
-        lastItemSeconds,
+        lastJobSeconds,
         reason,
       }),
     ),

@@ -4,7 +4,7 @@ import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type {
   Settlement,
   LeaseListener,
-  PulledItem,
+  PulledJob,
   Unsubscribe,
   SettlementResult,
 } from "../service/work-service.ts";
@@ -50,7 +50,7 @@ export type PoolInput = Extract<
 >;
 
 /**
- * How many ended leases are remembered. A listener subscribes within one tick of getting its item.
+ * How many ended leases are remembered. A listener subscribes within one tick of getting its job.
  */
 const maxEndedLeases = 1_000;
 
@@ -133,8 +133,8 @@ export class CapabilityHost implements ChannelHandler {
   pull(
     options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
     signal?: AbortSignal,
-  ): Promise<Result<readonly PulledItem[]>> {
-    const pulled = new Promise<Result<readonly PulledItem[]>>((resolve) => {
+  ): Promise<Result<readonly PulledJob[]>> {
+    const pulled = new Promise<Result<readonly PulledJob[]>>((resolve) => {
       const call = this.#calls.open((reply) => {
         resolve(pullResultOf(reply));
       }, signal && { signal, onAbort: this.#abandon });
@@ -228,7 +228,7 @@ export class CapabilityHost implements ChannelHandler {
     for (const { onConfigured } of this.#presences.values()) onConfigured?.();
   }
 
-  /** Stops taking items. Resolves when no leases are held. */
+  /** Stops taking jobs. Resolves when no leases are held. */
   drain(): Promise<void> {
     this.#pump.handle({ type: "drain" });
     return this.#drained.promise;
@@ -329,27 +329,27 @@ export class CapabilityHost implements ChannelHandler {
   }
 
   /**
-   * If the caller of a pull is gone, its items are released, which does not count as an attempt.
+   * If the caller of a pull is gone, its jobs are released, which does not count as an attempt.
    */
   #reply(call: number, reply: CapabilityReply): void {
     if (!this.#calls.resolve(call, reply) && reply.kind === "pulled") {
-      this.#release(reply.items);
+      this.#release(reply.jobs);
     }
   }
 
   /** The caller may also abort after the reply, but before the promise has delivered it. */
   #unlessAborted(
-    result: Result<readonly PulledItem[]>,
+    result: Result<readonly PulledJob[]>,
     signal: AbortSignal,
-  ): Result<readonly PulledItem[]> {
+  ): Result<readonly PulledJob[]> {
     if (!signal.aborted || !result.ok) return result;
     this.#release(result.value);
     return { ok: true, value: [] };
   }
 
-  #release(items: readonly PulledItem[]): void {
-    const reason = "the application disconnected before it got the item";
-    for (const { lease } of items) {
+  #release(jobs: readonly PulledJob[]): void {
+    const reason = "the application disconnected before it got the job";
+    for (const { lease } of jobs) {
       const call = this.#calls.open(() => undefined);
       this.#pump.handle({ type: "leaseAction", call, lease, action: { kind: "release", reason } });
     }
@@ -366,8 +366,8 @@ export class CapabilityHost implements ChannelHandler {
   }
 }
 
-function pullResultOf(reply: CapabilityReply | NoReply): Result<readonly PulledItem[]> {
-  if (reply.kind === "pulled") return { ok: true, value: reply.items };
+function pullResultOf(reply: CapabilityReply | NoReply): Result<readonly PulledJob[]> {
+  if (reply.kind === "pulled") return { ok: true, value: reply.jobs };
   return reply.kind === "gone" ? { ok: true, value: [] } : refusalOf(reply, noReply);
 }
 

@@ -16,13 +16,13 @@ import { type NodeContract, validatePayload } from "./contracts.ts";
 import { EarlierTotals } from "./earlier-totals.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import type { AdminCall, DemandReply, PlainResponse, WorkPeer } from "../queue/demand-events.ts";
-import { type DemandOptions, isOneQueue } from "../items/demand-options.ts";
+import { type DemandOptions, isOneQueue } from "../jobs/demand-options.ts";
 import { DemandQueue } from "../queue/demand-queue.ts";
-import type { ItemInfo, SystemCode } from "../core/item.ts";
-import { QueueHistory } from "../items/queue-history.ts";
+import type { JobInfo, SystemCode } from "../core/job.ts";
+import { QueueHistory } from "../jobs/queue-history.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandSnapshot } from "../core/snapshot.ts";
-import { lostItem, type TicketParts } from "../core/ticket.ts";
+import { lostJob, type TicketParts } from "../core/ticket.ts";
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
@@ -45,9 +45,9 @@ export interface DemandHostEvents {
   /** The desired, maximum or connected number of providers has changed. */
   providersChanged(): void;
   /** A ticket has an outcome. */
-  itemEnded(ticket: string, viewOf: () => ItemInfo): void;
-  /** Some awaited outcomes will not come, because the queue does not have their items. */
-  itemsMissing(): void;
+  jobEnded(ticket: string, viewOf: () => JobInfo): void;
+  /** Some awaited outcomes will not come, because the queue does not have their jobs. */
+  jobsMissing(): void;
   /** A replicated queue has another primary, or its first. */
   primaryChanged(): void;
   /** The terms of all replicated queues of the node. */
@@ -85,7 +85,7 @@ export class DemandHost implements ChannelHandler {
   #standIn: DemandQueue | undefined;
   #removedUntilMs = Infinity;
   #isShortOfMemory = false;
-  #hasMissingItems = false;
+  #hasMissingJobs = false;
   #runs = 0;
 
   /** @param replaced the host of an earlier Demand, whose disk may not be cleared yet. */
@@ -189,17 +189,17 @@ export class DemandHost implements ChannelHandler {
     return this.#pod.queue?.lacksMemory(this.#components.clock.nowMs()) ?? false;
   }
 
-  /** Adds an item. With overflow `wait`, it waits until there is capacity. */
+  /** Adds a job. With overflow `wait`, it waits until there is capacity. */
   add(request: Uint8Array, options: AddOptions, caller: LocalCaller): Promise<AddResult> {
     return this.store.add(request, options, caller, this.#closedRefusal);
   }
 
-  cancel(sequence: number): Promise<Result<ItemInfo>> {
+  cancel(sequence: number): Promise<Result<JobInfo>> {
     return this.#change(sequence, (call) => ({ type: "cancel", call, sequence }));
   }
 
-  /** Starts the next run of a dead item, or ends the delay of a delayed one. */
-  redrive(sequence: number, restart?: boolean): Promise<Result<ItemInfo>> {
+  /** Starts the next run of a dead job, or ends the delay of a delayed one. */
+  redrive(sequence: number, restart?: boolean): Promise<Result<JobInfo>> {
     return this.#change(sequence, (call) => ({ type: "redrive", call, sequence, restart }));
   }
 
@@ -233,18 +233,18 @@ export class DemandHost implements ChannelHandler {
     if (this.isReplicated) this.#pump.later({ type: "unwatchTicket", ticket, waiter });
   }
 
-  /** The item, as long as it is pending in this queue or its outcome is retained. */
-  item(sequence: number): ItemInfo | undefined {
-    const item = this.queue.item(sequence);
-    return item === undefined ? undefined : this.#withDetails(item);
+  /** The job, as long as it is pending in this queue or its outcome is retained. */
+  job(sequence: number): JobInfo | undefined {
+    const job = this.queue.job(sequence);
+    return job === undefined ? undefined : this.#withDetails(job);
   }
 
-  /** Why this pod does not have an item. `QUEUE_LOST` also stands for "it is at another pod". */
+  /** Why this pod does not have a job. `QUEUE_LOST` also stands for "it is at another pod". */
   whyMissing(ticket: string, parts: TicketParts): Refusal {
-    return this.isPrimary ? this.store.whyMissing(ticket, parts) : lostItem;
+    return this.isPrimary ? this.store.whyMissing(ticket, parts) : lostJob;
   }
 
-  /** Explains why the item is not moving. Undefined if this queue does not have it. */
+  /** Explains why the job is not moving. Undefined if this queue does not have it. */
   explain(sequence: number): ExplanationView | undefined {
     const { self, clock, wallClock } = this.#components;
     const explanation = this.queue.explain(sequence, clock.nowMs());
@@ -281,7 +281,7 @@ export class DemandHost implements ChannelHandler {
     return { role: "primary", ...pair, isRedundant, isStalled: !this.isServing, countsFrom };
   }
 
-  /** Counters and sizes, for metrics and reports. Only the primary counts items and providers. */
+  /** Counters and sizes, for metrics and reports. Only the primary counts jobs and providers. */
   snapshot(): DemandSnapshot {
     const own = this.queue.snapshot(this.#components.clock.nowMs());
     const snapshot = this.store.snapshot?.(own) ?? own;
@@ -320,7 +320,7 @@ export class DemandHost implements ChannelHandler {
     this.#pump.later({ type: "rtt", nodeId, rttMs });
   }
 
-  /** Marks the Demand as removed. The queue retains its items, but starts no new work. */
+  /** Marks the Demand as removed. The queue retains its jobs, but starts no new work. */
   remove(untilMs: number): void {
     this.#removedUntilMs = untilMs;
     this.#standIn = undefined;
@@ -343,19 +343,19 @@ export class DemandHost implements ChannelHandler {
     this.#pump.handle({ type: "memory", isShort, dropBytes });
   }
 
-  /** The pod is shutting down, so others should take its part. The program can still add items. */
+  /** The pod is shutting down, so others should take its part. The program can still add jobs. */
   stopping(): void {
     this.#pump.handle({ type: "stopping" });
   }
 
-  /** Stops accepting items. Resolves when the pod can end without a loss. */
+  /** Stops accepting jobs. Resolves when the pod can end without a loss. */
   drain(): Promise<void> {
     this.stopping();
     this.#pump.handle({ type: "drain" });
     return this.store.drain(this.#drained.promise);
   }
 
-  /** Closes the host. Pending items end with `code`, unless a disk or another pod may have them. */
+  /** Closes the host. Pending jobs end with `code`, unless a disk or another pod may have them. */
   close(code: SystemCode, reason: string): void {
     const { channels } = this.#components;
     const mayContinue = this.store.close(code, reason);
@@ -469,19 +469,19 @@ export class DemandHost implements ChannelHandler {
     });
   }
 
-  /** It reads the item at once, because a later tick may drop it. */
-  #change(sequence: number, inputOf: (call: number) => QueuePodInput): Promise<Result<ItemInfo>> {
+  /** It reads the job at once, because a later tick may drop it. */
+  #change(sequence: number, inputOf: (call: number) => QueuePodInput): Promise<Result<JobInfo>> {
     return this.#call(inputOf, ({ kind }) =>
-      ["cancelled", "redriven", "woken"].includes(kind) ? this.item(sequence) : undefined,
+      ["cancelled", "redriven", "woken"].includes(kind) ? this.job(sequence) : undefined,
     );
   }
 
-  /** Adds the attempts, batches and a dead item's request, which lists and streams leave out. */
-  #withDetails(item: ItemInfo): ItemInfo {
-    const details = this.queue.details(item.sequence, this.#components.clock.nowMs());
-    const request = item.state === "dead" ? details?.request : undefined;
-    const batches = this.queue.batchesOf(item.sequence);
-    return { ...item, request, batches, lastAttempts: details?.attempts };
+  /** Adds the attempts, batches and a dead job's request, which lists and streams leave out. */
+  #withDetails(job: JobInfo): JobInfo {
+    const details = this.queue.details(job.sequence, this.#components.clock.nowMs());
+    const request = job.state === "dead" ? details?.request : undefined;
+    const batches = this.queue.batchesOf(job.sequence);
+    return { ...job, request, batches, lastAttempts: details?.attempts };
   }
 
   /** The part of the report that the queue does not know. */
@@ -498,20 +498,20 @@ export class DemandHost implements ChannelHandler {
   }
 
   #onRan(): void {
-    const { wallClock, onItemTimes } = this.#components;
+    const { wallClock, onJobTimes } = this.#components;
     this.#runs += 1;
     this.#components.onQueueRan?.();
     this.backpressure.update();
     const times = this.queue.takeTimes();
     const tally = this.#earlierTotals.addTo(this.queue.tally());
     this.history.record({ ...tally, ...this.store.tally?.() }, times, wallClock.nowEpochMs());
-    onItemTimes?.(this.name, times);
+    onJobTimes?.(this.name, times);
     if (!this.isReplicated) return;
     this.#followDrain();
-    if (!this.#hasMissingItems) return;
-    this.#hasMissingItems = false;
+    if (!this.#hasMissingJobs) return;
+    this.#hasMissingJobs = false;
     // Their waiters look them up, and so learn why.
-    this.#events.itemsMissing();
+    this.#events.jobsMissing();
     this.outcomes.notifyMissing();
   }
 
@@ -537,12 +537,12 @@ export class DemandHost implements ChannelHandler {
       case "reply":
         return this.#onReply(effect.call, effect.reply);
       case "outcome":
-        // An outcome of a replicated queue goes to the streams of the pod that added the item.
+        // An outcome of a replicated queue goes to the streams of the pod that added the job.
         if (!this.isReplicated) this.outcomes.publish(effect);
-        return this.#events.itemEnded(effect.item.ticket, () => this.#withDetails(effect.item));
-      case "addedItemEnded":
-        if (effect.item === undefined) this.#hasMissingItems = true;
-        else this.#addedItemEnded(effect.item);
+        return this.#events.jobEnded(effect.job.ticket, () => this.#withDetails(effect.job));
+      case "addedJobEnded":
+        if (effect.job === undefined) this.#hasMissingJobs = true;
+        else this.#addedJobEnded(effect.job);
         return;
       case "providersChanged":
         return this.#events.providersChanged();
@@ -570,9 +570,9 @@ export class DemandHost implements ChannelHandler {
     }
   }
 
-  #addedItemEnded(item: ItemInfo): void {
-    this.outcomes.publish({ item, isFromOtherPod: !this.isPrimary });
-    this.#events.itemEnded(item.ticket, () => item);
+  #addedJobEnded(job: JobInfo): void {
+    this.outcomes.publish({ job, isFromOtherPod: !this.isPrimary });
+    this.#events.jobEnded(job.ticket, () => job);
   }
 
   #noteTerm(): void {

@@ -1,17 +1,12 @@
-import type { ListItems } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { ListJobs } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import { removedRetentionMs } from "../../terms/term-authority.ts";
 import { type Result, refusal, unknownResource } from "../../refusals/refusal.ts";
-import type {
-  ClockReadings,
-  ExplanationView,
-  ItemsPage,
-  ItemInfo,
-} from "../service/work-service.ts";
+import type { ClockReadings, ExplanationView, JobsPage, JobInfo } from "../service/work-service.ts";
 import { foreignTicket, invalidCursor, invalidTicket, refused } from "../core/refusal.ts";
 import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
-import { truncatePage } from "../service/item-pages.ts";
+import { truncatePage } from "../service/job-pages.ts";
 import type { MemorySample } from "../../../runtime/process/memory-alarm.ts";
 import { Scheduler } from "../../../runtime/engine/scheduler.ts";
 import { DemandHost, type DemandHostEvents } from "./demand-host.ts";
@@ -23,26 +18,26 @@ import { type Call, type Caller, type CallResult, hasTicket } from "../service/c
 import { readBulk, readQuery, sliceMessage } from "../wire/call-messages.ts";
 
 /**
- * The shares of the memory limit that are guaranteed to open and to ended items, over all queues.
+ * The shares of the memory limit that are guaranteed to open and to ended jobs, over all queues.
  */
 const guaranteedShares = { open: 1 / 8, ended: 1 / 32 } as const;
 
 export interface DemandsComponents extends HostComponents {
-  readonly waiters: OutcomeWaiters<ItemInfo>;
+  readonly waiters: OutcomeWaiters<JobInfo>;
   /** Called when the list of Demands changes, or the numbers of providers of one of them. */
   readonly onChange: () => void;
   readonly primaryChanged: (demand: string) => void;
   /**
    * Closes a Demand as soon as it is removed from the configuration. This is for programs that
    * close their Demands themselves.
-   * @default its items are retained for 10 minutes
+   * @default its jobs are retained for 10 minutes
    */
   readonly endsRemoved?: boolean;
   /** No other node exists, so any queue can have batches. */
   readonly isOnlyNode?: boolean | undefined;
 }
 
-/** The Demands of this node and the items of their queues. It has one host for each Demand. */
+/** The Demands of this node and the jobs of their queues. It has one host for each Demand. */
 export class Demands {
   readonly #components: DemandsComponents;
   readonly #hosts = new Map<string, DemandHost>();
@@ -68,7 +63,7 @@ export class Demands {
     });
   }
 
-  /** The hosts by name, including those of removed Demands whose items are still retained. */
+  /** The hosts by name, including those of removed Demands whose jobs are still retained. */
   get hosts(): ReadonlyMap<string, DemandHost> {
     return this.#hosts;
   }
@@ -84,7 +79,7 @@ export class Demands {
 
   /**
    * Applies a configuration: starts new Demands, updates existing ones, and removes the rest. A
-   * removed Demand that still has items or outcomes is retained for a while.
+   * removed Demand that still has jobs or outcomes is retained for a while.
    */
   configure(demands: readonly PreparedDemand[]): void {
     const named = new Set(demands.map((demand) => demand.name));
@@ -141,7 +136,7 @@ export class Demands {
   async execute(host: DemandHost, call: Call): Promise<CallResult> {
     switch (call.case) {
       case "lookup":
-        return named("item", await this.waitForItem(call.value, call.waitMs ?? 0, call.signal));
+        return named("job", await this.waitForJob(call.value, call.waitMs ?? 0, call.signal));
       case "explain": {
         const explain = () => this.#explain(call.value);
         return named("explained", await host.store.withPredecessor(call.value, explain));
@@ -149,9 +144,9 @@ export class Demands {
       case "cancel":
       case "redrive":
       case "restart":
-        return named("item", await this.#change(host, call.value, call.case));
+        return named("job", await this.#change(host, call.value, call.case));
       case "list":
-        return named("page", await listItems(host, call.value));
+        return named("page", await listJobs(host, call.value));
       case "bulk": {
         const bulk = readBulk(call.value);
         const slice = bulk.ok ? await host.store.bulk(bulk.value) : bulk;
@@ -169,15 +164,15 @@ export class Demands {
     }
   }
 
-  /** QUEUE_LOST, here and below, only means that this node does not have the item. */
-  item(ticket: string): Result<ItemInfo> {
+  /** QUEUE_LOST, here and below, only means that this node does not have the job. */
+  job(ticket: string): Result<JobInfo> {
     const found = this.find(ticket);
-    return found.ok ? { ok: true, value: found.value.item } : found;
+    return found.ok ? { ok: true, value: found.value.job } : found;
   }
 
-  /** See `Store.withItem`. */
-  withItem<T>(ticket: string, act: () => Result<T> | Promise<Result<T>>) {
-    return this.#hostOf(ticket)?.store.withItem(ticket, act) ?? act();
+  /** See `Store.withJob`. */
+  withJob<T>(ticket: string, act: () => Result<T> | Promise<Result<T>>) {
+    return this.#hostOf(ticket)?.store.withJob(ticket, act) ?? act();
   }
 
   #explain(ticket: string): Result<ExplanationView> {
@@ -190,28 +185,24 @@ export class Demands {
       : { ok: true, value: explanation };
   }
 
-  async waitForItem(
-    ticket: string,
-    waitMs: number,
-    signal?: AbortSignal,
-  ): Promise<Result<ItemInfo>> {
+  async waitForJob(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<JobInfo>> {
     const { clock, waiters } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
     for (;;) {
-      const found = this.withItem(ticket, () => this.item(ticket));
+      const found = this.withJob(ticket, () => this.job(ticket));
       const now = found instanceof Promise ? await found : found;
       const remainingMs = signal?.aborted === true ? 0 : untilMs - clock.nowMs();
       if (!now.ok || now.value.outcome !== undefined || remainingMs <= 0) return now;
       if (waiters.isFull) {
         return refusal("TOO_MANY_WAITERS", "Too many calls wait for an outcome. Try again later.");
       }
-      // The ticket of a merged add leads to an item with another.
+      // The ticket of a merged add leads to a job with another.
       const ended = await waiters.wait(now.value.ticket, remainingMs, signal);
       if (ended !== undefined) return { ok: true, value: ended };
     }
   }
 
-  /** Waits if the outcome of an item at the primary will arrive at this pod. */
+  /** Waits if the outcome of a job at the primary will arrive at this pod. */
   async waitForAdded(ticket: string, waitMs: number, signal?: AbortSignal) {
     const { waiters } = this.#components;
     const [host, waiter] = [this.#hostOf(ticket), {}];
@@ -226,7 +217,7 @@ export class Demands {
   }
 
   #change({ store }: DemandHost, ticket: string, action: "cancel" | "redrive" | "restart") {
-    return store.withMergedItem(ticket, () => {
+    return store.withMergedJob(ticket, () => {
       const found = this.find(ticket);
       if (!found.ok) return found;
       const { host, sequence } = found.value;
@@ -236,15 +227,15 @@ export class Demands {
     });
   }
 
-  countReader({ demand, outcome }: ItemInfo, change: 1 | -1): void {
+  countReader({ demand, outcome }: JobInfo, change: 1 | -1): void {
     if (outcome?.kind === "result")
       this.#hosts.get(demand)?.backpressure.countReader(outcome.result, change);
   }
 
   /**
-   * While the memory alarm is on, queues accept few new items. At `critical` they also drop their
-   * oldest ended items. At `high` they do so only if adds are refused although open items use less
-   * than their share. Otherwise dead items could block a queue for a day.
+   * While the memory alarm is on, queues accept few new jobs. At `critical` they also drop their
+   * oldest ended jobs. At `high` they do so only if adds are refused although open jobs use less
+   * than their share. Otherwise dead jobs could block a queue for a day.
    */
   #memorySampled({ level, excessBytes, limitBytes }: MemorySample): void {
     const hosts = [...this.#hosts.values()].sort(
@@ -272,7 +263,7 @@ export class Demands {
     for (const host of this.#hosts.values()) host.stopping();
   }
 
-  /** Stops accepting items. Resolves after `others`, when the pod can end without a loss. */
+  /** Stops accepting jobs. Resolves after `others`, when the pod can end without a loss. */
   async drain(others?: Promise<void>): Promise<void> {
     let hosts = [...this.#hosts.values()];
     do {
@@ -295,20 +286,20 @@ export class Demands {
   #remove(host: DemandHost): void {
     const { clock, wallClock, logger } = this.#components;
     host.remove(clock.nowMs() + removedRetentionMs);
-    const { pendingItems, counts } = host.snapshot();
-    // Dead items count, because they can still be redriven.
-    const items = pendingItems + counts.dead;
-    // Ended items keep the Demand alive too, because their outcomes may still be fetched.
-    // The pods of a replicated queue must drop it together, and only the primary knows its items.
+    const { pendingJobs, counts } = host.snapshot();
+    // Dead jobs count, because they can still be redriven.
+    const jobs = pendingJobs + counts.dead;
+    // Ended jobs keep the Demand alive too, because their outcomes may still be fetched.
+    // The pods of a replicated queue must drop it together, and only the primary knows its jobs.
     if (!host.isReplicated && Object.values(counts).every((count) => count === 0)) {
       this.#drop(host);
       return;
     }
     // Removing a Demand deletes no row.
-    if (items === 0 || host.store.isExternal) return;
+    if (jobs === 0 || host.store.isExternal) return;
     const until = new Date(wallClock.nowEpochMs() + removedRetentionMs).toISOString();
-    const message = "the Demand was removed. Its unfinished items are kept for 10 minutes";
-    logger.warn({ demand: host.name, items, until }, message);
+    const message = "the Demand was removed. Its unfinished jobs are kept for 10 minutes";
+    logger.warn({ demand: host.name, jobs, until }, message);
   }
 
   #drop(host: DemandHost): void {
@@ -329,10 +320,10 @@ export class Demands {
     const events: DemandHostEvents = {
       ledger: this.#ledger,
       providersChanged: onChange,
-      itemEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
+      jobEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
       terms: () => [...this.#hosts.values()].flatMap((it) => (it.isReplicated && it.term) || []),
       stores: () => [...this.#hosts.values()].map(({ store }) => store),
-      itemsMissing: () => waiters.wakeAll(),
+      jobsMissing: () => waiters.wakeAll(),
       primaryChanged: () => {
         primaryChanged(demand.name);
         onChange();
@@ -342,19 +333,19 @@ export class Demands {
     this.#hosts.set(demand.name, new DemandHost(demand, this.#components, events, host));
   }
 
-  /** The refusals are those of `item`. */
+  /** The refusals are those of `job`. */
   find(
     ticket: string,
-  ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly item: ItemInfo }> {
+  ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly job: JobInfo }> {
     const parts = parseUntrustedTicket(ticket);
     if (parts === undefined) return { ok: false, refusal: invalidTicket };
     if (this.#isClosed) return shuttingDown;
     const host = this.#hosts.get(parts.demand);
     if (host === undefined) return this.#unknown(parts.demand);
     const sequence = host.queue.sequenceOf(ticket) ?? 0;
-    const item = host.item(sequence);
-    if (item === undefined) return { ok: false, refusal: host.whyMissing(ticket, parts) };
-    return { ok: true, value: { host, sequence, item } };
+    const job = host.job(sequence);
+    if (job === undefined) return { ok: false, refusal: host.whyMissing(ticket, parts) };
+    return { ok: true, value: { host, sequence, job } };
   }
 
   #hostOf(ticket: string): DemandHost | undefined {
@@ -379,7 +370,7 @@ function named<const Case, T>(name: Case, result: Result<T>) {
   return result.ok ? { ...result, case: name } : result;
 }
 
-async function listItems({ store }: DemandHost, list: ListItems): Promise<Result<ItemsPage>> {
+async function listJobs({ store }: DemandHost, list: ListJobs): Promise<Result<JobsPage>> {
   const query = readQuery(list);
   if (!query.ok) return query;
   const { filter, limit, cursor = "0" } = query.value;

@@ -2,7 +2,7 @@
 import type { MemoryAlarm } from "../../../runtime/process/memory-alarm.ts";
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
-import type { ItemTimes } from "../core/snapshot.ts";
+import type { JobTimes } from "../core/snapshot.ts";
 import type { Tickets } from "../core/ticket.ts";
 import type { Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { type TickScheduler, realTickScheduler } from "../../peers/transport/index.ts";
@@ -20,7 +20,7 @@ import {
 /** The service name of the channels between Demands and Capabilities. */
 export const workService = "work";
 
-/** A Demand and a Capability that exchange no items, because their contracts are incompatible. */
+/** A Demand and a Capability that exchange no jobs, because their contracts are incompatible. */
 export interface Incompatible {
   /** Which of the two is on this node. */
   readonly own: "demand" | "capability";
@@ -32,31 +32,31 @@ export interface Incompatible {
   readonly reason: string;
 }
 
-/** The write-ahead log of a node's queues. It treats items as opaque bytes. */
+/** The write-ahead log of a node's queues. It treats jobs as opaque bytes. */
 export interface QueueStore {
-  /** Reserves space until `release`. @returns false if items would exceed this `share`. */
+  /** Reserves space until `release`. @returns false if jobs would exceed this `share`. */
   tryReserve(sizeBytes: number, share: number): boolean;
   release(sizeBytes: number): void;
-  /** The items of a queue, in any order. `writtenAtMs` is Unix time. */
+  /** The jobs of a queue, in any order. `writtenAtMs` is Unix time. */
   list(
     queue: string,
   ): Iterable<{ readonly key: string; readonly bytes: Uint8Array; readonly writtenAtMs: number }>;
   /**
-   * Writes changed items, after those of earlier calls. Once it resolves, they survive a kill of
+   * Writes changed jobs, after those of earlier calls. Once it resolves, they survive a kill of
    * the process.
    * @throws if the write fails.
    */
-  write(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
+  write(queue: string, changed: ChangedJobs, nowEpochMs: number): Promise<void>;
   /** Like `write`, but all or nothing is written, and once it resolves it survives a power cut. */
-  commit(queue: string, changed: ChangedItems, nowEpochMs: number): Promise<void>;
+  commit(queue: string, changed: ChangedJobs, nowEpochMs: number): Promise<void>;
   /** Whether writes that had been completed could not be read again. */
   readonly isDamaged: boolean;
 }
 
-export interface ChangedItems {
-  /** An item without bytes is deleted. */
-  readonly items: readonly { readonly key: string; readonly bytes: Uint8Array | undefined }[];
-  /** The items are a snapshot: all other items of the queue are deleted. */
+export interface ChangedJobs {
+  /** A job without bytes is deleted. */
+  readonly jobs: readonly { readonly key: string; readonly bytes: Uint8Array | undefined }[];
+  /** The jobs are a snapshot: all other jobs of the queue are deleted. */
   readonly isSnapshot: boolean;
 }
 
@@ -85,7 +85,7 @@ export interface HostComponents {
   /** Called once for each peer and reason. */
   readonly onIncompatible: (incompatible: Incompatible) => void;
   /** Receives the waiting and running times of a Demand after each tick. @default not recorded */
-  readonly onItemTimes?: (demand: string, times: ItemTimes) => void;
+  readonly onJobTimes?: (demand: string, times: JobTimes) => void;
   /** See `WindowPodComponents`. */
   readonly isHeld?: (() => boolean) | undefined;
   /** Called after each run of a queue. @default nothing is called */
@@ -98,7 +98,7 @@ export interface HostComponents {
 }
 
 /**
- * With short ticks, a producer and a worker run in parallel. Two programs with 64 items in flight
+ * With short ticks, a producer and a worker run in parallel. Two programs with 64 jobs in flight
  * had 1.4 to 1.6 times the throughput of long ticks. On one core they cannot run in parallel, and
  * long ticks had 1.2 times the throughput.
  */

@@ -1,32 +1,32 @@
-/** The refusals of a `DemandHost`: of an item that it does not have, and of an unanswered call. */
+/** The refusals of a `DemandHost`: of a job that it does not have, and of an unanswered call. */
 import type { Refusal } from "../../refusals/refusal.ts";
 import type { TicketParts } from "../core/ticket.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 
-/** Why the primary of a replicated queue does not have an item that it has not lost. */
+/** Why the primary of a replicated queue does not have a job that it has not lost. */
 export function whyNotInQueue(queue: DemandQueue, queueId: number, ticket: TicketParts): Refusal {
   if (ticket.incarnation < queueId) return endedWithQueue;
-  const hasAllOutcomes = queue.lastOutcome() + queue.openItems === queue.itemCount;
+  const hasAllOutcomes = queue.lastOutcome() + queue.openJobs === queue.jobCount;
   return hasAllOutcomes ? neverAdded : notInQueue;
 }
 
 const notInQueue: Refusal = {
   code: "OUTCOME_DROPPED",
   detail:
-    "The queue does not have the item. If its add was acknowledged, it has ended, and its " +
+    "The queue does not have the job. If its add was acknowledged, it has ended, and its " +
     "outcome is no longer kept. Raise `retention` of the Demand to keep outcomes longer.",
 };
 
 const endedWithQueue: Refusal = {
   code: "OUTCOME_DROPPED",
   detail:
-    "The item has ended, and its outcome went with the last pod of its queue. Set " +
+    "The job has ended, and its outcome went with the last pod of its queue. Set " +
     "spec.queue.dedicated to keep outcomes while no producer runs.",
 };
 
 const neverAdded: Refusal = {
   code: "UNKNOWN_TICKET",
-  detail: "The queue has never had an item with this ticket.",
+  detail: "The queue has never had a job with this ticket.",
 };
 
 /** The refusal of a call that got no reply. */
@@ -35,9 +35,9 @@ export const noReply: Refusal = {
   detail: "The caller disconnected, or the queue ended, before the answer.",
 };
 
-/** The same for an add whose item may outlive this host. `DRAINING` would deny that. */
+/** The same for an add whose job may outlive this host. `DRAINING` would deny that. */
 export const uncommitted: Refusal = {
   code: "QUEUE_AWAY",
-  detail: "The queue ended before it had answered the add. The item may exist. Repeat the add.",
+  detail: "The queue ended before it had answered the add. The job may exist. Repeat the add.",
   retryAfterMs: 1_000,
 };

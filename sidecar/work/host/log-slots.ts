@@ -6,10 +6,10 @@
  * a header, the higher generation counts.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { JobSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ReplicaHeaderSchema } from "../../../proto/gen/spillway/queues/v1/replica_log_pb.ts";
-import type { ChangedItems, HostComponents, QueueStore } from "./host-components.ts";
-import { encodeItem } from "../wire/record-codec.ts";
+import type { ChangedJobs, HostComponents, QueueStore } from "./host-components.ts";
+import { encodeJob } from "../wire/record-codec.ts";
 import { tryDecode } from "../wire/try-decode.ts";
 import type {
   ReplicaHeader,
@@ -24,12 +24,12 @@ const headerKey = "header";
 const partBytes = 1_048_576;
 /**
  * Adds are refused beyond this share of the disk. The rest is for garbage and for changes of
- * existing items. A dedicated pod also needs as much again for a fill.
+ * existing jobs. A dedicated pod also needs as much again for a fill.
  */
 const maxShares = { dedicated: 1 / 3, groupOfOne: 3 / 4 } as const;
 
 /** One atomic write to the log. */
-export interface Commit extends ChangedItems {
+export interface Commit extends ChangedJobs {
   readonly slot: string;
 }
 
@@ -70,14 +70,14 @@ export class LogSlots {
       tryReserve: (sizeBytes: number) => store.tryReserve(sizeBytes, share),
       release: (sizeBytes: number) => store.release(sizeBytes),
     };
-    if (found === undefined) return { writers: [], state: undefined, items: new Map(), space };
+    if (found === undefined) return { writers: [], state: undefined, jobs: new Map(), space };
     const { generation, queueId, version: at, lastSequence, lastOutcome } = found.header;
     this.#generation = generation;
     const version = at && { primarySince: at.primarySince, tick: at.tick };
     const state = version && { queueId, version, numbers: { lastSequence, lastOutcome } };
     // A damaged replica is better than none, but it may lack acknowledged changes.
     const writers = store.isDamaged ? [] : found.header.writers;
-    return { writers, state, items: found.items, space };
+    return { writers, state, jobs: found.jobs, space };
   }
 
   /** Never rejects. */
@@ -101,7 +101,7 @@ export class LogSlots {
   async clear(): Promise<void> {
     this.#isCleared = true;
     const { store, wallClock } = this.#components;
-    const empty = { items: [], isSnapshot: true };
+    const empty = { jobs: [], isSnapshot: true };
     const clear = (it: number) => store.write(this.#slot(it), empty, wallClock.nowEpochMs());
     await Promise.allSettled([0, 1].map(clear));
   }
@@ -113,27 +113,27 @@ export class LogSlots {
     const slot = this.#slot(generation);
     this.#hasLeftovers ||= isFill;
     let isSnapshot = isFill ? kind === "newFill" : header?.state === undefined;
-    let items: ChangedItems["items"][number][] = [];
+    let jobs: ChangedJobs["jobs"][number][] = [];
     let sizeBytes = 0;
-    for (const { sequence, item } of records) {
+    for (const { sequence, job } of records) {
       if (isFill && sizeBytes >= partBytes) {
-        yield { slot, items, isSnapshot };
-        [items, sizeBytes, isSnapshot] = [[], 0, false];
+        yield { slot, jobs, isSnapshot };
+        [jobs, sizeBytes, isSnapshot] = [[], 0, false];
       }
-      const bytes = item && encodeItem(item);
-      items.push({ key: String(sequence), bytes });
+      const bytes = job && encodeJob(job);
+      jobs.push({ key: String(sequence), bytes });
       sizeBytes += bytes?.length ?? 0;
     }
     if (header !== undefined)
-      items.push({ key: headerKey, bytes: this.#encode(header, generation) });
-    yield { slot, items, isSnapshot };
+      jobs.push({ key: headerKey, bytes: this.#encode(header, generation) });
+    yield { slot, jobs, isSnapshot };
     if (header !== undefined) this.#generation = generation;
   }
 
   /** Empties the other slot, unless a fill is in progress. */
   *cleanUpAfter({ header }: ReplicaWrite): Iterable<Commit> {
     if (header === undefined || !this.#hasLeftovers) return;
-    yield { slot: this.#slot(this.#generation + 1), items: [], isSnapshot: true };
+    yield { slot: this.#slot(this.#generation + 1), jobs: [], isSnapshot: true };
     this.#hasLeftovers = false;
   }
 
@@ -162,15 +162,15 @@ export class LogSlots {
   #readSlot(generation: number) {
     const { store, clock, wallClock } = this.#components;
     const clockOffsetMs = wallClock.nowEpochMs() - clock.nowMs();
-    const items = new Map<number, TimedRecord>();
+    const jobs = new Map<number, TimedRecord>();
     let header;
     for (const { key, bytes, writtenAtMs } of store.list(this.#slot(generation))) {
       if (key === headerKey) header = tryDecode(ReplicaHeaderSchema, bytes);
-      const record = key === headerKey ? undefined : tryDecode(ItemSchema, bytes);
+      const record = key === headerKey ? undefined : tryDecode(JobSchema, bytes);
       // If the wall clock was set back, the time of the write must still not be in the future.
       const recordedAtMs = Math.min(clock.nowMs(), writtenAtMs - clockOffsetMs);
-      if (record !== undefined) items.set(Number(key), { record, recordedAtMs });
+      if (record !== undefined) jobs.set(Number(key), { record, recordedAtMs });
     }
-    return header?.demandUid === this.#demand.uid() ? { header, items } : undefined;
+    return header?.demandUid === this.#demand.uid() ? { header, jobs } : undefined;
   }
 }

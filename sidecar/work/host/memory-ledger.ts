@@ -56,7 +56,7 @@ export class MemoryLedger {
     this.#charges.delete(demand);
   }
 
-  /** Whether ended items or expendable records may have to give way in this node. */
+  /** Whether ended jobs or expendable records may have to give way in this node. */
   get mayNeedEviction(): boolean {
     const memory = this.memoryFor("");
     return memory !== undefined && mayNeedEviction(memory);

@@ -29,7 +29,7 @@ export class OutcomeStreams {
     for (const { onEnd } of [...this.#subscribers]) onEnd?.();
   }
 
-  /** Notifies subscribers that the queue lacks items whose outcomes they may await. */
+  /** Notifies subscribers that the queue lacks jobs whose outcomes they may await. */
   notifyMissing(): void {
     for (const { onMissing } of [...this.#subscribers]) onMissing?.();
   }
@@ -56,7 +56,7 @@ export class OutcomeWaiters<View> {
     return this.#count >= maxOutcomeWaiters;
   }
 
-  /** @returns the item with its outcome. Undefined after `waitMs`, an abort or `wakeAll`. */
+  /** @returns the job with its outcome. Undefined after `waitMs`, an abort or `wakeAll`. */
   wait(ticket: string, waitMs: number, signal?: AbortSignal): Promise<View | undefined> {
     if (waitMs <= 0 || signal?.aborted === true) return Promise.resolve(undefined);
     return new Promise((resolve) => {
@@ -82,7 +82,7 @@ export class OutcomeWaiters<View> {
 
   /**
    * Wakes the waiters of a ticket that now has an outcome.
-   * @param viewOf is only called if there are waiters. They cannot look the item up themselves,
+   * @param viewOf is only called if there are waiters. They cannot look the job up themselves,
    *   because the queue may have dropped it by then.
    */
   wake(ticket: string, viewOf: () => View): void {
@@ -93,7 +93,7 @@ export class OutcomeWaiters<View> {
     for (const wake of [...waiters]) wake(view);
   }
 
-  /** Wakes all waiters, so that they look their items up again. */
+  /** Wakes all waiters, so that they look their jobs up again. */
   wakeAll(): void {
     for (const waiters of [...this.#byTicket.values()]) {
       for (const wake of [...waiters]) wake(undefined);

@@ -3,21 +3,21 @@ import { excerptText } from "../../contract/payload-excerpt.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { Demands } from "./demands.ts";
-import type { Age } from "../items/age-index.ts";
-import { type ItemSearch, matcherOf, searchItems } from "../queue/item-search.ts";
-import type { FailureGroup } from "../items/failure-counts.ts";
+import type { Age } from "../jobs/age-index.ts";
+import { type JobSearch, matcherOf, searchJobs } from "../queue/job-search.ts";
+import type { FailureGroup } from "../jobs/failure-counts.ts";
 import { mergeSources, parseCursor, type SourceEntry, startPosition } from "./row-cursors.ts";
 import type { HostComponents } from "./host-components.ts";
 import type {
-  ItemAction,
-  ItemChanges,
-  ItemRow,
+  JobAction,
+  JobChanges,
+  JobRow,
   OwnQueueService,
   QueueActivity,
   RowPage,
   RowQuery,
 } from "../service/own-queue-service.ts";
-import type { ItemState } from "../service/work-service.ts";
+import type { JobState } from "../service/work-service.ts";
 import { TableStore } from "./table-store.ts";
 import type { Call, CallResult } from "../service/calls.ts";
 import { bulkCall } from "../wire/call-messages.ts";
@@ -37,7 +37,7 @@ const maxTestedRows = 1_000;
 /** A smaller change in the difference between the two clocks is taken for noise. */
 const maxClockDriftMs = 100;
 
-/** Reads and changes the items of this node. */
+/** Reads and changes the jobs of this node. */
 export class OwnQueues implements OwnQueueService {
   readonly #demands: Demands;
   readonly #components: Components;
@@ -90,23 +90,23 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: mergeSources(sources, { scope, from, limit: search.limit }) };
   }
 
-  async item(ticket: string): ReturnType<OwnQueueService["item"]> {
-    return this.#demands.withItem(ticket, () => this.#item(ticket));
+  async job(ticket: string): ReturnType<OwnQueueService["job"]> {
+    return this.#demands.withJob(ticket, () => this.#job(ticket));
   }
 
   async withPayloads(ticket: string): ReturnType<OwnQueueService["withPayloads"]> {
-    return this.#demands.withItem(ticket, () => this.#withPayloads(ticket));
+    return this.#demands.withJob(ticket, () => this.#withPayloads(ticket));
   }
 
-  #searchQueues(hosts: readonly DemandHost[], search: ItemSearch): SourceEntry[] {
+  #searchQueues(hosts: readonly DemandHost[], search: JobSearch): SourceEntry[] {
     const queues = new Map(hosts.map((it) => [it, it.queue]));
-    const { items, next } = searchItems(queues, search, this.#components.clock.nowMs());
+    const { jobs, next } = searchJobs(queues, search, this.#components.clock.nowMs());
     const offsetMs = this.#offsetMs();
     const entryOf = ({ createdAtMs, sequence }: Age): SourceEntry => ({
       createdAtMs: createdAtMs + offsetMs,
       position: { createdAtMs, sequence },
     });
-    const entries = items.map(({ owner, age }) => ({
+    const entries = jobs.map(({ owner, age }) => ({
       ...entryOf(age),
       row: this.#rowOf(owner, age.sequence, offsetMs, maxPreviewLength),
     }));
@@ -116,7 +116,7 @@ export class OwnQueues implements OwnQueueService {
   /** A table knows the filter and the keys. Workers and texts are tested on its rows. */
   async #searchTables(
     hosts: readonly TableHost[],
-    search: ItemSearch,
+    search: JobSearch,
     after: number,
   ): Promise<Result<SourceEntry[]>> {
     const limit = (search.worker ?? search.search) === undefined ? search.limit : maxTestedRows;
@@ -138,13 +138,13 @@ export class OwnQueues implements OwnQueueService {
       const ids = own.map(({ id }) => id);
       const visited = await host.store.visit([...ids], (sequences) => {
         for (const sequence of sequences) {
-          const [rowId = 0, item] = [ids.shift(), host.queue.paging.get(sequence ?? 0)];
-          if (item === undefined) continue;
-          const isFound = isMatch(item, host.queue);
+          const [rowId = 0, job] = [ids.shift(), host.queue.paging.get(sequence ?? 0)];
+          if (job === undefined) continue;
+          const isFound = isMatch(job, host.queue);
           const row = isFound
-            ? this.#rowOf(host, item.sequence, offsetMs, maxPreviewLength)
+            ? this.#rowOf(host, job.sequence, offsetMs, maxPreviewLength)
             : undefined;
-          entries.push({ row, createdAtMs: item.createdAtMs + offsetMs, position: { rowId } });
+          entries.push({ row, createdAtMs: job.createdAtMs + offsetMs, position: { rowId } });
         }
         return { ok: true, value: undefined };
       });
@@ -156,14 +156,14 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: [...rows, ...last.map((it) => ({ ...it, row: undefined }))] };
   }
 
-  #item(ticket: string): Awaited<ReturnType<OwnQueueService["item"]>> {
+  #job(ticket: string): Awaited<ReturnType<OwnQueueService["job"]>> {
     const found = this.#find(ticket);
     if (!found.ok) return found;
-    const { host, sequence, item } = found.value;
+    const { host, sequence, job } = found.value;
     const offsetMs = this.#offsetMs();
     const row = this.#rowOf(host, sequence, offsetMs, Infinity);
     if (row === undefined) return notHere;
-    const attempts = (item.lastAttempts ?? []).map(({ startedAtMs, message, ...attempt }) => ({
+    const attempts = (job.lastAttempts ?? []).map(({ startedAtMs, message, ...attempt }) => ({
       ...attempt,
       startAtMs: Math.round(startedAtMs + offsetMs),
       durationMs: Math.round(attempt.durationMs),
@@ -175,13 +175,13 @@ export class OwnQueues implements OwnQueueService {
   #withPayloads(ticket: string): Awaited<ReturnType<OwnQueueService["withPayloads"]>> {
     const found = this.#find(ticket);
     if (!found.ok) return found;
-    const { host, sequence, item } = found.value;
+    const { host, sequence, job } = found.value;
     const details = host.queue.details(sequence, this.#components.clock.nowMs());
     const { request, checkpoint } = details ?? {};
-    return { ok: true, value: { ...item, request, checkpoint } };
+    return { ok: true, value: { ...job, request, checkpoint } };
   }
 
-  async change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges> {
+  async change(action: JobAction, tickets: readonly string[]): Promise<JobChanges> {
     const results = await Promise.all(
       [...new Set(tickets)].map(async (ticket) => ({
         ticket,
@@ -198,10 +198,10 @@ export class OwnQueues implements OwnQueueService {
   }
 
   /** Makes the public call of an action, and says why it has changed nothing. */
-  async #change(action: ItemAction, given: string, isOneOfMany: boolean): Promise<Result<unknown>> {
-    const found = await this.#demands.withItem(given, () => this.#find(given));
+  async #change(action: JobAction, given: string, isOneOfMany: boolean): Promise<Result<unknown>> {
+    const found = await this.#demands.withJob(given, () => this.#find(given));
     if (!found.ok) return found;
-    const { ticket, demand, state } = found.value.item;
+    const { ticket, demand, state } = found.value.job;
     if (action === "cancel" && state === "cancelled") return repeated;
     if (action === "discard" || (action === "redrive" && isOneOfMany && state === "delayed")) {
       const filter = { tickets: [ticket], state: action === "discard" ? "dead" : state } as const;
@@ -233,19 +233,19 @@ export class OwnQueues implements OwnQueueService {
     sequence: number,
     offsetMs: number,
     previewLength: number,
-  ): ItemRow | undefined {
-    const item = queue.item(sequence);
+  ): JobRow | undefined {
+    const job = queue.job(sequence);
     const details = queue.details(sequence, this.#components.clock.nowMs());
-    if (item === undefined || details === undefined) return undefined;
+    if (job === undefined || details === undefined) return undefined;
     return {
-      ticket: item.ticket,
+      ticket: job.ticket,
       demand: name,
-      state: item.state,
-      kind: item.kind,
-      batch: item.batch,
-      createdAtMs: item.createdAtMs + offsetMs,
-      priority: item.priority,
-      attemptCount: item.acquired,
+      state: job.state,
+      kind: job.kind,
+      batch: job.batch,
+      createdAtMs: job.createdAtMs + offsetMs,
+      priority: job.priority,
+      attemptCount: job.acquired,
       idempotencyKey: details.idempotencyKey,
       orderingKey: details.orderingKey,
       fairnessKey: details.fairnessKey,
@@ -260,7 +260,7 @@ export class OwnQueues implements OwnQueueService {
     };
   }
 
-  /** Unix time minus monotonic time. It is held steady, so that an item keeps its date. */
+  /** Unix time minus monotonic time. It is held steady, so that a job keeps its date. */
   #offsetMs(): number {
     const { clock, wallClock } = this.#components;
     const offsetMs = Math.round(wallClock.nowEpochMs() - clock.nowMs());
@@ -269,7 +269,7 @@ export class OwnQueues implements OwnQueueService {
   }
 
   /**
-   * Monotonic time and sequences only mean something within one incarnation. A restored item may be
+   * Monotonic time and sequences only mean something within one incarnation. A restored job may be
    * placed before a cursor, which would then skip it.
    */
   #cursorScope(): string {
@@ -286,7 +286,7 @@ function hasTable(host: DemandHost): host is TableHost {
   return host.store instanceof TableStore;
 }
 
-/** It decodes no more than a finished item retains, so that a list never holds up the queue. */
+/** It decodes no more than a finished job retains, so that a list never holds up the queue. */
 function previewOf(
   request: Uint8Array,
   { resolved }: DemandHost["contract"],
@@ -299,20 +299,20 @@ function previewOf(
   return isWhole ? line : `${line.slice(0, maxLength).toWellFormed()}…`;
 }
 
-function notDead(state: ItemState): Result<never> {
-  return refusal("INVALID_ARGUMENT", `The item is ${state}. Only a dead item can be discarded.`);
+function notDead(state: JobState): Result<never> {
+  return refusal("INVALID_ARGUMENT", `The job is ${state}. Only a dead job can be discarded.`);
 }
 
 const notARetry = refusal(
   "INVALID_ARGUMENT",
-  "The item waits for a delay that its program chose, and not for a retry. Redrive it by itself.",
+  "The job waits for a delay that its program chose, and not for a retry. Redrive it by itself.",
 );
 
-const repeated = refusal("ALREADY_ENDED", "The item was already cancelled. Nothing was changed.");
+const repeated = refusal("ALREADY_ENDED", "The job was already cancelled. Nothing was changed.");
 
 const notHere = refusal(
   "QUEUE_LOST",
-  "This pod does not have the item. Its explanation names the pod that has it, if there is one.",
+  "This pod does not have the job. Its explanation names the pod that has it, if there is one.",
 );
 
 const invalidCursor: Refusal = {

@@ -1,4 +1,4 @@
-/** The reasons for `QUEUE_AWAY`, which means that an item was not found but may still exist. */
+/** The reasons for `QUEUE_AWAY`, which means that a job was not found but may still exist. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Refusal } from "../../refusals/refusal.ts";
 
@@ -22,14 +22,14 @@ export function primaryAway(primary: NodeId | undefined, problem?: string): Refu
 }
 
 export function issuerAway(issuer: NodeId): Refusal {
-  const cause = `The item is in the queue of the pod ${issuer}, which cannot be reached.`;
+  const cause = `The job is in the queue of the pod ${issuer}, which cannot be reached.`;
   return { code: "QUEUE_AWAY", detail: `${cause} ${tryAgain}`, retryAfterMs: 1_000 };
 }
 
 /** It has no time for a retry, so waits end with it. */
 export function issuerGone(issuer: NodeId): Refusal {
   const detail =
-    `The item is in the queue of the pod ${issuer}, which has been unreachable for a minute and ` +
-    "may be gone for good. If you add the item again, it may be done twice.";
+    `The job is in the queue of the pod ${issuer}, which has been unreachable for a minute and ` +
+    "may be gone for good. If you add the job again, it may be done twice.";
   return { code: "QUEUE_AWAY", detail };
 }

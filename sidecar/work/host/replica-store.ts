@@ -1,17 +1,17 @@
 /**
- * The store of a queue whose items are in the memory of pods, and perhaps on their disks.
+ * The store of a queue whose jobs are in the memory of pods, and perhaps on their disks.
  * ../replication/queue-pod.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
-import type { SystemCode } from "../core/item.ts";
+import type { SystemCode } from "../core/job.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { QueueExposure } from "../core/snapshot.ts";
-import { droppedOutcome, lostItem, type TicketParts, type Tickets } from "../core/ticket.ts";
-import { isOneQueue } from "../items/demand-options.ts";
-import type { FailureGroup } from "../items/failure-counts.ts";
-import type { ItemFilter } from "../items/item-filter.ts";
+import { droppedOutcome, lostJob, type TicketParts, type Tickets } from "../core/ticket.ts";
+import { isOneQueue } from "../jobs/demand-options.ts";
+import type { FailureGroup } from "../jobs/failure-counts.ts";
+import type { JobFilter } from "../jobs/job-filter.ts";
 import type { Bulk, BulkSlice } from "../queue/demand-events.ts";
 import { QueuePod, type QueuePodComponents } from "../replication/index.ts";
 import type { HostComponents } from "./host-components.ts";
@@ -22,7 +22,7 @@ import type { Action, AddResult, ReplicaEffect, Store, StoreHost } from "./store
 import type { AddOptions } from "../core/add-options.ts";
 import type { LocalCaller } from "../service/work-service.ts";
 
-/** A drain that takes longer warns of its items, because the process may be killed first. */
+/** A drain that takes longer warns of its jobs, because the process may be killed first. */
 const warnAfterMs = 1_000;
 const lossRemedies = {
   memory: "To keep them, set spec.queue.durability to Replicated or Disk",
@@ -74,8 +74,8 @@ export class ReplicaStore implements Store {
   }
 
   get exposure(): QueueExposure {
-    const unsavedItems = this.#isSaved ? 0 : (this.pod.queue?.openItems ?? 0);
-    return { unsavedItems, isOnDisk: this.#disk !== undefined };
+    const unsavedJobs = this.#isSaved ? 0 : (this.pod.queue?.openJobs ?? 0);
+    return { unsavedJobs, isOnDisk: this.#disk !== undefined };
   }
 
   add(request: Uint8Array, options: AddOptions, caller: LocalCaller, refusal?: WorkRefusal) {
@@ -108,19 +108,19 @@ export class ReplicaStore implements Store {
 
   whyMissing(ticket: string, parts: TicketParts): Refusal {
     const { pod } = this;
-    if (pod.hasLost(parts)) return lostItem;
+    if (pod.hasLost(parts)) return lostJob;
     if (this.#isReplicated) return whyNotInQueue(this.#host.queue(), pod.term?.queueId ?? 0, parts);
-    if (!this.isIssuerOf(ticket, parts)) return lostItem;
+    if (!this.isIssuerOf(ticket, parts)) return lostJob;
     // Only the process that issued a ticket can verify it.
     const own = this.#tickets.resolve(ticket, parts);
-    return own.ok || own.refusal === lostItem ? droppedOutcome() : own.refusal;
+    return own.ok || own.refusal === lostJob ? droppedOutcome() : own.refusal;
   }
 
-  withItem<T>(_ticket: string, act: Action<T>) {
+  withJob<T>(_ticket: string, act: Action<T>) {
     return act();
   }
 
-  withMergedItem<T>(_ticket: string, act: Action<T>) {
+  withMergedJob<T>(_ticket: string, act: Action<T>) {
     return act();
   }
 
@@ -128,7 +128,7 @@ export class ReplicaStore implements Store {
     return act();
   }
 
-  async list(filter: ItemFilter, page: { limit: number; after: number }) {
+  async list(filter: JobFilter, page: { limit: number; after: number }) {
     const value = this.#host.queue().list(filter, page, this.#components.clock.nowMs());
     return { ok: true, value } as const;
   }
@@ -150,10 +150,10 @@ export class ReplicaStore implements Store {
     if (this.#isSaved) return;
     const { timers, logger } = this.#components;
     const cancelWarning = timers.after(warnAfterMs, () => {
-      const items = this.#endangeredItems;
+      const jobs = this.#endangeredJobs;
       const remedy = lossRemedies[this.#host.prepared().options.queue.durability];
-      const message = `unfinished items are lost unless they are done in time. ${remedy}`;
-      if (items > 0 && !this.pod.hasSuccessor) logger.warn({ demand: this.#name, items }, message);
+      const message = `unfinished jobs are lost unless they are done in time. ${remedy}`;
+      if (jobs > 0 && !this.pod.hasSuccessor) logger.warn({ demand: this.#name, jobs }, message);
     });
     await podDrained;
     cancelWarning();
@@ -161,8 +161,8 @@ export class ReplicaStore implements Store {
 
   close(code: SystemCode, reason: string): boolean {
     const { logger } = this.#components;
-    const items = code === "SHUTDOWN" ? this.#endangeredItems : 0;
-    if (items > 0) logger.warn({ demand: this.#name, items }, "unfinished items are lost");
+    const jobs = code === "SHUTDOWN" ? this.#endangeredJobs : 0;
+    if (jobs > 0) logger.warn({ demand: this.#name, jobs }, "unfinished jobs are lost");
     this.#fills.budget.set(this.#fills, []);
     if (this.#isReplicated || (this.#disk !== undefined && code === "SHUTDOWN")) return true;
     this.#host.handle({ type: "close", code, reason });
@@ -185,10 +185,10 @@ export class ReplicaStore implements Store {
     return isOnClaim && !this.#isReplicated;
   }
 
-  /** The unfinished items that neither such a disk nor a pod which stays has. */
-  get #endangeredItems(): number {
-    if (!this.#isReplicated) return this.exposure.unsavedItems;
-    return this.pod.unsavedItems(this.#components.clock.nowMs());
+  /** The unfinished jobs that neither such a disk nor a pod which stays has. */
+  get #endangeredJobs(): number {
+    if (!this.#isReplicated) return this.exposure.unsavedJobs;
+    return this.pod.unsavedJobs(this.#components.clock.nowMs());
   }
 
   #openDisk(): LogSlots | undefined {

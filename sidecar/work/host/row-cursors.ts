@@ -1,9 +1,9 @@
 /**
- * The cursors of the list of a pod's own items. That list merges two sources, the newest first:
+ * The cursors of the list of a pod's own jobs. That list merges two sources, the newest first:
  * the queues in memory, which are ordered by age, and the rows of its database, which are by id.
  */
-import type { Age } from "../items/age-index.ts";
-import type { ItemRow, RowPage } from "../service/own-queue-service.ts";
+import type { Age } from "../jobs/age-index.ts";
+import type { JobRow, RowPage } from "../service/own-queue-service.ts";
 
 /** How far each source has been read. */
 export interface Position extends Age {
@@ -16,9 +16,9 @@ export const startPosition: Position = {
   rowId: Number.MAX_SAFE_INTEGER,
 };
 
-/** An item of a source. Without a row, it is the last that was looked at, and more may follow. */
+/** A job of a source. Without a row, it is the last that was looked at, and more may follow. */
 export interface SourceEntry {
-  readonly row?: ItemRow | undefined;
+  readonly row?: JobRow | undefined;
   /** Unix time. */
   readonly createdAtMs: number;
   readonly position: Partial<Position>;
@@ -41,20 +41,20 @@ export function mergeSources(
   sources: readonly SourceEntry[][],
   page: { readonly scope: string; readonly from: Position; readonly limit: number },
 ): RowPage {
-  const items: RowPage["items"][number][] = [];
+  const jobs: RowPage["jobs"][number][] = [];
   let position = page.from;
   for (;;) {
     const [newest] = sources
       .filter(({ length }) => length > 0)
       .sort(([one], [other]) => (other?.createdAtMs ?? 0) - (one?.createdAtMs ?? 0));
     const entry = newest?.shift();
-    if (entry === undefined) return { items, next: undefined };
+    if (entry === undefined) return { jobs, next: undefined };
     position = { ...position, ...entry.position };
     const cursor = cursorOf(page.scope, position);
-    if (entry.row !== undefined) items.push({ ...entry.row, cursor });
-    const isFull = items.length >= page.limit && sources.some(({ length }) => length > 0);
+    if (entry.row !== undefined) jobs.push({ ...entry.row, cursor });
+    const isFull = jobs.length >= page.limit && sources.some(({ length }) => length > 0);
     if (entry.row === undefined || isFull) {
-      return { items, next: { cursor, createdAtMs: entry.createdAtMs } };
+      return { jobs, next: { cursor, createdAtMs: entry.createdAtMs } };
     }
   }
 }

@@ -1,23 +1,23 @@
 /**
- * The interface between a `DemandHost` and the place where its items are stored. One engine, the
- * `DemandQueue`, decides about items in every store, and the host connects it to workers and pods.
+ * The interface between a `DemandHost` and the place where its jobs are stored. One engine, the
+ * `DemandQueue`, decides about jobs in every store, and the host connects it to workers and pods.
  *
- * - replica-store.ts has `Memory`, `Disk` and `Replicated`. Its engine has all items.
+ * - replica-store.ts has `Memory`, `Disk` and `Replicated`. Its engine has all jobs.
  * - table-store.ts has `Postgres`. Its engine has a window on the rows, so this store loads the
- *   items that a call needs, and replaces the engine's numbers with those of the table.
+ *   jobs that a call needs, and replaces the engine's numbers with those of the table.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { Term } from "../../terms/queue-term.ts";
-import type { ItemState, SystemCode } from "../core/item.ts";
+import type { JobState, SystemCode } from "../core/job.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
-import type { DemandSnapshot, ItemPage, QueueExposure, QueueTally } from "../core/snapshot.ts";
+import type { DemandSnapshot, JobPage, QueueExposure, QueueTally } from "../core/snapshot.ts";
 import type { TicketParts } from "../core/ticket.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
-import type { FailureGroup } from "../items/failure-counts.ts";
-import type { ItemFilter } from "../items/item-filter.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+import type { FailureGroup } from "../jobs/failure-counts.ts";
+import type { JobFilter } from "../jobs/job-filter.ts";
 import type { Bulk, BulkSlice, DemandReply } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
@@ -38,12 +38,12 @@ export interface Pod extends Omit<QueuePod | WindowPod, "take"> {
   take(input: PodInput, nowMs: number): void;
 }
 
-export type AddResult = Result<{ readonly ticket: string; readonly state: ItemState }>;
+export type AddResult = Result<{ readonly ticket: string; readonly state: JobState }>;
 export type Action<T> = () => Result<T> | Promise<Result<T>>;
 
 export interface Store {
   readonly pod: Pod;
-  /** Whether the items are in a database. Each pod then adds them itself, and they outlast it. */
+  /** Whether the jobs are in a database. Each pod then adds them itself, and they outlast it. */
   readonly isExternal: boolean;
   /** Why this pod cannot use the store, as a sentence. */
   readonly problem?: string | undefined;
@@ -64,24 +64,24 @@ export interface Store {
 
   /** Whether this pod is a group of one, and the ticket is of its queue. */
   isIssuerOf(ticket: string, parts: TicketParts): boolean;
-  /** Why the primary does not have an item. */
+  /** Why the primary does not have a job. */
   whyMissing(ticket: string, parts: TicketParts): Refusal;
-  /** Runs `act` while the engine has the item of a ticket, if it can have it. */
-  withItem<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
-  /** The same, and all earlier adds of the item's unique key have had their effect on it. */
-  withMergedItem<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
-  /** The same as `withItem`, and the engine also has the item that this one waits for. */
+  /** Runs `act` while the engine has the job of a ticket, if it can have it. */
+  withJob<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  /** The same, and all earlier adds of the job's unique key have had their effect on it. */
+  withMergedJob<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  /** The same as `withJob`, and the engine also has the job that this one waits for. */
   withPredecessor<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
-  /** @param page.after the `sequence` of the last item on the page before, or 0. */
-  list(filter: ItemFilter, page: { limit: number; after: number }): Promise<Result<ItemPage>>;
-  /** Counts or changes one slice of the items that match a filter. */
+  /** @param page.after the `sequence` of the last job on the page before, or 0. */
+  list(filter: JobFilter, page: { limit: number; after: number }): Promise<Result<JobPage>>;
+  /** Counts or changes one slice of the jobs that match a filter. */
   bulk(bulk: Bulk): Promise<Result<BulkSlice>>;
 
-  /** This method and the next two complete the numbers of an engine that lacks some items. */
+  /** This method and the next two complete the numbers of an engine that lacks some jobs. */
   report?(own: DemandReport): Partial<DemandReport>;
   snapshot?(own: DemandSnapshot): DemandSnapshot;
   tally?(): Partial<QueueTally> | undefined;
-  /** The codes with the most dead items, or with the most that wait for a retry. */
+  /** The codes with the most dead jobs, or with the most that wait for a retry. */
   failureGroups(state: "dead" | "delayed"): FailureGroup[];
 
   /** Executes an effect that only its own pod has. */
@@ -90,7 +90,7 @@ export interface Store {
   followTerm?(): void;
   /** Resolves when the process can end without a loss. */
   drain(podDrained: Promise<void>): Promise<void>;
-  /** @returns whether the queue may continue elsewhere. Otherwise its items end with `code`. */
+  /** @returns whether the queue may continue elsewhere. Otherwise its jobs end with `code`. */
   close(code: SystemCode, reason: string): boolean;
 }
 
@@ -115,7 +115,7 @@ export interface StoreHost {
   /** This method and the next are those of `BatchPump`. */
   later(input: PodInput): void;
   handle(input: PodInput): void;
-  /** Runs a bulk call on the items that the engine has. */
+  /** Runs a bulk call on the jobs that the engine has. */
   bulk(bulk: Bulk): Promise<Result<BulkSlice>>;
   /** Runs a call about a batch that the engine has. */
   batch(call: BatchCall, contractTag: number): Promise<Result<Batch>>;

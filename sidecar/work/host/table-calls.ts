@@ -1,16 +1,16 @@
 /**
  * The lists and bulk changes of a queue in a table. The table selects, and the engine acts. It
- * tests the filter again, because an item may have changed since. Cursors are ids of rows.
+ * tests the filter again, because a job may have changed since. Cursors are ids of rows.
  */
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
-import { type ItemInfo, itemStates } from "../core/item.ts";
+import { type JobInfo, jobStates } from "../core/job.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
-import { noItems } from "../items/kinds.ts";
+import { noJobs } from "../jobs/kinds.ts";
 import type { RowFilter, Upkeep } from "../postgres/index.ts";
-import { batchToSeal, maxChangedItems, parseBulkCursor } from "../queue/item-changes.ts";
-import { listedBytes } from "../service/item-pages.ts";
-import type { Bulk, BulkResult, ItemFilter, ItemsPage } from "../service/work-service.ts";
+import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
+import { listedBytes } from "../service/job-pages.ts";
+import type { Bulk, BulkResult, JobFilter, JobsPage } from "../service/work-service.ts";
 import { rowIdOf, type Visited } from "../window/index.ts";
 import type { StoreHost } from "./store.ts";
 
@@ -39,14 +39,14 @@ const allSequences = "0.999999999999999";
 /** No statement tests as many rows. */
 const maxCountedRows = 2 ** 30;
 
-/** One page of items. Its `sequence` is the id of an item's row. */
+/** One page of jobs. Its `sequence` is the id of a job's row. */
 export async function listRows(
   host: StoreHost,
   table: Rows,
-  filter: ItemFilter,
+  filter: JobFilter,
   page: { limit: number; after: number; nowMs: () => number },
-): Promise<Result<ItemsPage>> {
-  const items: ItemInfo[] = [];
+): Promise<Result<JobsPage>> {
+  const jobs: JobInfo[] = [];
   const { limit } = page;
   let [after, bytes] = [page.after, 0];
   for (;;) {
@@ -61,16 +61,16 @@ export async function listRows(
         visited += sequences.length;
         const own = narrowed(host, filter, sequences);
         const listed = host.queue().list(own, { limit, after: 0 }, page.nowMs());
-        return { ok: true, value: listed.items };
+        return { ok: true, value: listed.jobs };
       });
       if (!result.ok) return result;
-      items.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.ticket) ?? 0 })));
+      jobs.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.ticket) ?? 0 })));
       bytes += result.value.reduce((sum, it) => sum + listedBytes(it), 0);
     }
     const more = visited < found.value.length;
-    items.sort((one, other) => one.sequence - other.sequence);
+    jobs.sort((one, other) => one.sequence - other.sequence);
     // An empty page has no cursor, and so would end the list.
-    if (items.length > 0 || !more) return { ok: true, value: { items, more } };
+    if (jobs.length > 0 || !more) return { ok: true, value: { jobs, more } };
     after = ids.at(-1) ?? after;
   }
 }
@@ -84,7 +84,7 @@ export async function bulkOfRows(
   const { action, filter, restart, limit = Infinity, cursor } = bulk;
   const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
   if (after === undefined) return refused(invalidCursor);
-  const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedItems);
+  const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedJobs);
   const found = await table.find(async (upkeep) => {
     // The slices must cover every page that has come before the seal.
     const sealed = batchToSeal(bulk);
@@ -94,9 +94,9 @@ export async function bulkOfRows(
   if (!found.ok) return found;
   const { ids, last, counts: rows } = found.value;
   const next = last === null ? undefined : `${String(last)}.${String(found.value.through)}`;
-  const slice = { counts: noItems(), skipped: 0, isFull: false, next };
+  const slice = { counts: noJobs(), skipped: 0, isFull: false, next };
   if (action === "count") {
-    for (const state of itemStates) slice.counts[state] = rows[state] ?? 0;
+    for (const state of jobStates) slice.counts[state] = rows[state] ?? 0;
     slice.counts.ready += rows.blocked ?? 0;
   }
   if (ids.length === 0) return { ok: true, value: slice };
@@ -104,7 +104,7 @@ export async function bulkOfRows(
     const own = narrowed(host, filter, sequences);
     const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
     if (!result.ok) return result;
-    for (const state of itemStates) slice.counts[state] += result.value.counts[state];
+    for (const state of jobStates) slice.counts[state] += result.value.counts[state];
     slice.skipped += result.value.skipped;
     slice.isFull ||= result.value.isFull;
     return { ok: true, value: slice };
@@ -123,9 +123,9 @@ function rowFilterOf({ action, filter }: Bulk): RowFilter {
 /** Limits a filter to the rows of a visit. The table has checked the secrets of its own tickets. */
 function narrowed(
   host: StoreHost,
-  filter: ItemFilter,
+  filter: JobFilter,
   sequences: NonNullable<Visited["sequences"]>,
-): ItemFilter {
+): JobFilter {
   const queue = host.queue();
-  return { ...filter, tickets: sequences.flatMap((it = 0) => queue.item(it)?.ticket ?? []) };
+  return { ...filter, tickets: sequences.flatMap((it = 0) => queue.job(it)?.ticket ?? []) };
 }

@@ -1,17 +1,17 @@
 /**
- * The store of a queue whose items are rows. It runs the statements of its `WindowPod`, inserts
+ * The store of a queue whose jobs are rows. It runs the statements of its `WindowPod`, inserts
  * adds and pages, and has the upkeep of the table while the pod is the primary.
  * ../window/window.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
-import type { DemandReport, ItemCounts } from "../../reports/demand-report.ts";
+import type { DemandReport, JobCounts } from "../../reports/demand-report.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { refused, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandSnapshot, QueueTally } from "../core/snapshot.ts";
 import { Tickets } from "../core/ticket.ts";
-import { kindLimits, noItems } from "../items/kinds.ts";
+import { kindLimits, noJobs } from "../jobs/kinds.ts";
 import {
   type Added,
   Adds,
@@ -23,12 +23,8 @@ import {
   Upkeep,
 } from "../postgres/index.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import {
-  validateBatchCall,
-  validateItem,
-  validateTimeUntilRunAt,
-} from "../queue/item-validation.ts";
-import type { AddOptions, Bulk, ItemFilter, LocalCaller } from "../service/work-service.ts";
+import { validateBatchCall, validateJob, validateTimeUntilRunAt } from "../queue/job-validation.ts";
+import type { AddOptions, Bulk, JobFilter, LocalCaller } from "../service/work-service.ts";
 import {
   maxWatches,
   rowIdOf,
@@ -43,7 +39,7 @@ import type { HostComponents } from "./host-components.ts";
 import { primaryAway } from "./queue-away.ts";
 import type { Action, Store, StoreHost } from "./store.ts";
 import { bulkOfRows, listRows, type Rows, type Visit } from "./table-calls.ts";
-import { itemStates } from "../core/item.ts";
+import { jobStates } from "../core/job.ts";
 
 type TableFields =
   | "counts"
@@ -58,14 +54,14 @@ type KindReport = NonNullable<DemandReport["kinds"]>[number];
 const noRow: Refusal = {
   code: "UNKNOWN_TICKET",
   detail:
-    "The database has no item with this ticket. Its transaction was not committed, or it has " +
+    "The database has no job with this ticket. Its transaction was not committed, or it has " +
     "ended and is no longer retained.",
 };
 
 export class TableStore implements Store, Rows {
   readonly pod: WindowPod;
   readonly isExternal = true;
-  readonly exposure = { unsavedItems: 0, isOnDisk: false };
+  readonly exposure = { unsavedJobs: 0, isOnDisk: false };
   readonly #components: HostComponents;
   readonly #parts: StoreHost;
   readonly #table: DemandTable;
@@ -73,7 +69,7 @@ export class TableStore implements Store, Rows {
   readonly #batches: BatchCalls;
   readonly #visits = new Map<number, (sequences: Visited["sequences"]) => void>();
   #lastVisit = 0;
-  #addedItems = 0;
+  #addedJobs = 0;
   #served: { readonly queue: DemandQueue; readonly upkeep: Upkeep } | undefined;
 
   constructor(components: HostComponents, parts: StoreHost) {
@@ -140,7 +136,7 @@ export class TableStore implements Store, Rows {
     const { contract, options: settings } = this.#parts.prepared();
     const problem =
       validateTimeUntilRunAt(options, this.#components.wallClock.nowEpochMs()) ??
-      validateItem(request, options, windowOptions(settings).queue, caller.origin) ??
+      validateJob(request, options, windowOptions(settings).queue, caller.origin) ??
       (caller.withoutOutcome === true ? undefined : this.#tooManyWatches());
     if (problem !== undefined) return refused(problem);
     const isKeyed = options.idempotencyKey !== undefined;
@@ -148,7 +144,7 @@ export class TableStore implements Store, Rows {
     const contractTag = contractTagOf(contract.work);
     const added = await this.#adds.add({ request, options, contractTag, digest }, caller.origin);
     if (!added.ok) return added;
-    this.#addedItems += 1;
+    this.#addedJobs += 1;
     this.upkeep?.changed();
     if (caller.withoutOutcome !== true) this.pod.watch(added.value.ticket, caller.waiter);
     this.#parts.later({ type: "added" });
@@ -165,7 +161,7 @@ export class TableStore implements Store, Rows {
     const result = await this.#batches.call(problem === undefined ? call : look, contractTag);
     if (!result.ok || page === undefined) return result;
     if (problem !== undefined) {
-      // A repeat gets the record, whatever has become of its items or of the limits.
+      // A repeat gets the record, whatever has become of its jobs or of the limits.
       const isNext = page.number === result.value.pages && !result.value.isSealed;
       return isNext ? refused(problem) : result;
     }
@@ -190,12 +186,12 @@ export class TableStore implements Store, Rows {
     return noRow;
   }
 
-  withItem<T>(ticket: string, act: Action<T>) {
+  withJob<T>(ticket: string, act: Action<T>) {
     const id = rowIdOf(ticket);
     return this.pod.queue === undefined || id === undefined ? act() : this.visit([id], act);
   }
 
-  withMergedItem<T>(ticket: string, act: Action<T>) {
+  withMergedJob<T>(ticket: string, act: Action<T>) {
     const id = rowIdOf(ticket);
     if (this.pod.queue === undefined || id === undefined) return act();
     return this.visit([id], async ([sequence = 0]) => {
@@ -205,7 +201,7 @@ export class TableStore implements Store, Rows {
       const merged = await this.find((upkeep) =>
         upkeep.find({ uniqueKey, state: "ready" }, { after: 0 }, 0),
       );
-      return merged.ok ? this.withItem(ticket, act) : merged;
+      return merged.ok ? this.withJob(ticket, act) : merged;
     });
   }
 
@@ -214,12 +210,12 @@ export class TableStore implements Store, Rows {
     if (id === undefined) return act();
     const before = await this.find((upkeep) => upkeep.rowBefore(id));
     if (!before.ok) return before;
-    // The queue can name the item that this one waits for only if it has that first.
-    const withOwn = () => this.withItem(ticket, act);
+    // The queue can name the job that this one waits for only if it has that first.
+    const withOwn = () => this.withJob(ticket, act);
     return before.value === undefined ? withOwn() : this.visit([before.value], withOwn);
   }
 
-  list(filter: ItemFilter, page: { limit: number; after: number }) {
+  list(filter: JobFilter, page: { limit: number; after: number }) {
     const nowMs = () => this.#components.clock.nowMs();
     return listRows(this.#parts, this, filter, { ...page, nowMs });
   }
@@ -299,7 +295,7 @@ export class TableStore implements Store, Rows {
     const kinds = labels === undefined ? [] : kindsOf(own.kinds ?? [], labels.kinds);
     const stalledBatches = own.paused ? [] : (labels?.stalledBatches ?? []);
     const retries = new Map(upkeep?.groupsOf("delayed").map(({ code, count }) => [code, count]));
-    const pendingItems = counts.ready + counts.delayed + counts.leased;
+    const pendingJobs = counts.ready + counts.delayed + counts.leased;
     const countedAtMs = Math.min(upkeep?.waiting?.atMs ?? NaN, upkeep?.ended?.atMs ?? NaN);
     const database = {
       problem: this.problem,
@@ -309,7 +305,7 @@ export class TableStore implements Store, Rows {
     };
     return {
       counts,
-      failing: queue?.paging.failing(pendingItems, retries, nowMs),
+      failing: queue?.paging.failing(pendingJobs, retries, nowMs),
       database,
       runnableSeconds: own.runnableSeconds ?? upkeep?.standstillSeconds,
       ...(kinds.length > 0 && { kinds }),
@@ -317,18 +313,18 @@ export class TableStore implements Store, Rows {
     };
   }
 
-  /** The same for a snapshot. Only the window knows how many items the limits allow. */
+  /** The same for a snapshot. Only the window knows how many jobs the limits allow. */
   snapshot(own: DemandSnapshot): DemandSnapshot {
     const report = this.report(own);
     const { ready, delayed, leased } = report.counts;
     const freeRows = this.#isLimited(own) ? 0 : (this.upkeep?.waiting?.counts.free ?? 0);
-    const runnable = Math.max(freeRows, own.counts.ready - own.blockedItems);
-    const added = this.#addedItems + this.#batches.addedItems;
+    const runnable = Math.max(freeRows, own.counts.ready - own.blockedJobs);
+    const added = this.#addedJobs + this.#batches.addedJobs;
     return {
       ...own,
       ...report,
-      pendingItems: ready + delayed + leased,
-      blockedItems: ready - runnable,
+      pendingJobs: ready + delayed + leased,
+      blockedJobs: ready - runnable,
       totals: { ...own.totals, added: own.totals.added + added },
     };
   }
@@ -376,18 +372,18 @@ export class TableStore implements Store, Rows {
     const { watches: value } = this.pod;
     if (value < maxWatches) return undefined;
     const detail =
-      `This pod already awaits the outcomes of ${String(value)} items of the Demand, and at most ` +
-      `${String(maxWatches)} are allowed. Add items without waiting for them, or try again later.`;
+      `This pod already awaits the outcomes of ${String(value)} jobs of the Demand, and at most ` +
+      `${String(maxWatches)} are allowed. Add jobs without waiting for them, or try again later.`;
     return { code: "TOO_MANY_WAITERS", detail, bound: maxWatches, value, retryAfterMs: 1_000 };
   }
 }
 
-function endedOf({ done, dead, cancelled, expired }: ItemCounts): RowCounts {
+function endedOf({ done, dead, cancelled, expired }: JobCounts): RowCounts {
   return { done, dead, cancelled, expired };
 }
 
-/** The items of the table, as of its last counts. The window's own numbers are newer. */
-function countsOf(own: ItemCounts, rows: RowCounts): ItemCounts {
+/** The jobs of the table, as of its last counts. The window's own numbers are newer. */
+function countsOf(own: JobCounts, rows: RowCounts): JobCounts {
   const { ready = 0, blocked = 0, delayed = 0 } = rows;
   const { done = 0, dead = 0, cancelled = 0, expired = 0 } = rows;
   const open = { ready: Math.max(ready + blocked, own.ready), leased: own.leased };
@@ -400,7 +396,7 @@ function countsOf(own: ItemCounts, rows: RowCounts): ItemCounts {
     expired,
   };
   // A table has no limit, but a report has 32 bits for each count.
-  for (const state of itemStates) counts[state] = Math.min(counts[state], 2 ** 32 - 1);
+  for (const state of jobStates) counts[state] = Math.min(counts[state], 2 ** 32 - 1);
   return counts;
 }
 
@@ -411,12 +407,12 @@ function kindsOf(own: readonly KindReport[], counted: LabelCounts["kinds"]): Kin
     const hasRoom = kind !== null && (kinds.has(kind) || kinds.size < kindLimits.counted);
     const name = hasRoom ? kind : kindLimits.rest;
     if (!kinds.has(name))
-      kinds.set(name, { name, counts: noItems(), doneItems: 0, failedAttempts: 0 });
+      kinds.set(name, { name, counts: noJobs(), doneJobs: 0, failedAttempts: 0 });
     return name;
   });
   return [...kinds.values()].map((kind) => {
-    const rows = { ...noItems(), blocked: 0 };
+    const rows = { ...noJobs(), blocked: 0 };
     for (const { state, count } of byName.get(kind.name) ?? []) rows[state] += count;
-    return { ...kind, counts: countsOf(kind.counts ?? noItems(), rows) };
+    return { ...kind, counts: countsOf(kind.counts ?? noJobs(), rows) };
   });
 }

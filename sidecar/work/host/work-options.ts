@@ -3,7 +3,7 @@
  * that a configuration is applied atomically.
  */
 import { capabilityOptions, type CapabilityOptions } from "../provider/capability-options.ts";
-import { demandOptions, type DemandOptions } from "../items/demand-options.ts";
+import { demandOptions, type DemandOptions } from "../jobs/demand-options.ts";
 import { NodeError } from "../../../runtime/node-error.ts";
 import { encodeSchedules } from "../../contract/encode-schedules.ts";
 import { ContractCache, type NodeContract } from "./contracts.ts";

@@ -2,7 +2,7 @@
  * Backpressure from a queue to its workers.
  *
  * Results and replies wait in memory until the disk or the backup has committed them, and results
- * also until the program has read them. A small item can have a large result, so the limits of the
+ * also until the program has read them. A small job can have a large result, so the limits of the
  * queue do not cover this. These bytes count in the node's receive budget, of which one queue gets
  * a quarter.
  *
@@ -15,7 +15,7 @@ import type { ByteHolder } from "../../../runtime/byte-budget.ts";
 import type { ChannelId } from "../../peers/channels.ts";
 import type { HostComponents } from "./host-components.ts";
 
-/** Smaller results and messages are limited by the number of items. */
+/** Smaller results and messages are limited by the number of jobs. */
 export const smallResultBytes = 4_096;
 
 const maxPauseMs = 1_000;

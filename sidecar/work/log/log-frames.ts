@@ -25,12 +25,12 @@ export interface LogEntry {
 /** Changes of one queue that are written atomically. */
 export interface Frame {
   readonly queue: string;
-  /** The frame is a snapshot: all other items of the queue are deleted. */
+  /** The frame is a snapshot: all other jobs of the queue are deleted. */
   readonly isSnapshot: boolean;
-  readonly items: readonly LogEntry[];
+  readonly jobs: readonly LogEntry[];
 }
 
-/** Raise it when an older release would misread a frame, an item or a replica's header. */
+/** Raise it when an older release would misread a frame, a job or a replica's header. */
 const formatVersion = 0;
 const headerBytes = 8;
 const entryHeaderBytes = 14;
@@ -39,10 +39,10 @@ const tombstone = 0xffff_ffff;
 /** @returns the offset of each entry from the start of the frame, and its size. */
 export function layoutOf({
   queue,
-  items,
-}: Pick<Frame, "queue" | "items">): { readonly offset: number; readonly bytes: number }[] {
+  jobs,
+}: Pick<Frame, "queue" | "jobs">): { readonly offset: number; readonly bytes: number }[] {
   let offset = headerBytes + 3 + Buffer.byteLength(queue);
-  return items.map(({ key, bytes }) => {
+  return jobs.map(({ key, bytes }) => {
     const location = {
       offset,
       bytes: entryHeaderBytes + Buffer.byteLength(key) + (bytes?.length ?? 0),
@@ -53,7 +53,7 @@ export function layoutOf({
 }
 
 export function encodeFrame(frame: Frame): Buffer {
-  const { queue, isSnapshot, items } = frame;
+  const { queue, isSnapshot, jobs } = frame;
   const layout = layoutOf(frame);
   const last = layout.at(-1);
   const end =
@@ -62,7 +62,7 @@ export function encodeFrame(frame: Frame): Buffer {
   buffer.writeUInt8(2 * formatVersion + Number(isSnapshot), headerBytes);
   buffer.writeUInt16LE(Buffer.byteLength(queue), headerBytes + 1);
   buffer.write(queue, headerBytes + 3);
-  for (const [index, { key, bytes, writtenAtMs }] of items.entries()) {
+  for (const [index, { key, bytes, writtenAtMs }] of jobs.entries()) {
     const offset = layout[index]?.offset ?? 0;
     buffer.writeUInt16LE(Buffer.byteLength(key), offset);
     buffer.writeUInt32LE(bytes?.length ?? tombstone, offset + 2);
@@ -108,13 +108,13 @@ function decodeBody(body: Buffer): Frame {
   if (version !== formatVersion) {
     throw new UnknownFormatError("the log with its queues", version, [formatVersion]);
   }
-  const itemsOffset = 3 + body.readUInt16LE(1);
-  const items: LogEntry[] = [];
-  for (let offset = itemsOffset; offset < body.length; ) {
+  const jobsOffset = 3 + body.readUInt16LE(1);
+  const jobs: LogEntry[] = [];
+  for (let offset = jobsOffset; offset < body.length; ) {
     const valueOffset = offset + entryHeaderBytes + body.readUInt16LE(offset);
     const length = body.readUInt32LE(offset + 2);
     const end = valueOffset + (length === tombstone ? 0 : length);
-    items.push({
+    jobs.push({
       key: body.toString("utf8", offset + entryHeaderBytes, valueOffset),
       bytes: length === tombstone ? undefined : body.subarray(valueOffset, end),
       writtenAtMs: body.readDoubleLE(offset + 6),
@@ -122,8 +122,8 @@ function decodeBody(body: Buffer): Frame {
     offset = end;
   }
   return {
-    queue: body.toString("utf8", 3, itemsOffset),
+    queue: body.toString("utf8", 3, jobsOffset),
     isSnapshot: body.readUInt8(0) % 2 === 1,
-    items,
+    jobs,
   };
 }

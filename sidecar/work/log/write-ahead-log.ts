@@ -2,16 +2,16 @@
  * The write-ahead log of the queues with `durability: Disk` or `dedicated.storage`. All Demands of
  * a node share one log.
  *
- * **The problem.** A queue lives in memory, and its acknowledged items must survive a crash of the
- * sidecar. Each item changes several times and is soon deleted, so writes must be cheap and the
+ * **The problem.** A queue lives in memory, and its acknowledged jobs must survive a crash of the
+ * sidecar. Each job changes several times and is soon deleted, so writes must be cheap and the
  * space must be reclaimed. The volume must never fill up, because that would end the pod.
  *
  * **Layout.** The log is a series of *segments*, the files `queues.00000001` and so on. Only the
  * *active* segment is appended to. It is *sealed* (synced and closed) when the log closes, or at
  * 16 MiB or an eighth of the capacity, whichever is less. Each process starts a new one. A segment
  * consists of checksummed *frames* (log-frames.ts), each with changes of one queue. An entry is the
- * complete new state of an item, or a tombstone. A *snapshot* frame first deletes all items of its
- * queue. The last entry of an item is *live*, and all earlier ones are garbage. An index in memory
+ * complete new state of a job, or a tombstone. A *snapshot* frame first deletes all jobs of its
+ * queue. The last entry of a job is *live*, and all earlier ones are garbage. An index in memory
  * has the location of each live entry.
  *
  * **Commit.** `write` resolves when the kernel has the frames, and the queue holds back its replies
@@ -25,7 +25,7 @@
  *
  * **Capacity.** The log may use its volume except for 64 MiB. An add reserves its size first, and
  * is refused if live entries would exceed a share of the capacity. The rest is for garbage and for
- * changes of existing items. A frame that deletes, and adds at most a header, is never refused.
+ * changes of existing jobs. A frame that deletes, and adds at most a header, is never refused.
  *
  * **Lengths.** A segment that was cut short, or whose last frames are damaged, looks as if a power
  * cut had torn it. So the file `queues.lengths` has one frame that says how much of each segment is
@@ -33,7 +33,7 @@
  * does without it.
  *
  * **Invariants.**
- * - Replaying all segments in order gives the last written state of each item.
+ * - Replaying all segments in order gives the last written state of each job.
  * - Segments are deleted oldest first, so a tombstone or snapshot outlives the entries that it
  *   deletes.
  * - A segment is synced before the next one starts, so a power cut leaves no gap in the log.
@@ -100,9 +100,9 @@ const segmentName = /^queues\.\d{8}$/;
 const lengthsName = "queues.lengths";
 
 interface Changes {
-  /** An item without bytes is deleted. */
-  readonly items: readonly Omit<LogEntry, "writtenAtMs">[];
-  /** The items are a snapshot: all other items of the queue are deleted. */
+  /** A job without bytes is deleted. */
+  readonly jobs: readonly Omit<LogEntry, "writtenAtMs">[];
+  /** The jobs are a snapshot: all other jobs of the queue are deleted. */
   readonly isSnapshot: boolean;
 }
 
@@ -118,7 +118,7 @@ interface ActiveSegment {
   readonly handle: LogFileHandle;
 }
 
-/** The location of an item's live entry. */
+/** The location of a job's live entry. */
 interface Location {
   readonly segment: Segment;
   readonly offset: number;
@@ -183,7 +183,7 @@ export class WriteAheadLog {
     return this.#isDamaged;
   }
 
-  /** Reserves space until `release`. @returns false if items would exceed this `share`. */
+  /** Reserves space until `release`. @returns false if jobs would exceed this `share`. */
   tryReserve(sizeBytes: number, share: number): boolean {
     const usedBytes = this.#liveBytes + this.#reservedBytes;
     if (usedBytes + sizeBytes > share * this.#capacityBytes) return false;
@@ -195,7 +195,7 @@ export class WriteAheadLog {
     this.#reservedBytes -= sizeBytes;
   }
 
-  /** The items of a queue, in any order. */
+  /** The jobs of a queue, in any order. */
   *list(queue: string): Iterable<LogEntry & { readonly bytes: Uint8Array }> {
     const locations = [...(this.#index.get(queue)?.values() ?? [])];
     for (const segment of new Set(locations.map((location) => location.segment))) {
@@ -210,24 +210,24 @@ export class WriteAheadLog {
   }
 
   /**
-   * Writes changed items, after those of earlier calls.
+   * Writes changed jobs, after those of earlier calls.
    * @throws Node's file system errors, or an error if the volume is full.
    */
-  async write(queue: string, { items, isSnapshot }: Changes, nowEpochMs: number): Promise<void> {
+  async write(queue: string, { jobs, isSnapshot }: Changes, nowEpochMs: number): Promise<void> {
     await this.#writeLock.run(async () => {
       let isFirst = true;
-      for (const group of splitIntoFrames(items)) {
+      for (const group of splitIntoFrames(jobs)) {
         const written = group.map(({ key, bytes }) => ({ key, bytes, writtenAtMs: nowEpochMs }));
-        await this.#writeFrame({ queue, isSnapshot: isSnapshot && isFirst, items: written });
+        await this.#writeFrame({ queue, isSnapshot: isSnapshot && isFirst, jobs: written });
         isFirst = false;
       }
     });
   }
 
   /** Like `write`, but all or nothing is written, and once it resolves it survives a power cut. */
-  async commit(queue: string, { items, isSnapshot }: Changes, nowEpochMs: number): Promise<void> {
-    const written = items.map(({ key, bytes }) => ({ key, bytes, writtenAtMs: nowEpochMs }));
-    await this.#writeLock.run(() => this.#writeFrame({ queue, isSnapshot, items: written }, true));
+  async commit(queue: string, { jobs, isSnapshot }: Changes, nowEpochMs: number): Promise<void> {
+    const written = jobs.map(({ key, bytes }) => ({ key, bytes, writtenAtMs: nowEpochMs }));
+    await this.#writeLock.run(() => this.#writeFrame({ queue, isSnapshot, jobs: written }, true));
   }
 
   /** Resolves when everything is synced, including the writes that are still pending. */
@@ -265,7 +265,7 @@ export class WriteAheadLog {
   #checkLengths(): void {
     const [frame] = decodeFrames(this.#fs.readFileSync(join(this.#folder, lengthsName)));
     const found = new Map(this.#segments.map(({ path, bytes }) => [basename(path), bytes]));
-    for (const { key: name, bytes = [] } of frame?.items ?? []) {
+    for (const { key: name, bytes = [] } of frame?.jobs ?? []) {
       const lostBytes = Number(Buffer.from(bytes).toString()) - (found.get(name) ?? 0);
       if (lostBytes <= 0) continue;
       this.#isDamaged = true;
@@ -278,13 +278,13 @@ export class WriteAheadLog {
   async #saveLengths(flush: boolean): Promise<void> {
     const path = join(this.#folder, lengthsName);
     await this.#lengthsLock.run(async () => {
-      const items = [...this.#lostSegments, ...this.#segments].map((it) => ({
+      const jobs = [...this.#lostSegments, ...this.#segments].map((it) => ({
         key: basename(it.path),
         bytes: Buffer.from(String(it.syncedBytes)),
         writtenAtMs: 0,
       }));
-      if (items.length === 0) return;
-      const bytes = encodeFrame({ queue: "", isSnapshot: true, items });
+      if (jobs.length === 0) return;
+      const bytes = encodeFrame({ queue: "", isSnapshot: true, jobs });
       // Compaction must work on a full volume.
       await this.#fs
         .writeFile(path, bytes, { flush })
@@ -306,8 +306,8 @@ export class WriteAheadLog {
 
   async #writeFrame(frame: Frame, isSynced = false): Promise<void> {
     const bytes = encodeFrame(frame);
-    const deletes = frame.items.some((item) => item.bytes === undefined);
-    const dataBytes = frame.items.reduce((sum, item) => sum + (item.bytes?.length ?? 0), 0);
+    const deletes = frame.jobs.some((job) => job.bytes === undefined);
+    const dataBytes = frame.jobs.reduce((sum, job) => sum + (job.bytes?.length ?? 0), 0);
     const addsData = dataBytes > (deletes ? maxHeaderBytes : 0);
     const isFull = (): boolean => addsData && this.#totalBytes + bytes.length > this.#capacityBytes;
     if (isFull()) await this.#compaction;
@@ -399,7 +399,7 @@ export class WriteAheadLog {
   }
 
   #updateIndex(
-    { queue, isSnapshot, items }: Frame,
+    { queue, isSnapshot, jobs }: Frame,
     { segment, offset }: Pick<Location, "segment" | "offset">,
   ): void {
     const entries = this.#index.get(queue) ?? new Map<string, Location>();
@@ -408,8 +408,8 @@ export class WriteAheadLog {
       for (const { bytes } of entries.values()) this.#liveBytes -= bytes;
       entries.clear();
     }
-    for (const [index, location] of layoutOf({ queue, items }).entries()) {
-      const { key = "", bytes } = items[index] ?? {};
+    for (const [index, location] of layoutOf({ queue, jobs }).entries()) {
+      const { key = "", bytes } = jobs[index] ?? {};
       this.#liveBytes -= entries.get(key)?.bytes ?? 0;
       if (bytes === undefined) {
         entries.delete(key);
@@ -424,7 +424,7 @@ export class WriteAheadLog {
   #liveEntries(segment: Segment, frame: DecodedFrame): readonly LogEntry[] {
     const locations = layoutOf(frame);
     const entries = this.#index.get(frame.queue);
-    return frame.items.filter(({ key }, index) => {
+    return frame.jobs.filter(({ key }, index) => {
       const location = entries?.get(key);
       return (
         location?.segment === segment &&
@@ -469,8 +469,8 @@ export class WriteAheadLog {
     for (const frame of decodeFrames(await this.#fs.readFile(oldest.path))) {
       readBytes += frame.end - frame.start;
       await this.#appendLock.run(async () => {
-        const items = this.#liveEntries(oldest, frame);
-        if (items.length > 0) await this.#append({ queue: frame.queue, isSnapshot: false, items });
+        const jobs = this.#liveEntries(oldest, frame);
+        if (jobs.length > 0) await this.#append({ queue: frame.queue, isSnapshot: false, jobs });
       });
     }
     await this.#appendLock.run(() => syncSegment(this.#active));
@@ -513,7 +513,7 @@ async function syncSegment(active: ActiveSegment | undefined): Promise<void> {
 
 /**
  * Reads the log in a folder without changing it.
- * @returns the items of each wanted queue, by key.
+ * @returns the jobs of each wanted queue, by key.
  * @throws Node's file system errors.
  */
 export function readQueues(
@@ -523,11 +523,11 @@ export function readQueues(
   const queues = new Map<string, Map<string, Uint8Array>>();
   const names = readdirSync(folder).filter((name) => segmentName.test(name));
   for (const name of names.sort()) {
-    for (const { queue, isSnapshot, items } of decodeFrames(readFileSync(join(folder, name)))) {
+    for (const { queue, isSnapshot, jobs } of decodeFrames(readFileSync(join(folder, name)))) {
       if (!isWanted(queue)) continue;
       const stored = (isSnapshot ? undefined : queues.get(queue)) ?? new Map<string, Uint8Array>();
       queues.set(queue, stored);
-      for (const { key, bytes } of items) {
+      for (const { key, bytes } of jobs) {
         if (bytes === undefined) stored.delete(key);
         else stored.set(key, bytes);
       }
@@ -571,15 +571,15 @@ class Mutex {
 }
 
 /** Splits changes into the contents of frames. It yields at least one, which may be empty. */
-function* splitIntoFrames(items: Changes["items"]): Iterable<Changes["items"]> {
+function* splitIntoFrames(jobs: Changes["jobs"]): Iterable<Changes["jobs"]> {
   let [first, sizeBytes] = [0, 0];
-  for (const [index, { bytes }] of items.entries()) {
+  for (const [index, { bytes }] of jobs.entries()) {
     sizeBytes += bytes?.length ?? 0;
     if (sizeBytes < frameBytes) continue;
-    yield items.slice(first, index + 1);
+    yield jobs.slice(first, index + 1);
     [first, sizeBytes] = [index + 1, 0];
   }
-  if (first < items.length || items.length === 0) yield items.slice(first);
+  if (first < jobs.length || jobs.length === 0) yield jobs.slice(first);
 }
 
 /** Opens the log only when the first queue needs it. */

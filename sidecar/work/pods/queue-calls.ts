@@ -2,8 +2,8 @@
  * The router of calls (../service/calls.ts). It runs each one here, or sends it to its home on a
  * channel (queue-responder.ts).
  *
- * A ticket has one home, and only that can say that the item is unknown or lost. `QUEUE_LOST` makes
- * a program add its item again, so any doubt gives `QUEUE_AWAY` instead.
+ * A ticket has one home, and only that can say that the job is unknown or lost. `QUEUE_LOST` makes
+ * a program add its job again, so any doubt gives `QUEUE_AWAY` instead.
  *
  * **Replicated.** The home is the primary. Its own calls take the channel too, so every pod gives
  * the same responses. While no primary responds, a call is repeated for about the time of a
@@ -19,7 +19,7 @@ import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
 import type { DemandHost } from "../host/demand-host.ts";
 import type { Demands } from "../host/demands.ts";
-import { validateBatchCall } from "../queue/item-validation.ts";
+import { validateBatchCall } from "../queue/job-validation.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { readBulk, readQuery } from "../wire/call-messages.ts";
 import { parseTicket } from "../core/ticket.ts";
@@ -112,14 +112,14 @@ export class QueueCalls {
     const untilMs = clock.nowMs() + waitMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.nowMs());
     for (;;) {
-      // The outcome of this pod's own add comes anyway, but without the item's attempts.
+      // The outcome of this pod's own add comes anyway, but without the job's attempts.
       const ended = await this.#local.waitForAdded(ticket, remainingMs(), signal);
       const isOver = remainingMs() === 0 || signal?.aborted === true || this.#local.isClosed;
       const lookMs = isOver || ended !== undefined ? 0 : Math.min(remainingMs(), maxWaitMs);
       const sentAtMs = clock.nowMs();
       const found = await this.#attempt(demand, { ...call, waitMs: Math.ceil(lookMs) });
-      if (found.ok && found.case === "item" && found.value.outcome !== undefined) return found;
-      if (ended !== undefined) return { ok: true, case: "item", value: ended };
+      if (found.ok && found.case === "job" && found.value.outcome !== undefined) return found;
+      if (ended !== undefined) return { ok: true, case: "job", value: ended };
       if (isOver || (found.ok ? remainingMs() === 0 : !isAway(found))) return found;
       // A faulty pod may respond at once, whatever wait was requested.
       if (!found.ok || clock.nowMs() < sentAtMs + retryDelayMs) await this.#pause();

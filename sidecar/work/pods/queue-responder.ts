@@ -62,7 +62,7 @@ export class QueueResponder implements ChannelHandler {
     if (kind.case === undefined) return notHere;
     const call: Call = {
       ...kind,
-      // A pod of one Demand must not access the items of other Demands.
+      // A pod of one Demand must not access the jobs of other Demands.
       demand: this.#demand,
       waitMs: Math.min(message.waitMs, maxWaitMs),
       signal: this.#closed.signal,
@@ -85,7 +85,7 @@ export class QueueResponder implements ChannelHandler {
 
   #errorResponse(error: unknown): QueueResponse {
     this.#components.logger.error({ err: error }, "a call of another pod failed");
-    const detail = "The pod with the item had an error. The log of its sidecar says why.";
+    const detail = "The pod with the job had an error. The log of its sidecar says why.";
     return { case: "refused", value: { code: "INTERNAL", detail } };
   }
 
@@ -107,9 +107,9 @@ export class QueueResponder implements ChannelHandler {
 }
 
 function payloadBytesOf(response: QueueResponse): number {
-  const listed = response.case === "page" ? (response.value.items ?? []) : [];
-  const items = response.case === "item" ? [response.value] : listed;
-  return items.reduce((sum, { request, outcome }) => {
+  const listed = response.case === "page" ? (response.value.jobs ?? []) : [];
+  const jobs = response.case === "job" ? [response.value] : listed;
+  return jobs.reduce((sum, { request, outcome }) => {
     const kind = outcome?.kind;
     return sum + (request?.length ?? 0) + (kind?.case === "result" ? kind.value.length : 0);
   }, 0);

@@ -1,11 +1,11 @@
 /**
  * Inserts the adds of a sidecar's programs, in order and in batches. Each row has a receipt
- * (../items/receipts.ts), so a batch whose outcome is unknown is simply sent again.
+ * (../jobs/receipts.ts), so a batch whose outcome is unknown is simply sent again.
  */
 import { randomBytes } from "node:crypto";
 import type { Timers } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
-import { type ItemState, itemStates } from "../core/item.ts";
+import { type JobState, jobStates } from "../core/job.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { StatementSize } from "../window/index.ts";
 import type { Inserted, RowAdd } from "./add-statement.ts";
@@ -24,7 +24,7 @@ const retryMs = 250;
 /** Adds wait this long for an open transaction that has one of their keys. */
 const lockWaitMs = 1_000;
 
-export type Added = WorkResult<{ readonly ticket: string; readonly state: ItemState }>;
+export type Added = WorkResult<{ readonly ticket: string; readonly state: JobState }>;
 
 interface PendingAdd extends RowAdd {
   readonly receipt: string;
@@ -164,7 +164,7 @@ export class Adds {
       return refused(away(add, "An open transaction has the same key, or has locked the table."));
     }
     const { ticket } = this.#table.tickets.nameOf(id, secret);
-    return { ok: true, value: { ticket, state: itemStates.find((it) => it === state) ?? "ready" } };
+    return { ok: true, value: { ticket, state: jobStates.find((it) => it === state) ?? "ready" } };
   }
 
   #end(add: PendingAdd, added: Added): void {
@@ -175,9 +175,9 @@ export class Adds {
 
 function away({ mayExist }: PendingAdd, cause: string): WorkRefusal {
   if (!mayExist) {
-    return { code: "QUEUE_AWAY", detail: `The item was not added. ${cause}`, retryAfterMs: 1_000 };
+    return { code: "QUEUE_AWAY", detail: `The job was not added. ${cause}`, retryAfterMs: 1_000 };
   }
-  const detail = `The item may exist. Repeat the add with an idempotency key. ${cause}`;
+  const detail = `The job may exist. Repeat the add with an idempotency key. ${cause}`;
   return { code: "QUEUE_AWAY", detail };
 }
 

@@ -4,9 +4,9 @@ import type { Clock } from "../../../runtime/pure/ports.ts";
 import { parseBatchId } from "../core/batch-id.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { parseTicket } from "../core/ticket.ts";
-import { unknownBatch } from "../items/batches.ts";
+import { unknownBatch } from "../jobs/batches.ts";
 import { ancestorKeyRefusal, batchTooLarge } from "../queue/batch-calls.ts";
-import { optionsOfAdd, pageBytes } from "../queue/item-validation.ts";
+import { optionsOfAdd, pageBytes } from "../queue/job-validation.ts";
 import { rowIdOf } from "../window/index.ts";
 import { addArguments } from "./add-statement.ts";
 import type { DemandTable } from "./demand-table.ts";
@@ -27,8 +27,8 @@ type Called = Partial<Batch> & {
 
 /** The calls share the connection of the adds. They take it one at a time, so adds pass them. */
 export class BatchCalls {
-  /** The items of the pages that this pod has added. */
-  addedItems = 0;
+  /** The jobs of the pages that this pod has added. */
+  addedJobs = 0;
   readonly #table: DemandTable;
   readonly #clock: Clock;
   readonly #pending = { calls: 0, bytes: 0 };
@@ -41,7 +41,7 @@ export class BatchCalls {
 
   /** The caller has validated the call. */
   async call(call: BatchCall, contractTag: number): Promise<WorkResult<Batch>> {
-    const [pending, sizeBytes] = [this.#pending, pageBytes(call.page?.items ?? [])];
+    const [pending, sizeBytes] = [this.#pending, pageBytes(call.page?.jobs ?? [])];
     if (pending.calls >= pendingLimits.calls || pending.bytes + sizeBytes > pendingLimits.bytes) {
       return refused(tooMany(pending.calls));
     }
@@ -68,7 +68,7 @@ export class BatchCalls {
       const { ancestorKey, isTooLarge, inserted = 0, cursor, ...batch } = row?.value ?? {};
       if (ancestorKey !== undefined) return refused(ancestorKeyRefusal(ancestorKey));
       if (isTooLarge) return refused(batchTooLarge);
-      this.addedItems += inserted;
+      this.addedJobs += inserted;
       const decoded = cursor && Buffer.from(cursor, "base64").toString();
       return { ok: true, value: { ...unknownBatch, ...batch, cursor: decoded } };
     } catch (error) {
@@ -80,10 +80,10 @@ export class BatchCalls {
   }
 
   #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): unknown[] {
-    const { number, next, items = [] } = page ?? {};
+    const { number, next, jobs = [] } = page ?? {};
     const { parentTicket = "" } = parseBatchId(id) ?? {};
     const isOwnParent = parseTicket(parentTicket)?.demand === this.#table.name;
-    const adds = items.map((it) => ({
+    const adds = jobs.map((it) => ({
       request: it.request,
       options: optionsOfAdd(it),
       contractTag,

@@ -1,6 +1,6 @@
 /** The results of the counts in sql/upkeep.sql. */
 import type { DemandReport } from "../../reports/demand-report.ts";
-import type { ItemState } from "../core/item.ts";
+import type { JobState } from "../core/job.ts";
 
 /** `free` counts the ready rows whose key was not blocked. */
 export type WaitingCounts = Readonly<Record<"ready" | "free" | "blocked" | "delayed", number>>;
@@ -24,7 +24,7 @@ export interface Counted<Counts> {
   readonly tookMs: number;
 }
 
-type CountedState = ItemState | "blocked";
+type CountedState = JobState | "blocked";
 
 /** The rows in each state. A state without rows may be absent. */
 export type RowCounts = Readonly<Partial<Record<CountedState, number>>>;

@@ -1,5 +1,5 @@
 /** The rows of one Demand: its registration, and the statements of its window. */
-import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
@@ -132,10 +132,10 @@ export class DemandTable {
       this.database.rows.query("select spillway.resign($1, $2)", [id, term]),
     start: async ({ term, spareRows, outcomes }, { id }) => {
       const started = await this.#value<Started>("start", [id, term, spareRows]);
-      const rows = await this.#rows("start_rows", [id, outcomes.maxItems, outcomes.maxBytes]);
+      const rows = await this.#rows("start_rows", [id, outcomes.maxJobs, outcomes.maxBytes]);
       const states = (started?.states ?? []).map(({ record, ...state }) => ({
         ...state,
-        record: itemCodec.decode(Buffer.from(record, "base64")),
+        record: jobCodec.decode(Buffer.from(record, "base64")),
       }));
       const read = await this.#withKeyRows(id, rows, { adds: 0, bytes: Number.MAX_SAFE_INTEGER });
       return { ...read, states, spareRows: this.#namesOf(started?.spareRows) };
@@ -192,7 +192,7 @@ export class DemandTable {
     const { load } = this.database.shared;
     let rows = await load.call([...values, false], { share: maxBytes / sharedLoadBytes });
     const first = rows.find(({ state, is_of_key }) => state === "ready" && !is_of_key);
-    if (first?.has_item === false) rows = await load.call([...values, true], { share: 1 });
+    if (first?.has_job === false) rows = await load.call([...values, true], { share: 1 });
     return this.#rowsOf(rows);
   }
 
@@ -210,11 +210,11 @@ export class DemandTable {
     return rows.map((it) => rowOf(it, this.tickets, this.#components.readRequest));
   }
 
-  /** Only the primary changes the items of a key, so a second transaction finds the same ones. */
+  /** Only the primary changes the jobs of a key, so a second transaction finds the same ones. */
   async #withKeyRows(demand: number, rows: Row[], most: { adds: number; bytes: number }) {
     const ids = rows.filter(({ uniqueKey }) => uniqueKey !== undefined).map(({ id }) => id);
     if (ids.length === 0) return { rows, keyRows: [] };
-    const usedBytes = rows.reduce((sum, { item }) => sum + (item?.record.request.length ?? 0), 0);
+    const usedBytes = rows.reduce((sum, { job }) => sum + (job?.record.request.length ?? 0), 0);
     const values = [demand, ids, most.adds, most.bytes - usedBytes];
     return { rows, keyRows: await this.#rows("key_rows", values) };
   }

@@ -1,8 +1,8 @@
 /** Converts between the columns of sql/window.sql and the rows and changes of a window. */
-import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
-import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { type AddOptions, defaultPriority, optionsMessage } from "../core/add-options.ts";
-import { blankRecord } from "../items/state-records.ts";
+import { blankRecord } from "../jobs/state-records.ts";
 import {
   type Row,
   type RowChange,
@@ -20,7 +20,7 @@ export interface Columns {
   readonly priority: number;
   readonly fairness_key: string;
   readonly ready_us: number;
-  readonly has_item: boolean;
+  readonly has_job: boolean;
   readonly is_of_key: boolean;
   readonly unique_key: string | null;
   readonly keeps_existing: boolean | null;
@@ -44,7 +44,7 @@ export interface Columns {
 }
 
 export const columnNames =
-  "id, secret, state, priority, fairness_key, ready_us, has_item, age_ms, ready_in_ms, due_in_ms, " +
+  "id, secret, state, priority, fairness_key, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
   "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, " +
   "kind, batch, options, request, record, is_of_key, unique_key, keeps_existing, " +
   "merged_into, running_id, added_ms_ago";
@@ -85,7 +85,7 @@ export function rowOf(columns: Columns, tickets: RowTickets, readRequest: Reques
   const { id, ticket } = tickets.nameOf(columns.id, columns.secret);
   const uniqueKey = columns.is_of_key ? `${columns.kind ?? ""} ${columns.unique_key}` : undefined;
   const mergedInto = columns.merged_into ?? undefined;
-  if (!columns.has_item) return { id, ticket, state, priority, key, fromUs, uniqueKey, mergedInto };
+  if (!columns.has_job) return { id, ticket, state, priority, key, fromUs, uniqueKey, mergedInto };
   const record = recordOf(columns);
   record.ticket = ticket;
   let problem: string | undefined;
@@ -97,16 +97,16 @@ export function rowOf(columns: Columns, tickets: RowTickets, readRequest: Reques
     // A small buffer is a slice of Node's pool, and would keep all the garbage around it alive.
     if (record.request.length < Buffer.poolSize) record.request = new Uint8Array(record.request);
   }
-  const item = { record, ageMs: columns.age_ms, sequence: columns.sequence ?? 0, problem };
-  const row = { id, ticket, state, priority, key, fromUs, uniqueKey, item };
+  const job = { record, ageMs: columns.age_ms, sequence: columns.sequence ?? 0, problem };
+  const row = { id, ticket, state, priority, key, fromUs, uniqueKey, job };
   if (state !== "unmerged") return row;
   const keepsExisting = columns.keeps_existing === true;
   return { ...row, keepsExisting, runningId: columns.running_id ?? undefined };
 }
 
 /** The columns have the last word on the times, because surveys act on them. */
-function recordOf(columns: Columns): ItemRecord {
-  const record = columns.record === null ? newRecord(columns) : itemCodec.decode(columns.record);
+function recordOf(columns: Columns): JobRecord {
+  const record = columns.record === null ? newRecord(columns) : jobCodec.decode(columns.record);
   record.readyInMs = columns.due_in_ms ?? 0;
   record.deadlineInMs = columns.deadline_in_ms ?? undefined;
   // These count within one queue, which is another at each load.
@@ -122,7 +122,7 @@ function recordOf(columns: Columns): ItemRecord {
   return record;
 }
 
-function newRecord(columns: Columns): ItemRecord {
+function newRecord(columns: Columns): JobRecord {
   const record = blankRecord("", "ready");
   record.run = 1;
   record.readyMsAgo = -columns.ready_in_ms;
@@ -190,15 +190,15 @@ function moveOf({ record, isRedriven, goesBack, isUnserved }: RowChange): string
   return goesBack ? "back" : undefined;
 }
 
-function failedMsAgo({ errors }: ItemRecord): number | undefined {
+function failedMsAgo({ errors }: JobRecord): number | undefined {
   const last = errors.at(-1);
   return last && last.startedMsAgo - last.durationMs;
 }
 
-/** The record of an item in a final state has the start of its request, and the row has none. */
-function encodeRecord(record: ItemRecord): Uint8Array {
+/** The record of a job in a final state has the start of its request, and the row has none. */
+function encodeRecord(record: JobRecord): Uint8Array {
   const hasExcerpt = record.outcome !== undefined && record.state !== "dead";
-  return itemCodec.encode({
+  return jobCodec.encode({
     ...record,
     ticket: "",
     request: hasExcerpt ? record.request : noBytes,
@@ -223,8 +223,8 @@ function rareChanges({ rows, states, merges }: Statement<"write">): string | und
     merges,
     states: states.map(({ sequence, record }) => ({
       sequence,
-      item: record && rowIdOf(record.receiptFor),
-      record: record && base64(itemCodec.encode(record)),
+      job: record && rowIdOf(record.receiptFor),
+      record: record && base64(jobCodec.encode(record)),
     })),
   });
 }

@@ -65,7 +65,7 @@ export function schemaSql(options: SchemaOptions): string {
 export function dropSql(demand: string, owner?: string): string {
   const name = literal(demand);
   return block(owner, [
-    `delete from spillway.items where demand = (select id from spillway.demands where name = ${name});\n`,
+    `delete from spillway.jobs where demand = (select id from spillway.demands where name = ${name});\n`,
     `delete from spillway.demands where name = ${name};\n`,
   ]);
 }

@@ -4,12 +4,12 @@
  */
 import type { Timers } from "../../../runtime/index.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
-import { type ItemState, itemStates } from "../core/item.ts";
-import { batchRetentionMs, stalledLimits } from "../items/batches.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
-import type { FailureGroup } from "../items/failure-counts.ts";
-import { kindLimits } from "../items/kinds.ts";
-import type { ItemFilter } from "../items/item-filter.ts";
+import { type JobState, jobStates } from "../core/job.ts";
+import { batchRetentionMs, stalledLimits } from "../jobs/batches.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+import type { FailureGroup } from "../jobs/failure-counts.ts";
+import { kindLimits } from "../jobs/kinds.ts";
+import type { JobFilter } from "../jobs/job-filter.ts";
 import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
 import type { Counted, EndedCounts, LabelCounts, RowCounts, WaitingCounts } from "./counts.ts";
 import type { DemandTable } from "./demand-table.ts";
@@ -34,9 +34,9 @@ const maxMergeMs = 8_000;
 /** A survey that takes this long is reported for a minute. */
 const slowSurvey = { tookMs: 1_000, shownMs: 60_000 } as const;
 
-export interface RowFilter extends ItemFilter {
+export interface RowFilter extends JobFilter {
   /** The states that count if there is no `state`. @default all */
-  readonly states?: readonly ItemState[] | undefined;
+  readonly states?: readonly JobState[] | undefined;
   /** Any key. */
   readonly key?: string | undefined;
   /** Only rows whose last delay was that of a retry. */
@@ -149,7 +149,7 @@ export class Upkeep {
     if (tookMs < slowSurvey.tookMs || this.slowness !== undefined) return;
     const atMs = this.#components.clock.nowMs();
     const seconds = (ms: number): string => `${String(Math.round(ms / 1_000))} s`;
-    const took = `Looking for new rows took ${seconds(tookMs)}, so new items start late.`;
+    const took = `Looking for new rows took ${seconds(tookMs)}, so new jobs start late.`;
     this.#slowSurvey = {
       sentence: `${took} Check the database's load and its oldest transaction.`,
       atMs,
@@ -160,7 +160,7 @@ export class Upkeep {
     this.#slowSurvey = { sentence: `${took} ${cause}`, atMs };
   }
 
-  /** The codes with the most dead items, or with the most that wait for a retry. */
+  /** The codes with the most dead jobs, or with the most that wait for a retry. */
   groupsOf(state: "dead" | "delayed"): FailureGroup[] {
     const { counts, atMs = 0 } = this.ended ?? {};
     const failures = (counts?.failures ?? []).filter((it) => it.state === state);
@@ -182,7 +182,7 @@ export class Upkeep {
 
   /** Finds up to `limit` rows with one statement, which tests a limited number of rows. */
   async find(filter: RowFilter, range: RowRange, limit: number): Promise<FoundRows> {
-    const { state, states = itemStates, ...fields } = filter;
+    const { state, states = jobStates, ...fields } = filter;
     const wanted = (state === undefined ? states : [state])
       // A done row has no code, and without those an index may find the rest.
       .filter((it) => it !== "done" || filter.code === undefined)

@@ -72,7 +72,7 @@ export function abandonChannel(state: CapabilityState, channel: PoolChannel, rea
 }
 
 /**
- * Removes a closed channel. Parked items are dropped: Started was never sent for them, so the
+ * Removes a closed channel. Parked jobs are dropped: Started was never sent for them, so the
  * demand counts no attempt.
  */
 export function dropChannel(state: CapabilityState, channel: PoolChannel): void {

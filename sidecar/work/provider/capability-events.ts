@@ -12,7 +12,7 @@ import type { TermId } from "../../terms/queue-term.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
 import type { CapabilityOptions } from "./capability-options.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import type { ApplicationErrorInfo, ItemState } from "../core/item.ts";
+import type { ApplicationErrorInfo, JobState } from "../core/job.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 
 /** A demand on the capability's route, as it was announced. */
@@ -34,20 +34,20 @@ export interface Candidate {
   readonly term?: TermId;
 }
 
-/** An item as the application receives it. */
-export interface PulledItem {
+/** A job as the application receives it. */
+export interface PulledJob {
   readonly ticket: string;
   /** The opaque lease token, which settlements and heartbeats refer to. */
   readonly lease: string;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  /** If this attempt fails, the item is dead. Absent if it would be retried. */
+  /** If this attempt fails, the job is dead. Absent if it would be retried. */
   readonly isLastAttempt?: true;
   readonly request: Uint8Array;
-  /** The time that remained until the item's deadline when it arrived. */
+  /** The time that remained until the job's deadline when it arrived. */
   readonly deadlineMs?: number;
   readonly traceparent?: string;
-  /** How often the item has held its fairness key. Absent if it never has. */
+  /** How often the job has held its fairness key. Absent if it never has. */
   readonly holds?: number;
   /** The time of its schedule, or its `runAt`. A whole number. */
   readonly scheduledEpochMs?: number;
@@ -56,7 +56,7 @@ export interface PulledItem {
   readonly batch?: string;
   /** The last one that was saved. It is never empty. */
   readonly checkpoint?: Uint8Array;
-  /** How often a redrive has started the item again. Absent if none has. */
+  /** How often a redrive has started the job again. Absent if none has. */
   readonly generation?: number;
   /** Each redrive begins a new run. Absent in the first. */
   readonly run?: number;
@@ -74,14 +74,14 @@ export type Settlement =
       readonly kind: "fail";
       readonly error: ApplicationErrorInfo;
       readonly delayMs?: number;
-      /** Stops the grants of the item's fairness key for this long, and counts no attempt. */
+      /** Stops the grants of the job's fairness key for this long, and counts no attempt. */
       readonly holdKeyMs?: number;
     }
   | { readonly kind: "reject"; readonly error: ApplicationErrorInfo }
   | {
       readonly kind: "release";
       readonly reason: string;
-      /** Delays the item, so that other items are granted first. @default 0 */
+      /** Delays the job, so that other jobs are granted first. @default 0 */
       readonly delayMs?: number;
       readonly cause?: ReleaseCause;
     }
@@ -113,8 +113,8 @@ export type CapabilityInput =
   /** A new moving average of the round-trip time to a node. */
   | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
   /**
-   * The application asks for up to `max` items (1 … 1,000), and waits up to `waitMs` (0 … 300 s)
-   * for the first. The reply is `pulled`, possibly with no items, or `refused`.
+   * The application asks for up to `max` jobs (1 … 1,000), and waits up to `waitMs` (0 … 300 s)
+   * for the first. The reply is `pulled`, possibly with no jobs, or `refused`.
    */
   | {
       readonly type: "pull";
@@ -149,7 +149,7 @@ export type CapabilityInput =
   /** The presence stream has closed. Its running leases fail, and its waiting pulls end. */
   | { readonly type: "presenceClosed"; readonly presence: string }
   /**
-   * Why the application cannot accept items, or undefined if it can again. This is forwarded to the
+   * Why the application cannot accept jobs, or undefined if it can again. This is forwarded to the
    * demands for their explanations. It affects no decision, because such an application does not
    * pull.
    */
@@ -161,19 +161,19 @@ export type CapabilityInput =
       readonly options: CapabilityOptions;
     }
   /**
-   * Stops or resumes taking new items. Leases and channels are not affected. Once the snapshot
+   * Stops or resumes taking new jobs. Leases and channels are not affected. Once the snapshot
    * shows no credit and nothing running or unsettled, no delivery is in flight either.
    */
   | { readonly type: "quiesce"; readonly quiesced: boolean }
   /**
    * `spillway up --watch` is about to end the application (true), or has ended it (false). In
    * between the pool is quiesced, and a failure becomes a release, because the signal may be its
-   * cause. Items that still run at the end are released too. So a restart uses no attempt.
+   * cause. Jobs that still run at the end are released too. So a restart uses no attempt.
    */
   | { readonly type: "restart"; readonly isRestarting: boolean }
-  /** Stops taking new items. `drained` follows when no lease is held. */
+  /** Stops taking new jobs. `drained` follows when no lease is held. */
   | { readonly type: "drain" }
-  /** The grace period is over. Releases the items that still run, which uses no attempt. */
+  /** The grace period is over. Releases the jobs that still run, which uses no attempt. */
   | { readonly type: "releaseRunning"; readonly reason: string }
   /** Releases the remaining leases with this reason and leaves all demands. */
   | { readonly type: "close"; readonly reason: string };
@@ -183,9 +183,9 @@ export type LeaseEndReason = "CANCELLED" | "LEASE_LOST" | "QUEUE_LOST" | "DRAINI
 
 /** The reply to a call. */
 export type CapabilityReply =
-  | { readonly kind: "pulled"; readonly items: readonly PulledItem[] }
-  /** `state` is the item's new state. `cancelled` tells the worker to stop working on it. */
-  | { readonly kind: "settled"; readonly state: ItemState; readonly cancelled: boolean }
+  | { readonly kind: "pulled"; readonly jobs: readonly PulledJob[] }
+  /** `state` is the job's new state. `cancelled` tells the worker to stop working on it. */
+  | { readonly kind: "settled"; readonly state: JobState; readonly cancelled: boolean }
   | { readonly kind: "refused"; readonly refusal: WorkRefusal };
 
 /** An effect of a CapabilityPool. The host must execute effects in the order given. */
@@ -207,7 +207,7 @@ export type CapabilityEffect =
   | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: CapabilityReply }
   /**
-   * The application should stop working on the item (`ctx.signal`). The slot becomes free at its
+   * The application should stop working on the job (`ctx.signal`). The slot becomes free at its
    * next settlement, or after one lease duration.
    */
   | {

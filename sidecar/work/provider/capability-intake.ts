@@ -1,14 +1,14 @@
 /**
- * Passes delivered items to the application. An item is parked until a pull takes it, and Started
+ * Passes delivered jobs to the application. A job is parked until a pull takes it, and Started
  * is sent before the application gets it.
  */
 import { create } from "@bufbuild/protobuf";
 import { type Delivery, RejectSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { validateKind } from "../../../runtime/pure/item-key.ts";
+import { validateKind } from "../../../runtime/pure/job-key.ts";
 import { parseBatchId } from "../core/batch-id.ts";
 import { maxEpochMs } from "../core/limits.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
-import type { CapabilityInput, PulledItem } from "./capability-events.ts";
+import type { CapabilityInput, PulledJob } from "./capability-events.ts";
 import { abandonChannel } from "./capability-channels.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import type { HeldLease, PoolChannel, Target } from "./held-lease.ts";
@@ -19,17 +19,17 @@ import { toDemand } from "../core/messages.ts";
 import type { WaitingPull } from "./waiting-pulls.ts";
 import { recordAttempt } from "./target.ts";
 
-/** The limits on a pull's number of items and on its waiting time. */
+/** The limits on a pull's number of jobs and on its waiting time. */
 const maxPull = 1_000;
 const maxWaitMs = 300_000;
 
 /**
  * Only a pull causes credit, and credit needs a round trip and a commit. So a shorter wait is
- * extended to this, for as long as a queue reports ready items and a slot is free.
+ * extended to this, for as long as a queue reports ready jobs and a slot is free.
  */
 const graceMs = 1_000;
 
-/** Parks delivered items. `assign` hands them out at the end of the tick. */
+/** Parks delivered jobs. `assign` hands them out at the end of the tick. */
 export function handleDeliveries(
   state: CapabilityState,
   channel: PoolChannel,
@@ -49,7 +49,7 @@ export function handleDeliveries(
   else releaseParkedOf(state, channel.target);
 }
 
-/** The lease has held its fairness key. Items that were leased ahead may have that key. */
+/** The lease has held its fairness key. Jobs that were leased ahead may have that key. */
 export function releaseForHold(state: CapabilityState, { target, token }: HeldLease): void {
   if (!state.isLeasingAhead && state.parked.length === 0) return;
   if (target.channel !== undefined) target.channel.holdToken = token;
@@ -62,7 +62,7 @@ function releaseParkedOf(state: CapabilityState, target: Target): void {
   }
 }
 
-/** Hands parked items to waiting pulls, and ends the extended ones that will get none. */
+/** Hands parked jobs to waiting pulls, and ends the extended ones that will get none. */
 export function assign(state: CapabilityState, nowMs: number): void {
   if (state.draining) return;
   while (startable(state) > 0) {
@@ -70,22 +70,22 @@ export function assign(state: CapabilityState, nowMs: number): void {
     if (pull === undefined) return;
     fulfillPull(state, pull, nowMs);
   }
-  if (state.pulls.extended.size === 0 || expectsItems(state)) return;
+  if (state.pulls.extended.size === 0 || expectsJobs(state)) return;
   for (const pull of state.pulls.extended) timeOutPull(state, pull, nowMs);
 }
 
-/** A queue responds to credit with items, or with an empty backlog. */
-function expectsItems({ quiesced, running, options, channels }: CapabilityState): boolean {
+/** A queue responds to credit with jobs, or with an empty backlog. */
+function expectsJobs({ quiesced, running, options, channels }: CapabilityState): boolean {
   if (quiesced || running >= options.concurrency) return false;
   return [...channels.values()].some((it) => it.phase === "joined" && it.backlog > 0);
 }
 
-/** The number of parked items that have a free slot. */
+/** The number of parked jobs that have a free slot. */
 function startable(state: CapabilityState): number {
   return Math.min(state.parked.length, state.options.concurrency - state.running);
 }
 
-/** Responds to a pull at once if items are parked. Otherwise the pull waits. */
+/** Responds to a pull at once if jobs are parked. Otherwise the pull waits. */
 export function handlePull(
   state: CapabilityState,
   input: Extract<CapabilityInput, { readonly type: "pull" }>,
@@ -99,7 +99,7 @@ export function handlePull(
     state.reply(call, { kind: "refused", refusal: { code, detail } });
   };
   if (state.draining) {
-    refuse("DRAINING", `The Capability ${state.name} is ending and gives out no more items.`);
+    refuse("DRAINING", `The Capability ${state.name} is ending and gives out no more jobs.`);
   } else if (!Number.isInteger(max) || max < 1 || max > maxPull) {
     refuse("INVALID_ARGUMENT", `max is ${String(max)}. It must be 1 to ${String(maxPull)}.`);
   } else if (!(waitMs >= 0 && waitMs <= maxWaitMs)) {
@@ -123,18 +123,18 @@ export function handlePull(
   }
 }
 
-/** Responds to a pull that has timed out, with no items, unless some are on their way. */
+/** Responds to a pull that has timed out, with no jobs, unless some are on their way. */
 export function timeOutPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
-  if (nowMs < pull.graceUntilMs && expectsItems(state)) {
+  if (nowMs < pull.graceUntilMs && expectsJobs(state)) {
     state.pulls.extend(pull);
     return;
   }
   state.pulls.remove(pull.call);
   linger(state, pull.max, nowMs);
-  state.reply(pull.call, { kind: "pulled", items: [] });
+  state.reply(pull.call, { kind: "pulled", jobs: [] });
 }
 
-/** Releases a parked item. No attempt is counted, because it was never started. */
+/** Releases a parked job. No attempt is counted, because it was never started. */
 export function releaseParked(state: CapabilityState, lease: HeldLease, reason: string): void {
   const value = { $typeName: "spillway.work.v1.Release", lease: lease.wire, reason } as const;
   state.trySend(lease.target, toDemand({ case: "release", value }));
@@ -158,7 +158,7 @@ function park(
   const traceparent = validTraceparent(delivery.traceparent);
   const { holds, kind, batch, checkpoint, generation, run } = delivery;
   const { createdEpochMs = NaN, scheduledEpochMs = NaN } = delivery;
-  const item: PulledItem = {
+  const job: PulledJob = {
     ticket: delivery.ticket,
     lease: token,
     attempt: delivery.attempt,
@@ -179,7 +179,7 @@ function park(
   const lease: HeldLease = {
     token,
     wire: delivery.lease,
-    item,
+    job,
     target: channel.target,
     phase: "parked",
     presence: undefined,
@@ -206,8 +206,8 @@ function isDate(epochMs: number): boolean {
 
 /**
  * Validates a request again if the producer's sidecar checked it against another contract. Parked
- * items need no new check, because a change of contract drops them with their channels.
- * @returns whether the item was rejected.
+ * jobs need no new check, because a change of contract drops them with their channels.
+ * @returns whether the job was rejected.
  */
 function rejectIfInvalid(
   state: CapabilityState,
@@ -226,11 +226,11 @@ function rejectIfInvalid(
 function fulfillPull(state: CapabilityState, pull: WaitingPull, nowMs: number): void {
   state.pulls.remove(pull.call);
   const leases = state.parked.splice(0, Math.min(pull.max, startable(state)));
-  const items = leases.map(({ item }) => item).filter((it) => it !== undefined);
+  const jobs = leases.map(({ job }) => job).filter((it) => it !== undefined);
   for (const lease of leases) start(state, lease, pull.presence, nowMs);
   if (leases.length === pull.max && state.pulls.size === 0) state.freeSlots.fill();
   linger(state, pull.max - leases.length, nowMs);
-  state.reply(pull.call, { kind: "pulled", items });
+  state.reply(pull.call, { kind: "pulled", jobs });
 }
 
 function start(
@@ -241,10 +241,10 @@ function start(
 ): void {
   state.leases.setPhase(lease, "running");
   // A view would retain the whole message.
-  if (lease.item?.checkpoint) lease.checkpoint = Uint8Array.from(lease.item.checkpoint);
-  lease.item = undefined;
+  if (lease.job?.checkpoint) lease.checkpoint = Uint8Array.from(lease.job.checkpoint);
+  lease.job = undefined;
   lease.startedAtMs = nowMs;
-  lease.target.lastItemAtMs = nowMs;
+  lease.target.lastJobAtMs = nowMs;
   lease.presence = presence;
   lease.autoRenewed = presence !== undefined;
   lease.untilMs = Math.max(lease.untilMs, nowMs);

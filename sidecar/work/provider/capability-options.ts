@@ -9,7 +9,7 @@ export interface CapabilityOptions extends Pick<CapabilitySettings, "concurrency
   readonly choices: number;
   /** The maximum random delay before a channel is opened, to avoid a thundering herd. */
   readonly joinJitterMs: number;
-  /** How long an item may wait in the sidecar for the application's next pull. */
+  /** How long a job may wait in the sidecar for the application's next pull. */
   readonly parkMs: number;
   /**
    * How long credit stays on offer after a pull has returned. The next pull usually follows at

@@ -64,7 +64,7 @@ const quickReopen = { afterMs: 200, resultBytes: 1_048_576 } as const;
 
 /**
  * The pool of one Capability. Pass it inputs in time order, and execute its effects in the order
- * given. An input costs O(channels + log leases), plus the items that it hands out.
+ * given. An input costs O(channels + log leases), plus the jobs that it hands out.
  */
 export class CapabilityPool {
   readonly name: string;
@@ -197,10 +197,10 @@ export class CapabilityPool {
     }
   }
 
-  /** Ends a tick. Hands out items, runs placement and distributes credit, once for all inputs. */
+  /** Ends a tick. Hands out jobs, runs placement and distributes credit, once for all inputs. */
   finish(nowMs: number): CapabilityEffect[] {
     const state = this.#state;
-    if (state.quiesced) this.#releaseAllParked("the capability takes no further items");
+    if (state.quiesced) this.#releaseAllParked("the capability takes no further jobs");
     assign(state, nowMs);
     if (state.draining) this.#leaveWhenIdle();
     if (state.placementDirty || nowMs >= this.#placeAtMs) {
@@ -274,7 +274,7 @@ export class CapabilityPool {
         handleRefusal(state, channel, { kind: "incompatible", ...kind.value }, nowMs);
         return;
       case "deliver":
-        handleDeliveries(state, channel, kind.value.items, nowMs);
+        handleDeliveries(state, channel, kind.value.jobs, nowMs);
         return;
       case "settled":
         handleSettled(state, channel, kind.value, nowMs);
@@ -368,13 +368,13 @@ export class CapabilityPool {
     if (!state.presences.delete(presence)) return;
     for (const pull of state.pulls.ofPresence(presence)) {
       state.pulls.remove(pull.call);
-      state.reply(pull.call, { kind: "pulled", items: [] });
+      state.reply(pull.call, { kind: "pulled", jobs: [] });
     }
     for (const lease of [...state.leases.all()]) {
       if (lease.presence !== presence) continue;
       if (lease.phase === "ended") state.leases.remove(lease);
       if (lease.phase !== "running") continue;
-      const message = "the application's connection closed while it worked on the item";
+      const message = "the application's connection closed while it worked on the job";
       const { step } = lease;
       const error = { code: "APPLICATION_GONE", message, retryable: true, details: "", step };
       settle(state, lease, { settlement: { kind: "fail", error }, calls: [] }, nowMs);
@@ -413,7 +413,7 @@ export class CapabilityPool {
     state.draining = true;
     for (let pull = state.pulls.first(); pull !== undefined; pull = state.pulls.first()) {
       state.pulls.remove(pull.call);
-      state.reply(pull.call, { kind: "pulled", items: [] });
+      state.reply(pull.call, { kind: "pulled", jobs: [] });
     }
     this.#releaseAllParked("the capability is draining");
     for (const target of state.targets.values()) target.chosen = target.channel !== undefined;

@@ -16,7 +16,7 @@ import { releaseForHold } from "./capability-intake.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
-import { type ApplicationErrorInfo, type ItemState, itemStates } from "../core/item.ts";
+import { type ApplicationErrorInfo, type JobState, jobStates } from "../core/job.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
 import { renewMessage, reportStepSoon } from "./lease-renewal.ts";
 import { maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
@@ -37,7 +37,7 @@ const tooManyCalls: WorkRefusal = {
 type Heartbeat = Extract<Settlement, { readonly kind: "heartbeat" }>;
 type FinalSettlement = Exclude<Settlement, { readonly kind: "heartbeat" | "save" }>;
 
-/** How long an item should rest after the queue had no memory for its checkpoint. */
+/** How long a job should rest after the queue had no memory for its checkpoint. */
 const fullRetryMs = 5_000;
 
 export const restartRelease = { kind: "release", reason: "the application was restarted" } as const;
@@ -78,7 +78,7 @@ export function handleLeaseAction(
   }
   switch (lease.phase) {
     case "running":
-      // Only results count. A worker that fails at once must not take more items for that.
+      // Only results count. A worker that fails at once must not take more jobs for that.
       if (action.kind === "complete") state.runTimes.add(nowMs - (lease.startedAtMs ?? nowMs));
       else state.runTimes.forget();
       settle(state, lease, { settlement: action, calls: [call] }, nowMs);
@@ -200,13 +200,13 @@ function finishSettlement(
     const reason = `The Demand ${lease.target.demand} refused it: it is too large, or not its response message.`;
     state.resultRefused(lease, reason, nowMs);
   }
-  const itemState = stateOf(settled.state);
+  const jobState = stateOf(settled.state);
   if (settled.status === SettledStatus.ACCEPTED) {
-    state.settlementCache.add(lease.token, { name: settlement.name, state: itemState });
+    state.settlementCache.add(lease.token, { name: settlement.name, state: jobState });
   }
   for (const call of settlement.calls) {
     if (settled.status === SettledStatus.ACCEPTED) {
-      state.reply(call, { kind: "settled", state: itemState, cancelled: false });
+      state.reply(call, { kind: "settled", state: jobState, cancelled: false });
     } else if (settled.status === SettledStatus.INVALID_RESULT) {
       refuse(state, call, {
         code: "INVALID_PAYLOAD",
@@ -275,7 +275,7 @@ function joinSettlement(
 
 /**
  * Handles a settlement of an ended lease. The result of a lost lease is still sent, because the
- * demand accepts it if the item has not been granted again.
+ * demand accepts it if the job has not been granted again.
  */
 function handleLateSettlement(
   state: CapabilityState,
@@ -296,7 +296,7 @@ function resultTooLarge(state: CapabilityState, action: Settlement): WorkRefusal
   if (action.kind !== "complete" || action.result.length <= bound) return undefined;
   return {
     code: "PAYLOAD_TOO_LARGE",
-    detail: `The result has ${String(action.result.length)} bytes, but at most ${String(bound)} are allowed. Send less, or fail the item.`,
+    detail: `The result has ${String(action.result.length)} bytes, but at most ${String(bound)} are allowed. Send less, or fail the job.`,
     bound,
     value: action.result.length,
   };
@@ -356,8 +356,8 @@ function errorMessage(error: ApplicationErrorInfo): ApplicationError {
 }
 
 /**
- * An unknown state from a newer version is shown as `ready`: this provider no longer has the item.
+ * An unknown state from a newer version is shown as `ready`: this provider no longer has the job.
  */
-function stateOf(text: string): ItemState {
-  return itemStates.find((state) => state === text) ?? "ready";
+function stateOf(text: string): JobState {
+  return jobStates.find((state) => state === text) ?? "ready";
 }

@@ -48,7 +48,7 @@ export class CapabilityState {
   contract: WorkContract;
   options: CapabilityOptions;
   draining = false;
-  /** Why the application cannot accept items, as last reported. */
+  /** Why the application cannot accept jobs, as last reported. */
   notReady: NotReadyReason | undefined;
   /** While the operator or a restart has quiesced the pool, it gives no credit. */
   quiesced = false;
@@ -135,12 +135,12 @@ export class CapabilityState {
     return effects;
   }
 
-  /** The number of slots in which the application has an item. */
+  /** The number of slots in which the application has a job. */
   get running(): number {
     return this.leases.occupied - this.parked.length;
   }
 
-  /** Reports to a demand why the application cannot accept items. */
+  /** Reports to a demand why the application cannot accept jobs. */
   sendNotReady(channel: PoolChannel): void {
     this.send(channel, notReadyMessage(this.notReady));
   }
@@ -151,7 +151,7 @@ export class CapabilityState {
     for (const channel of this.channels.values())
       if (channel.phase === "joined") joined.push(channel);
     if (joined.length === 0) return;
-    const ahead = this.#itemsAhead(joined);
+    const ahead = this.#jobsAhead(joined);
     const allowed = this.#allowedCredit(ahead, nowMs);
     this.isLeasingAhead = ahead > 0 || (this.isLeasingAhead && this.offered() > allowed);
     this.#split.balance(joined, allowed, (channel, limit) => {
@@ -159,13 +159,13 @@ export class CapabilityState {
     });
   }
 
-  #itemsAhead(joined: readonly PoolChannel[]): number {
+  #jobsAhead(joined: readonly PoolChannel[]): number {
     if (!joined.some((it) => it.backlog > 0) || !joined.every((it) => it.mayLeaseAhead)) return 0;
     const slots = Math.min(this.options.concurrency, this.running + this.pulls.wanted);
-    return this.runTimes.itemsAhead(slots);
+    return this.runTimes.jobsAhead(slots);
   }
 
-  /** The free slots that the application is pulling for, and the items to lease ahead. */
+  /** The free slots that the application is pulling for, and the jobs to lease ahead. */
   #allowedCredit(ahead: number, nowMs: number): number {
     if (this.draining || this.quiesced) return 0;
     if (this.leases.size - this.leases.occupied >= maxUnconfirmed) return 0;
@@ -186,7 +186,7 @@ export class CapabilityState {
   }
 
   /**
-   * Ends a lease that was lost or withdrawn. If the application has the item, it is notified, and
+   * Ends a lease that was lost or withdrawn. If the application has the job, it is notified, and
    * the slot stays occupied because the work may still be running.
    */
   endLease(

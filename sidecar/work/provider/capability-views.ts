@@ -52,7 +52,7 @@ function targetSnapshot(
   nowMs: number,
 ): CapabilityChannelSnapshot {
   const rttMs = state.rttOf(target);
-  const { lastItemAtMs } = target;
+  const { lastJobAtMs } = target;
   const channelState = stateOf(target);
   const reason = channelState === "joined" ? "" : reasonOf(target, nowMs);
   return {
@@ -61,7 +61,7 @@ function targetSnapshot(
     state: channelState,
     score,
     ...(rttMs !== undefined && { rttMs }),
-    ...(lastItemAtMs !== undefined && { lastItemSeconds: (nowMs - lastItemAtMs) / 1_000 }),
+    ...(lastJobAtMs !== undefined && { lastJobSeconds: (nowMs - lastJobAtMs) / 1_000 }),
     leased: target.leases.size,
     credit: target.channel === undefined ? 0 : outstandingOf(target.channel),
     ...(reason !== "" && { reason }),
@@ -98,7 +98,7 @@ function reasonNotDelivering(
 ): string | undefined {
   if (state.draining) return "draining";
   if (state.isRestarting) return "the application is being restarted";
-  if (state.quiesced) return "it is about to be removed, so it takes no new items";
+  if (state.quiesced) return "it is about to be removed, so it takes no new jobs";
   if (state.notReady !== undefined) return state.notReady.detail;
   if (demands.length === 0) return "no Demand with the same contract is known";
   if (!demands.some((demand) => demand.state === "joined")) {

@@ -1,6 +1,6 @@
 /**
  * Protects a provider from a demand that hoards credit: it delivers nothing, while another demand
- * has items waiting. A correct demand does that for one round trip at most, because it either uses
+ * has jobs waiting. A correct demand does that for one round trip at most, because it either uses
  * its credit or reports an empty backlog.
  */
 import { closeIfIdle } from "./capability-channels.ts";
@@ -8,7 +8,7 @@ import type { CapabilityState } from "./capability-state.ts";
 import { outstandingOf, type PoolChannel } from "./held-lease.ts";
 import { recordAttempt } from "./target.ts";
 
-/** How long a demand may hold credit that another one needs, without delivering an item. */
+/** How long a demand may hold credit that another one needs, without delivering a job. */
 const hoardingTimeoutMs = 10_000;
 
 /** The delay before a demand that hoarded credit is joined again. */

@@ -2,7 +2,7 @@
 const maxPauseMs = 15_000;
 
 /**
- * Measures for how long an application has asked for more items than it has got. It ignores credit
+ * Measures for how long an application has asked for more jobs than it has got. It ignores credit
  * and channels, so that `spillway status` also shows faults in those.
  */
 export class FreeSlots {
@@ -17,7 +17,7 @@ export class FreeSlots {
     this.#isAsking = isAsking;
   }
 
-  /** The application has all the items that it wants, or that it may have. */
+  /** The application has all the jobs that it wants, or that it may have. */
   fill(): void {
     this.#askedAtMs = -Infinity;
     this.#isAsking = false;

@@ -3,9 +3,9 @@ import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { Lease, ToDemand } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { TermId } from "../../terms/queue-term.ts";
-import type { LeaseEndReason, PulledItem, Settlement } from "./capability-events.ts";
+import type { LeaseEndReason, PulledJob, Settlement } from "./capability-events.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
-import type { ItemState } from "../core/item.ts";
+import type { JobState } from "../core/job.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 
 /** A settlement that the demand has not confirmed yet. */
@@ -31,15 +31,15 @@ export interface PendingSettlement {
 export interface HeldLease {
   readonly token: string;
   readonly wire: Lease;
-  /** Cleared once the application has the item, because the request may be large. */
-  item: PulledItem | undefined;
+  /** Cleared once the application has the job, because the request may be large. */
+  job: PulledJob | undefined;
   readonly target: Target;
   phase: "parked" | "running" | "settling" | "ended";
-  /** The process that pulled the item. Its presence stream keeps the lease alive. */
+  /** The process that pulled the job. Its presence stream keeps the lease alive. */
   presence: string | undefined;
-  /** Whether the sidecar renews the lease. It does if the item was pulled with a presence. */
+  /** Whether the sidecar renews the lease. It does if the job was pulled with a presence. */
   autoRenewed: boolean;
-  /** When the application got the item. */
+  /** When the application got the job. */
   startedAtMs: number | undefined;
   /** When the lease expires, as far as the provider knows. */
   untilMs: number;
@@ -72,7 +72,7 @@ export interface HeldLease {
 export interface PoolChannel {
   readonly id: number;
   readonly target: Target;
-  /** `asking` until the response to Hello. A `guest` can settle its leases but gets no items. */
+  /** `asking` until the response to Hello. A `guest` can settle its leases but gets no jobs. */
   phase: "asking" | "joined" | "guest";
   /** The last limit that was sent. `received` counts the deliveries since Admit. */
   limit: number;
@@ -83,14 +83,14 @@ export interface PoolChannel {
    * no withdrawal is pending.
    */
   loweredFrom: number | undefined;
-  /** The number of waiting items that the demand last reported. */
+  /** The number of waiting jobs that the demand last reported. */
   backlog: number;
   /** As the last Admit said. */
   mayLeaseAhead: boolean;
   /** The lease that has held a fairness key. Deliveries go back until its Fail is confirmed. */
   holdToken?: string | undefined;
   /**
-   * When the demand last went from no credit to some, had credit withdrawn, or delivered an item.
+   * When the demand last went from no credit to some, had credit withdrawn, or delivered a job.
    */
   creditAtMs: number;
   renewAtMs: number;
@@ -137,8 +137,8 @@ export interface Target {
   channel: PoolChannel | undefined;
   /** The demand asked for the contract's descriptor set, so the next Hello includes it. */
   wantsDescriptors: boolean;
-  /** When the application last got an item of this demand. */
-  lastItemAtMs?: number;
+  /** When the application last got a job of this demand. */
+  lastJobAtMs?: number;
   /** The incarnation of the demand's node that granted the leases. 0 until it is known. */
   grantedBy: Incarnation;
   leaseDurationMs: number;
@@ -214,7 +214,7 @@ export class LeaseRegistry {
 }
 
 /**
- * A map key for a lease of one demand. Two deliveries of an item only collide if their numbers
+ * A map key for a lease of one demand. Two deliveries of a job only collide if their numbers
  * differ by a multiple of 1,024. Only the low bits of the sequence count, so that the key is exact.
  */
 export function leaseKey(lease: Lease): number {
@@ -232,7 +232,7 @@ const generationSize = 1_024;
 /** A settlement that the demand has accepted. */
 export interface AcceptedSettlement {
   readonly name: string;
-  readonly state: ItemState;
+  readonly state: JobState;
 }
 
 /** The response to a later settlement of the lease: the same as before, or why it is stale. */

@@ -15,7 +15,7 @@ const confirmationMs = 1_000;
 
 /**
  * Whether the application is to blame for an expired lease. It is not if the demand was
- * unreachable. Then heartbeats renew nothing, and a program that has pulled several items waits for
+ * unreachable. Then heartbeats renew nothing, and a program that has pulled several jobs waits for
  * the confirmation of one result while the other leases expire.
  */
 export function wasTooSlow(lease: HeldLease, settlementTimeoutMs: number, nowMs: number): boolean {
@@ -50,13 +50,13 @@ export function formatLapses(lapses: Lapses | undefined, nowMs: number): string 
 
 /**
  * The refusal of a call for a lease that has ended.
- * @param itemState the item's state, if the demand reported it with its refusal.
+ * @param jobState the job's state, if the demand reported it with its refusal.
  */
-export function staleRefusal(lease: HeldLease, itemState?: string): WorkRefusal {
+export function staleRefusal(lease: HeldLease, jobState?: string): WorkRefusal {
   const { endReason, endDetail, autoRenewed, target } = lease;
   if (endReason !== "LEASE_LOST") {
     const now =
-      itemState === undefined ? "another worker may have the item" : `the item is now ${itemState}`;
+      jobState === undefined ? "another worker may have the job" : `the job is now ${jobState}`;
     const why = endReason === "CANCELLED" ? endDetail : now;
     const detail = `The lease has ended: ${why}. Drop the result.`;
     return { code: "STALE_LEASE", detail };

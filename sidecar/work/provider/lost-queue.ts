@@ -15,7 +15,7 @@ export function observeIncarnation(
       if (lease.phase === "settling") {
         abandonSettlement(state, lease, detail);
       } else if (lease.phase === "ended" && target.term !== undefined) {
-        // Its late result would reach the new queue, where another item may have these numbers.
+        // Its late result would reach the new queue, where another job may have these numbers.
         lease.endReason = "QUEUE_LOST";
       } else {
         state.endLease(lease, { reason: "QUEUE_LOST", detail }, nowMs);
@@ -28,7 +28,7 @@ export function observeIncarnation(
 /** Gives up on a settlement that will never be confirmed. Its callers get STALE_LEASE. */
 export function abandonSettlement(state: CapabilityState, lease: HeldLease, why: string): void {
   for (const call of lease.settlement?.calls ?? []) {
-    const detail = `The Demand did not confirm it: ${why}. Another worker may do the item again.`;
+    const detail = `The Demand did not confirm it: ${why}. Another worker may do the job again.`;
     state.reply(call, { kind: "refused", refusal: { code: "STALE_LEASE", detail } });
   }
   state.leases.remove(lease);

@@ -26,10 +26,10 @@
  *   candidate after a failed dial or 10 s.
  * - Asking: waits for the response to Hello. Left by Admit (joined), by a refusal (guest), or back
  *   to candidate after 5 s.
- * - Joined: exchanges credit and items (demand-queue.ts). Left when the demand revokes the
+ * - Joined: exchanges credit and jobs (demand-queue.ts). Left when the demand revokes the
  *   admission or hoards credit (guest), when the channel is lost (candidate), or when the
  *   connection is lost (chosen).
- * - Guest: gets no items, but renews and settles its leases. Left when none remain (candidate).
+ * - Guest: gets no jobs, but renews and settles its leases. Left when none remain (candidate).
  *
  * A provider that holds leases of a demand reconnects to it regardless of the ranking.
  *

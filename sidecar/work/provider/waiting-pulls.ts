@@ -1,12 +1,12 @@
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 
-/** A pull that waits for its first item. */
+/** A pull that waits for its first job. */
 export interface WaitingPull {
   readonly call: number;
   readonly max: number;
   untilMs: number;
-  /** While items are on their way, it may wait until this time, even beyond `untilMs`. */
+  /** While jobs are on their way, it may wait until this time, even beyond `untilMs`. */
   readonly graceUntilMs: number;
   readonly presence: string | undefined;
   timerIndex: number;
@@ -29,7 +29,7 @@ export class WaitingPulls {
     return this.#pulls.size;
   }
 
-  /** The total number of items that the waiting pulls ask for. */
+  /** The total number of jobs that the waiting pulls ask for. */
   get wanted(): number {
     return this.#wanted;
   }

@@ -11,19 +11,19 @@ import {
   limitRefusal,
   memoryRefusal,
 } from "./queue-full.ts";
-import { optionsOfAdd, validateItem, validateTimes } from "./item-validation.ts";
+import { optionsOfAdd, validateJob, validateTimes } from "./job-validation.ts";
 import { type AddOptions, optionsMessage } from "../core/add-options.ts";
-import { hasFailedAndWaits, type KnownItem, Item, type ItemInit } from "../core/item.ts";
-import { ticketOf } from "../items/item-snapshot.ts";
+import { hasFailedAndWaits, type KnownJob, Job, type JobInit } from "../core/job.ts";
+import { ticketOf } from "../jobs/job-snapshot.ts";
 import type { Growth } from "../core/memory-charge.ts";
-import type { AddId } from "../items/receipts.ts";
+import type { AddId } from "../jobs/receipts.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
-import type { ScheduledQueue } from "../items/schedules.ts";
-import { startAfter } from "../items/unique-keys.ts";
+import type { ScheduledQueue } from "../jobs/schedules.ts";
+import { startAfter } from "../jobs/unique-keys.ts";
 
 type Call<T extends DemandInput["type"]> = Extract<DemandInput, { readonly type: T }>;
 
-/** Handles the calls that add items to a queue. item-changes.ts has those that change items. */
+/** Handles the calls that add jobs to a queue. job-changes.ts has those that change jobs. */
 export class DemandCalls {
   readonly #state: DemandState;
   readonly #waiting = new WaitingAdds();
@@ -52,7 +52,7 @@ export class DemandCalls {
     const refusal =
       input.refusal ??
       this.#state.closedRefusal ??
-      validateItem(request, input.options, queue, origin) ??
+      validateJob(request, input.options, queue, origin) ??
       (options === input.options ? undefined : validateTimes(options));
     if (refusal !== undefined) {
       this.#refuse(call, refusal);
@@ -67,7 +67,7 @@ export class DemandCalls {
       ticket,
       receivedAtMs: nowMs,
     };
-    if (this.#replyWithoutItem(add, nowMs)) return;
+    if (this.#replyWithoutJob(add, nowMs)) return;
     if (this.#waiting.size === 0 && this.#canAdd(add)) {
       this.#accept(add, nowMs);
     } else if (queue.overflow === "refuse" || !this.#waiting.enqueue(add, queue)) {
@@ -85,7 +85,7 @@ export class DemandCalls {
     for (;;) {
       const add = this.#waiting.first();
       if (add === undefined) return;
-      if (this.#replyWithoutItem(add, nowMs)) {
+      if (this.#replyWithoutJob(add, nowMs)) {
         this.#waiting.remove(add);
         continue;
       }
@@ -97,8 +97,8 @@ export class DemandCalls {
   }
 
   /**
-   * Adds the items of the schedules that are due. They ignore the limits on capacity, so that a
-   * full queue does not cost a nightly job its turn. Each schedule has at most one open item.
+   * Adds the jobs of the schedules that are due. They ignore the limits on capacity, so that a
+   * full queue does not cost a nightly job its turn. Each schedule has at most one open job.
    */
   addScheduled(nowMs: number): void {
     const { schedules, store, isEnding, components } = this.#state;
@@ -106,10 +106,10 @@ export class DemandCalls {
     const add = { calls: [], contractTag: 0, receivedAtMs: nowMs };
     const queue: ScheduledQueue = {
       makeWay: (ticket) => {
-        const item = store.byTicket(ticket);
-        if (!(item instanceof Item) || item.outcome !== undefined) return true;
-        if (!hasFailedAndWaits(item)) return false;
-        this.#supersede(item, "the next time of its schedule", nowMs);
+        const job = store.byTicket(ticket);
+        if (!(job instanceof Job) || job.outcome !== undefined) return true;
+        if (!hasFailedAndWaits(job)) return false;
+        this.#supersede(job, "the next time of its schedule", nowMs);
         return true;
       },
       add: ({ request, kind }, runAtEpochMs) => {
@@ -121,7 +121,7 @@ export class DemandCalls {
     schedules.run(queue, nowMs);
   }
 
-  /** Ends the items that have failed and hold up a newer request of their unique key. */
+  /** Ends the jobs that have failed and hold up a newer request of their unique key. */
   endOvertaken(nowMs: number): void {
     const { uniqueKeys } = this.#state.store.ready;
     for (let it = uniqueKeys.takeOvertaken(); it !== undefined; it = uniqueKeys.takeOvertaken()) {
@@ -159,51 +159,51 @@ export class DemandCalls {
     return { ...options, delayMs: Math.max(0, Math.ceil(options.runAtEpochMs - nowEpochMs)) };
   }
 
-  #supersede(item: Item, by: string, nowMs: number): void {
-    const message = `the item waited for a retry, and ${by} has taken its place`;
-    this.#state.settler.withdraw(item, "cancelled", { code: "SUPERSEDED", message }, nowMs);
+  #supersede(job: Job, by: string, nowMs: number): void {
+    const message = `the job waited for a retry, and ${by} has taken its place`;
+    this.#state.settler.withdraw(job, "cancelled", { code: "SUPERSEDED", message }, nowMs);
   }
 
-  /** Stores the receipt of an add that has created no item. */
+  /** Stores the receipt of an add that has created no job. */
   #storeReceipt(id: AddId, ticket: string, nowMs: number): void {
     const { store, tickets } = this.#state;
     store.receipts.add(id, ticket, { sequence: tickets.next(), isDetached: true }, nowMs);
   }
 
   /** The reply to an add that already has this ticket. */
-  #knownReply(ticket: string, item = this.#state.store.byTicket(ticket)): DemandReply {
-    const { sequence = 0, state = "ready" } = item ?? {};
+  #knownReply(ticket: string, job = this.#state.store.byTicket(ticket)): DemandReply {
+    const { sequence = 0, state = "ready" } = job ?? {};
     return { kind: "added", ticket, sequence, state, created: false };
   }
 
-  #replaceable({ options }: WaitingAdd): Item | undefined {
+  #replaceable({ options }: WaitingAdd): Job | undefined {
     return this.#state.store.ready.uniqueKeys.replaceable(options);
   }
 
-  #replace(item: Item, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
+  #replace(job: Job, add: WaitingAdd, lifetimeMs: number, nowMs: number): void {
     const { request, contractTag, receivedAtMs, options } = add;
     const deadlineAtMs = receivedAtMs + lifetimeMs;
-    const { debounce, readyAtMs } = startAfter(timesOf(add), item);
+    const { debounce, readyAtMs } = startAfter(timesOf(add), job);
     const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
-    this.#state.store.replace(item, replacement, readyAtMs, nowMs);
-    this.#replyWithExisting(add, item, nowMs);
+    this.#state.store.replace(job, replacement, readyAtMs, nowMs);
+    this.#replyWithExisting(add, job, nowMs);
   }
 
-  /** Gives an add the ticket of the item that has its unique key. */
-  #replyWithExisting(add: WaitingAdd, item: Item, nowMs: number): void {
+  /** Gives an add the ticket of the job that has its unique key. */
+  #replyWithExisting(add: WaitingAdd, job: Job, nowMs: number): void {
     const { origin, options } = add;
     const { kind, idempotencyKey: key } = options;
     // Without its key or a receipt, a repeat of this add could overwrite a later request.
     if (key !== undefined) {
       const digest = this.#digestOf(add);
-      const keyed = { kind, key, digest, ticket: item.ticket, addedAtMs: nowMs };
+      const keyed = { kind, key, digest, ticket: job.ticket, addedAtMs: nowMs };
       this.#state.store.retainedKeys.add(keyed);
     }
-    if (origin !== undefined) this.#storeReceipt(origin, item.ticket, nowMs);
-    this.#replyAdded(add, item, false);
+    if (origin !== undefined) this.#storeReceipt(origin, job.ticket, nowMs);
+    this.#replyAdded(add, job, false);
   }
 
-  #accept(add: WaitingAdd, nowMs: number, batch?: string): Item {
+  #accept(add: WaitingAdd, nowMs: number, batch?: string): Job {
     const { options, origin } = add;
     const { deadlineMs: defaultDeadlineMs = Infinity } = this.#state.options.queue;
     const { delayMs = 0, deadlineMs = delayMs + defaultDeadlineMs } = options;
@@ -213,7 +213,7 @@ export class DemandCalls {
       return replaced;
     }
     const sequence = this.#state.tickets.next();
-    const init: ItemInit = {
+    const init: JobInit = {
       sequence,
       ticket: add.ticket ?? this.#state.tickets.write(sequence),
       hasForeignTicket: add.ticket !== undefined,
@@ -226,17 +226,17 @@ export class DemandCalls {
       digest: options.idempotencyKey === undefined ? "" : this.#digestOf(add),
       contractTag: add.contractTag,
     };
-    const item = new Item(init, add.request);
-    this.#state.store.add(item, add.receivedAtMs + delayMs, nowMs);
+    const job = new Job(init, add.request);
+    this.#state.store.add(job, add.receivedAtMs + delayMs, nowMs);
     if (origin !== undefined) {
       const slot = { sequence, isDetached: false };
-      this.#state.store.receipts.add(origin, item.ticket, slot, nowMs);
+      this.#state.store.receipts.add(origin, job.ticket, slot, nowMs);
     }
     this.#state.counters.added += 1;
     const key = options.idempotencyKey ?? options.orderingKey ?? options.uniqueKey;
     if (key !== undefined) this.#state.lastKeyedMs = nowMs;
-    this.#replyAdded(add, item, true);
-    return item;
+    this.#replyAdded(add, job, true);
+    return job;
   }
 
   /** @returns true if the original add was already accepted, or is waiting for capacity. */
@@ -249,8 +249,8 @@ export class DemandCalls {
     return true;
   }
 
-  /** @returns true if the add needs no room, because it has got an existing item or a refusal. */
-  #replyWithoutItem(add: WaitingAdd, nowMs: number): boolean {
+  /** @returns true if the add needs no room, because it has got an existing job or a refusal. */
+  #replyWithoutJob(add: WaitingAdd, nowMs: number): boolean {
     if (this.#replyToDuplicate(add, nowMs)) return true;
     const { uniqueKeys } = this.#state.store.ready;
     const kept = add.options.keepExisting ? uniqueKeys.last(add.options) : undefined;
@@ -268,16 +268,16 @@ export class DemandCalls {
     const { kind, idempotencyKey: key } = options;
     if (key === undefined) return false;
     const { store, tickets } = this.#state;
-    const item = store.byKey(kind, key);
+    const job = store.byKey(kind, key);
     const first =
-      item === undefined
+      job === undefined
         ? store.retainedKeys.get(kind, key)
-        : { digest: item.digest, ticket: ticketOf(item, tickets) };
+        : { digest: job.digest, ticket: ticketOf(job, tickets) };
     if (first === undefined) return false;
     if (first.digest === this.#digestOf(add)) {
       // The key may expire with the outcome, so a repeat needs a receipt.
       if (origin !== undefined) this.#storeReceipt(origin, first.ticket, nowMs);
-      for (const call of add.calls) this.#reply(call, this.#knownReply(first.ticket, item));
+      for (const call of add.calls) this.#reply(call, this.#knownReply(first.ticket, job));
       return true;
     }
     const detail =
@@ -307,7 +307,7 @@ export class DemandCalls {
   #growthOf(add: WaitingAdd): Growth {
     const replaced = this.#replaceable(add);
     const bytes = add.request.length - (replaced?.request.length ?? 0);
-    return { items: replaced === undefined ? 1 : 0, bytes };
+    return { jobs: replaced === undefined ? 1 : 0, bytes };
   }
 
   #canAdd(add: WaitingAdd): boolean {
@@ -344,9 +344,9 @@ export class DemandCalls {
     };
   }
 
-  #replyAdded({ calls }: WaitingAdd, item: KnownItem, created: boolean): void {
-    const { sequence, state } = item;
-    const ticket = ticketOf(item, this.#state.tickets);
+  #replyAdded({ calls }: WaitingAdd, job: KnownJob, created: boolean): void {
+    const { sequence, state } = job;
+    const ticket = ticketOf(job, this.#state.tickets);
     for (const call of calls)
       this.#reply(call, { kind: "added", ticket, sequence, state, created });
   }

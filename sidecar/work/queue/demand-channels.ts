@@ -1,9 +1,9 @@
 /**
  * The channels of a queue and their providers: who is admitted, how much credit each channel has,
- * and which one gets the next item.
+ * and which one gets the next job.
  *
  * A channel is `opened` until its Hello arrives. Then it is `admitted`, which counts towards
- * maxProviders and can get items, or a `guest`. A guest gets no items, but can renew and settle the
+ * maxProviders and can get jobs, or a `guest`. A guest gets no jobs, but can renew and settle the
  * leases that it already holds. So a lease survives a lost connection even if another provider has
  * been admitted in the meantime.
  */
@@ -11,16 +11,16 @@ import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { WorkPeer } from "./demand-events.ts";
-import type { DemandProvider } from "../core/item.ts";
+import type { DemandProvider } from "../core/job.ts";
 import { maxChannelCredit } from "../core/credit-limits.ts";
 
 /** The maximum number of channels of one queue, admitted or not. */
 export const maxChannels = 4_096;
 
 /**
- * A provider gets no more items while it has not sent Started for this many bytes of requests.
- * Otherwise leases would expire while their items wait for the network. The last item may exceed
- * the limit, so that an item of any size can be delivered.
+ * A provider gets no more jobs while it has not sent Started for this many bytes of requests.
+ * Otherwise leases would expire while their jobs wait for the network. The last job may exceed
+ * the limit, so that a job of any size can be delivered.
  */
 const maxUnstartedBytes = 4 * 1_048_576;
 
@@ -39,7 +39,7 @@ export interface DemandChannel {
   limit: number;
   delivered: number;
   revision: number;
-  /** Whether the last Backlog message said that items are waiting. */
+  /** Whether the last Backlog message said that jobs are waiting. */
   backlogNotified: boolean;
   /** The deliveries of this tick that have not been sent yet. */
   outbox: Delivery[];
@@ -47,14 +47,14 @@ export interface DemandChannel {
   ringIndex: number;
   /** It gets only first attempts that no other channel has credit for (failing-providers.ts). */
   isRestricted: boolean;
-  /** Until then its provider counts as taking items, even without a lease or credit. */
+  /** Until then its provider counts as taking jobs, even without a lease or credit. */
   activeUntilMs: number;
 }
 
 export class DemandChannels {
   readonly #channels = new Map<number, DemandChannel>();
   readonly #providers = new Map<string, DemandProvider>();
-  /** The channels that can get an item now, served round-robin by `#cursor`. */
+  /** The channels that can get a job now, served round-robin by `#cursor`. */
   readonly #ring: DemandChannel[] = [];
   #cursor = 0;
   /** Channels that would be in the ring if they were not restricted, the next one first. */
@@ -188,7 +188,7 @@ export class DemandChannels {
     this.#updateRing(channel);
   }
 
-  /** Resumes the throttled channels whose providers have started enough items, and returns them. */
+  /** Resumes the throttled channels whose providers have started enough jobs, and returns them. */
   resumeThrottled(): DemandChannel[] {
     if (this.#throttled.size === 0) return [];
     const resumed = [...this.#throttled].filter((channel) => !isThrottled(channel));
@@ -236,7 +236,7 @@ export class DemandChannels {
     return channels;
   }
 
-  /** Records that the provider is being notified that no items are waiting. */
+  /** Records that the provider is being notified that no jobs are waiting. */
   clearBacklog(channel: DemandChannel): void {
     channel.backlogNotified = false;
     this.#updateRing(channel);
@@ -279,7 +279,7 @@ export function creditOf(channel: DemandChannel): number {
   return Math.max(0, channel.limit - channel.delivered);
 }
 
-/** Whether the provider must start some of its items before it gets more. */
+/** Whether the provider must start some of its jobs before it gets more. */
 export function isThrottled({ provider }: DemandChannel): boolean {
   return provider !== undefined && provider.unstartedBytes >= maxUnstartedBytes;
 }

@@ -5,10 +5,10 @@ import type { Batch, BatchCall, Call, Called } from "../../../proto/gen/spillway
 import type { FromQueue, ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
-import type { ItemCounts } from "../../reports/demand-report.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
-import type { ItemFilter } from "../items/item-filter.ts";
-import type { ItemInfo, ItemState, SystemCode } from "../core/item.ts";
+import type { JobCounts } from "../../reports/demand-report.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+import type { JobFilter } from "../jobs/job-filter.ts";
+import type { JobInfo, JobState, SystemCode } from "../core/job.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import type { AddOptions } from "../core/add-options.ts";
@@ -31,22 +31,22 @@ export interface AddOrigin {
   readonly isRepeat: boolean;
 }
 
-/** Describes who makes an add. Unlike the options, it does not become a part of the item. */
+/** Describes who makes an add. Unlike the options, it does not become a part of the job. */
 export interface AddCaller {
-  /** Makes the add safe to repeat. If absent, each call creates an item. */
+  /** Makes the add safe to repeat. If absent, each call creates a job. */
   readonly origin?: AddOrigin;
   /** Nobody at the adding pod awaits the outcome, so no pod remembers the ticket for it. */
   readonly withoutOutcome?: boolean;
-  /** Identifies who awaits the outcome, for `unwatch`. Without it, the watch ends with the item. */
+  /** Identifies who awaits the outcome, for `unwatch`. Without it, the watch ends with the job. */
   readonly waiter?: object | undefined;
 }
 
 export const bulkActions = ["count", "cancel", "redrive", "discard"] as const;
 
-/** Counts or changes one slice of the items that match a filter. See `Bulk` in work.proto. */
+/** Counts or changes one slice of the jobs that match a filter. See `Bulk` in work.proto. */
 export interface Bulk {
   readonly action: (typeof bulkActions)[number];
-  readonly filter: ItemFilter;
+  readonly filter: JobFilter;
   readonly all?: boolean | undefined;
   readonly limit?: number | undefined;
   readonly cursor?: string | undefined;
@@ -54,11 +54,11 @@ export interface Bulk {
 }
 
 export interface BulkSlice {
-  /** The items that were counted or changed, by the state that they had. */
-  readonly counts: ItemCounts;
-  /** Dead items that a newer request of their unique key keeps dead. */
+  /** The jobs that were counted or changed, by the state that they had. */
+  readonly counts: JobCounts;
+  /** Dead jobs that a newer request of their unique key keeps dead. */
   readonly skipped: number;
-  /** Dead items were not redriven for lack of room. */
+  /** Dead jobs were not redriven for lack of room. */
   readonly isFull: boolean;
   /** The cursor of the next slice, if one follows. */
   readonly next?: string | undefined;
@@ -67,7 +67,7 @@ export interface BulkSlice {
 /** The calls of both schemas. ../service/calls.ts explains their way. */
 export type CallKind = Exclude<Call["kind"] | ToQueue["kind"], { case: "app" | undefined }>;
 
-/** These calls are about one item, and their value is its ticket. */
+/** These calls are about one job, and their value is its ticket. */
 export const ticketCases = ["lookup", "explain", "cancel", "redrive", "restart"] as const;
 export type TicketCase = (typeof ticketCases)[number];
 
@@ -80,13 +80,13 @@ export type AdminCall = Exclude<
 /** These responses reach their caller as they are. So does a new one. */
 export type PlainResponse = Exclude<
   Called["kind"] | FromQueue["kind"],
-  { case: "item" | "page" | "explained" | "report" | "refusal" | "refused" | "app" | undefined }
+  { case: "job" | "page" | "explained" | "report" | "refusal" | "refused" | "app" | undefined }
 >;
 
 /** An input of a DemandQueue. The caller chooses `call`, which is unique among its open calls. */
 export type DemandInput =
   /**
-   * Adds an item. The reply is `added` or `refused`. It comes at once, or with overflow `wait` when
+   * Adds a job. The reply is `added` or `refused`. It comes at once, or with overflow `wait` when
    * there is capacity. The queue retains `request`, so the caller must not modify it.
    */
   | {
@@ -106,11 +106,11 @@ export type DemandInput =
   | { readonly type: "addCancelled"; readonly call: number }
   /** Changes nothing. Like any reply, `committed` leaves the pod only after all earlier changes. */
   | { readonly type: "commit"; readonly call: number }
-  /** Cancels an item. The reply is `cancelled` (also if it already was) or `refused`. */
+  /** Cancels a job. The reply is `cancelled` (also if it already was) or `refused`. */
   | { readonly type: "cancel"; readonly call: number; readonly sequence: number }
   /**
-   * Starts run n + 1 of a dead item, or ends the delay of a delayed one. The reply is `redriven`,
-   * `woken` or `refused`. With `restart`, a dead item loses its checkpoint.
+   * Starts run n + 1 of a dead job, or ends the delay of a delayed one. The reply is `redriven`,
+   * `woken` or `refused`. With `restart`, a dead job loses its checkpoint.
    */
   | {
       readonly type: "redrive";
@@ -157,12 +157,12 @@ export type DemandInput =
   | { readonly type: "rtt"; readonly nodeId: NodeId; readonly rttMs: number }
   /**
    * Whether the process is short of memory. If so, a queue counts as full unless it is nearly
-   * empty. About `dropBytes` of the oldest outcomes or dead items are evicted.
+   * empty. About `dropBytes` of the oldest outcomes or dead jobs are evicted.
    */
   | { readonly type: "memory"; readonly isShort: boolean; readonly dropBytes: number }
   /**
    * The demand was removed from the configuration, perhaps by mistake. Nothing is added or granted
-   * until `configure`, but leased items may finish. `close` will follow at `untilMs`.
+   * until `configure`, but leased jobs may finish. `close` will follow at `untilMs`.
    */
   | { readonly type: "remove"; readonly untilMs: number }
   /** The options (including `paused`) or the contract have changed, or a removed demand is back. */
@@ -171,10 +171,10 @@ export type DemandInput =
       readonly contract: WorkContract;
       readonly options: DemandOptions;
     }
-  /** Stops accepting items. `drained` follows as soon as nothing is pending. */
+  /** Stops accepting jobs. `drained` follows as soon as nothing is pending. */
   | { readonly type: "drain" }
   /**
-   * Ends the demand now. All pending items end with this system code, and providers are dismissed.
+   * Ends the demand now. All pending jobs end with this system code, and providers are dismissed.
    */
   | { readonly type: "close"; readonly code: SystemCode; readonly reason: string };
 
@@ -183,17 +183,17 @@ export type DemandReply =
   | {
       readonly kind: "added";
       readonly ticket: string;
-      /** 0 for a repeat whose item was evicted. The state is then `ready`. */
+      /** 0 for a repeat whose job was evicted. The state is then `ready`. */
       readonly sequence: number;
-      readonly state: ItemState;
-      /** False for a repeat, and if the idempotency key or unique key matched an item. */
+      readonly state: JobState;
+      /** False for a repeat, and if the idempotency key or unique key matched a job. */
       readonly created: boolean;
       /** That of the add, if it was forwarded. */
       readonly waiter?: object | undefined;
     }
   | { readonly kind: "committed" }
-  | { readonly kind: "cancelled"; readonly sequence: number; readonly state: ItemState }
-  | { readonly kind: "redriven"; readonly sequence: number; readonly state: ItemState }
+  | { readonly kind: "cancelled"; readonly sequence: number; readonly state: JobState }
+  | { readonly kind: "redriven"; readonly sequence: number; readonly state: JobState }
   | { readonly kind: "woken" }
   | { readonly kind: "slice"; readonly slice: BulkSlice }
   | { readonly kind: "response"; readonly response: PlainResponse }
@@ -207,7 +207,7 @@ export type DemandEffect =
   | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: DemandReply }
   /**
-   * A run of an item has ended, and `queue.item(sequence)` shows its outcome. This effect precedes
+   * A run of a job has ended, and `queue.job(sequence)` shows its outcome. This effect precedes
    * the `send` that confirms the settlement to the provider.
    */
   | {
@@ -215,7 +215,7 @@ export type DemandEffect =
       /** The number of the outcome in this queue. Numbers are consecutive from 1. */
       readonly number: number;
       readonly sequence: number;
-      readonly item: ItemInfo;
+      readonly job: JobInfo;
     }
   /** The provider counts have changed and must be announced again. The queue rate-limits this. */
   | { readonly type: "providersChanged" }

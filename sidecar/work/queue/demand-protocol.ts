@@ -21,14 +21,14 @@ import { closeMalformed, removeChannel, handleHello } from "./provider-admission
 import type { DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import {
-  EndedItem,
+  EndedJob,
   type ApplicationErrorInfo,
   type DemandProvider,
-  Item,
-  type ItemLease,
+  Job,
+  type JobLease,
   laneOf,
   type LeaseEnd,
-} from "../core/item.ts";
+} from "../core/job.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { maxLeasesPerMessage, toProvider } from "../core/messages.ts";
 import { largestPayloadBytes, maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
@@ -77,8 +77,8 @@ export function handleMessage(
       handleSettlement(state, from, {
         lease: kind.value.lease,
         end: "reject",
-        apply: (item, lease) => {
-          state.settler.reject(item, lease, errorInfoOf(kind.value.error, false), nowMs);
+        apply: (job, lease) => {
+          state.settler.reject(job, lease, errorInfoOf(kind.value.error, false), nowMs);
           return SettledStatus.ACCEPTED;
         },
       });
@@ -93,7 +93,7 @@ export function handleMessage(
       handleSave(state, from, kind.value);
       return;
     case "notReady":
-      // A provider that is not ready gets items all the same if it gives credit.
+      // A provider that is not ready gets jobs all the same if it gives credit.
       if (channel.provider !== undefined)
         channel.provider.notReady = readNotReadyReason(kind.value);
       return;
@@ -114,7 +114,7 @@ function handleCredit(state: DemandState, from: Arrival, credit: Credit): void {
     return;
   }
   channel.revision = revision;
-  // This Credit crossed the message that revoked the admission. A guest gets no items.
+  // This Credit crossed the message that revoked the admission. A guest gets no jobs.
   if (channel.phase !== "admitted") return;
   const limit = Number(credit.limit);
   const lowered = limit < channel.limit;
@@ -141,13 +141,13 @@ function handleStarted(state: DemandState, { channel, nowMs }: Arrival, { leases
   }
   const { maxRuntimeMs, progressTimeoutMs } = state.options.lease;
   for (const wire of leases) {
-    const item = heldItem(state, channel, wire);
-    const lease = item?.lease;
-    if (item === undefined || lease === undefined || lease.startedAtMs !== undefined) continue;
-    state.store.start(item, lease, nowMs);
+    const job = heldJob(state, channel, wire);
+    const lease = job?.lease;
+    if (job === undefined || lease === undefined || lease.startedAtMs !== undefined) continue;
+    state.store.start(job, lease, nowMs);
     lease.runtimeUntilMs = nowMs + maxRuntimeMs;
     lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
-    state.store.reschedule(item);
+    state.store.reschedule(job);
   }
 }
 
@@ -161,18 +161,18 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
   const progress = progressOf(renew, nowMs);
   const renewed: Lease[] = [];
   for (const [index, lease] of renew.leases.entries()) {
-    const item = heldItem(state, channel, lease);
-    if (item?.lease === undefined) {
+    const job = heldJob(state, channel, lease);
+    if (job?.lease === undefined) {
       const known = state.store.get(Number(lease.sequence));
       state.notifySettled(channel.id, lease, SettledStatus.LEASE_LOST, known?.state ?? "");
       continue;
     }
-    item.lease.untilMs = nowMs + durationMs;
-    if (renew.progress && item.lease.progressUntilMs !== Infinity) {
-      item.lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
+    job.lease.untilMs = nowMs + durationMs;
+    if (renew.progress && job.lease.progressUntilMs !== Infinity) {
+      job.lease.progressUntilMs = nowMs + (progressTimeoutMs ?? Infinity);
     }
-    if (progress !== undefined) item.lease.progress = progress;
-    item.lease.step = stepNameOf(renew.steps[index]);
+    if (progress !== undefined) job.lease.progress = progress;
+    job.lease.step = stepNameOf(renew.steps[index]);
     renewed.push(lease);
   }
   const { sentAtMs } = renew;
@@ -181,7 +181,7 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
   state.send(channel.id, toProvider({ case: "renewed", value }));
 }
 
-/** See ../items/checkpoints.ts. */
+/** See ../jobs/checkpoints.ts. */
 function handleSave(state: DemandState, { channel, nowMs }: Arrival, save: Save): void {
   const { lease: wire, number, checkpoint } = save;
   if (wire === undefined) {
@@ -189,22 +189,22 @@ function handleSave(state: DemandState, { channel, nowMs }: Arrival, save: Save)
     return;
   }
   const { store, options } = state;
-  const item = heldItem(state, channel, wire);
-  const lease = item?.lease;
-  if (item === undefined || lease === undefined) {
+  const job = heldJob(state, channel, wire);
+  const lease = job?.lease;
+  if (job === undefined || lease === undefined) {
     const known = store.get(Number(wire.sequence));
     state.notifySettled(channel.id, wire, SettledStatus.LEASE_LOST, known?.state ?? "");
     return;
   }
   const isNew = number > (lease.savedNumber ?? 0);
-  const refusal = isNew ? checkpointRefusal(state, item, checkpoint.length, nowMs) : undefined;
+  const refusal = isNew ? checkpointRefusal(state, job, checkpoint.length, nowMs) : undefined;
   if (isNew && refusal === undefined) {
     lease.savedNumber = Number(number);
-    if (store.checkpoints.save(item, checkpoint, nowMs)) {
-      store.markChanged(item);
+    if (store.checkpoints.save(job, checkpoint, nowMs)) {
+      store.markChanged(job);
       lease.runtimeUntilMs = nowMs + options.lease.maxRuntimeMs;
       lease.progressUntilMs = nowMs + (options.lease.progressTimeoutMs ?? Infinity);
-      store.reschedule(item);
+      store.reschedule(job);
     }
   }
   const { code: refusalCode, detail = "" } = refusal ?? {};
@@ -214,26 +214,26 @@ function handleSave(state: DemandState, { channel, nowMs }: Arrival, save: Save)
 
 function checkpointRefusal(
   state: DemandState,
-  item: Item,
+  job: Job,
   bytes: number,
   nowMs: number,
 ): WorkRefusal | undefined {
   // The record and each delivery must fit into one message.
-  const bound = Math.min(maxCheckpointBytes, largestPayloadBytes - item.request.length);
+  const bound = Math.min(maxCheckpointBytes, largestPayloadBytes - job.request.length);
   if (bytes > bound) {
     const detail =
-      `The checkpoint has ${String(bytes)} bytes, but beside this item's request at most ` +
+      `The checkpoint has ${String(bytes)} bytes, but beside this job's request at most ` +
       `${String(bound)} are allowed. Save a reference to the data instead.`;
     return { code: "PAYLOAD_TOO_LARGE", detail };
   }
   const fits = (more: number, usable: number): boolean =>
-    fitsReserve(state, { items: 0, bytes: more }, usable);
-  if (state.store.checkpoints.admits(item, bytes, fits)) return undefined;
+    fitsReserve(state, { jobs: 0, bytes: more }, usable);
+  if (state.store.checkpoints.admits(job, bytes, fits)) return undefined;
   const advice =
     "The queue has no memory for more checkpoints. Raise the annotation spillway.dev/memory-limit";
   state.refusedFullAtMs = nowMs;
   state.memoryAdvice = advice;
-  return { code: "QUEUE_FULL", detail: `${advice}, or give the item back and try again later.` };
+  return { code: "QUEUE_FULL", detail: `${advice}, or give the job back and try again later.` };
 }
 
 /** A provider's settlement of one lease. */
@@ -241,13 +241,13 @@ interface Settlement {
   readonly lease: Lease | undefined;
   readonly end: LeaseEnd;
   /** Ends the lease. */
-  apply(item: Item, lease: ItemLease): SettledStatus;
+  apply(job: Job, lease: JobLease): SettledStatus;
 }
 
 /**
  * Applies a settlement if its lease is live. A duplicate of an applied settlement is confirmed
  * again, and any other settlement is stale and changes nothing. The exception is a late Complete,
- * which is accepted while the item waits for its next grant.
+ * which is accepted while the job waits for its next grant.
  */
 function handleSettlement(state: DemandState, from: Arrival, settlement: Settlement): void {
   const { channel } = from;
@@ -255,32 +255,32 @@ function handleSettlement(state: DemandState, from: Arrival, settlement: Settlem
     closeMalformed(state, channel, `a ${settlement.end} without a lease`, from.nowMs);
     return;
   }
-  const item = state.store.get(Number(settlement.lease.sequence));
-  const lease = item instanceof Item ? leaseOfChannel(item, channel, settlement.lease) : undefined;
-  if (!(item instanceof Item) || lease === undefined) {
-    const duplicate = item instanceof EndedItem && isDuplicate(item, channel, settlement);
+  const job = state.store.get(Number(settlement.lease.sequence));
+  const lease = job instanceof Job ? leaseOfChannel(job, channel, settlement.lease) : undefined;
+  if (!(job instanceof Job) || lease === undefined) {
+    const duplicate = job instanceof EndedJob && isDuplicate(job, channel, settlement);
     const status = duplicate ? SettledStatus.ACCEPTED : SettledStatus.STALE_LEASE;
-    state.notifySettled(channel.id, settlement.lease, status, item?.state ?? "");
+    state.notifySettled(channel.id, settlement.lease, status, job?.state ?? "");
     return;
   }
   let status: SettledStatus = SettledStatus.STALE_LEASE;
   if (lease.end === undefined) {
-    status = settlement.apply(item, lease);
+    status = settlement.apply(job, lease);
   } else if (lease.end === settlement.end) {
     status = SettledStatus.ACCEPTED;
-  } else if (isLateComplete(item, lease, settlement.end)) {
-    status = settlement.apply(item, lease);
+  } else if (isLateComplete(job, lease, settlement.end)) {
+    status = settlement.apply(job, lease);
     if (status === SettledStatus.ACCEPTED) state.counters.lateCompletes += 1;
   }
-  state.notifySettled(channel.id, settlement.lease, status, item.state);
+  state.notifySettled(channel.id, settlement.lease, status, job.state);
 }
 
-function isLateComplete(item: Item, lease: ItemLease, end: LeaseEnd): boolean {
+function isLateComplete(job: Job, lease: JobLease, end: LeaseEnd): boolean {
   return (
     end === "complete" &&
     lease.end === "lapsed" &&
-    lease === item.lease &&
-    (item.state === "ready" || item.state === "delayed")
+    lease === job.lease &&
+    (job.state === "ready" || job.state === "delayed")
   );
 }
 
@@ -288,14 +288,14 @@ function completeSettlement(state: DemandState, from: Arrival, complete: Complet
   return {
     lease: complete.lease,
     end: "complete",
-    apply: (item, lease) => {
+    apply: (job, lease) => {
       // The worker's sidecar has already checked the result. A new contract there means a new
       // channel, so a lease from an earlier channel may have been checked against the old one.
       const { id, contractTag } = from.channel;
       const isChecked = lease.channelId === id && contractTag === contractTagOf(state.contract);
       const problem = validateResult(state, complete.result, isChecked);
       if (problem === undefined) {
-        state.settler.complete(item, lease, complete.result, from.nowMs);
+        state.settler.complete(job, lease, complete.result, from.nowMs);
         return SettledStatus.ACCEPTED;
       }
       // An invalid late result changes nothing, because the attempt was counted when it lapsed.
@@ -308,7 +308,7 @@ function completeSettlement(state: DemandState, from: Arrival, complete: Complet
       const retryable = complete.result.length <= state.options.queue.maxPayloadBytes;
       const error = { code: "INVALID_RESULT", message: problem, retryable, details: "" };
       const attempt = { error, reason: problem, delayMs: undefined };
-      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs: from.nowMs });
+      state.settler.fail(job, "fail", attempt, { options: state.options, nowMs: from.nowMs });
       return SettledStatus.INVALID_RESULT;
     },
   };
@@ -318,21 +318,21 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
   return {
     lease: fail.lease,
     end: "fail",
-    apply: (item, lease) => {
+    apply: (job, lease) => {
       const { nowMs } = from;
       const error = errorInfoOf(fail.error, true);
       const delayMs =
         fail.delayMs === undefined ? undefined : Math.min(fail.delayMs, maxDurationMs);
       const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
-      if (holdMs > 0) state.store.limiter.hold(laneOf(item).key, nowMs + holdMs);
+      if (holdMs > 0) state.store.limiter.hold(laneOf(job).key, nowMs + holdMs);
       if (holdMs > 0 && error.retryable) {
-        // A delay that the hold covers is left out, so that lifting the hold starts the item.
+        // A delay that the hold covers is left out, so that lifting the hold starts the job.
         const ownDelayMs = delayMs !== undefined && delayMs > holdMs ? delayMs : 0;
-        state.settler.hold(item, lease, nowMs + ownDelayMs, nowMs);
+        state.settler.hold(job, lease, nowMs + ownDelayMs, nowMs);
         return SettledStatus.ACCEPTED;
       }
       const attempt = { error, reason: error.message, delayMs };
-      state.settler.fail(item, "fail", attempt, { options: state.options, nowMs });
+      state.settler.fail(job, "fail", attempt, { options: state.options, nowMs });
       return SettledStatus.ACCEPTED;
     },
   };
@@ -342,9 +342,9 @@ function releaseSettlement(state: DemandState, { nowMs }: Arrival, release: Rele
   return {
     lease: release.lease,
     end: "release",
-    apply: (item, lease) => {
+    apply: (job, lease) => {
       const delayMs = Math.min(release.delayMs ?? 0, maxDurationMs);
-      state.settler.release(item, lease, { nowMs, delayMs, cause: release.cause });
+      state.settler.release(job, lease, { nowMs, delayMs, cause: release.cause });
       return SettledStatus.ACCEPTED;
     },
   };
@@ -362,39 +362,31 @@ function validateResult(
   return isChecked ? undefined : state.components.results?.check(result);
 }
 
-/** The item, if this is its live lease and the channel's provider holds it. */
-function heldItem(
+/** The job, if this is its live lease and the channel's provider holds it. */
+function heldJob(
   state: DemandState,
   channel: DemandChannel,
   wire: Lease | undefined,
-): Item | undefined {
+): Job | undefined {
   if (wire === undefined) return undefined;
-  const item = state.store.get(Number(wire.sequence));
-  if (!(item instanceof Item)) return undefined;
-  const lease = leaseOfChannel(item, channel, wire);
-  return lease !== undefined && lease.end === undefined ? item : undefined;
+  const job = state.store.get(Number(wire.sequence));
+  if (!(job instanceof Job)) return undefined;
+  const lease = leaseOfChannel(job, channel, wire);
+  return lease !== undefined && lease.end === undefined ? job : undefined;
 }
 
-/** The item's lease with this delivery number, if it was granted to the channel's provider. */
-function leaseOfChannel(
-  { lease }: Item,
-  channel: DemandChannel,
-  wire: Lease,
-): ItemLease | undefined {
+/** The job's lease with this delivery number, if it was granted to the channel's provider. */
+function leaseOfChannel({ lease }: Job, channel: DemandChannel, wire: Lease): JobLease | undefined {
   const candidate = lease?.wire.delivery === wire.delivery ? lease : lease?.previous;
   if (candidate?.wire.delivery !== wire.delivery || channel.provider === undefined)
     return undefined;
   return sameProvider(candidate.provider, channel.provider) ? candidate : undefined;
 }
 
-/** Whether the settlement is a duplicate of the one that ended this delivery of an ended item. */
-function isDuplicate(
-  item: EndedItem,
-  { provider }: DemandChannel,
-  settlement: Settlement,
-): boolean {
+/** Whether the settlement is a duplicate of the one that ended this delivery of an ended job. */
+function isDuplicate(job: EndedJob, { provider }: DemandChannel, settlement: Settlement): boolean {
   const past =
-    settlement.lease === undefined ? undefined : item.findDelivery(settlement.lease.delivery);
+    settlement.lease === undefined ? undefined : job.findDelivery(settlement.lease.delivery);
   if (past === undefined || provider === undefined || past.end !== settlement.end) return false;
   return sameProvider(past.provider, provider);
 }

@@ -2,45 +2,45 @@
  * The queue of one Demand, and the protocol of leases and credit between it and its providers. The
  * provider's side is `CapabilityPool`. The messages are in proto/spillway/work/v1/work.proto.
  *
- * **Problem.** An item must go to a worker that is free now, and must come back if that worker
+ * **Problem.** A job must go to a worker that is free now, and must come back if that worker
  * disappears. The queue cannot tell a dead provider from a slow one, and a provider serves several
  * queues that do not know of each other.
  *
  * **Credit.** A provider opens a channel and is admitted (placement.ts). It starts without credit.
  * - Credit{limit, revision} sets the cumulative number of deliveries allowed since Admit. A
  *   provider gives credit only for free slots that its application is pulling for, and for the
- *   short items that it will finish in the next 10 ms (../provider/lease-ahead.ts).
- * - The queue grants ready items round-robin to the channels that have credit, in Deliver messages.
+ *   short jobs that it will finish in the next 10 ms (../provider/lease-ahead.ts).
+ * - The queue grants ready jobs round-robin to the channels that have credit, in Deliver messages.
  *   Retries avoid a provider that fails while others do not (failing-providers.ts).
- * - Backlog tells a provider without credit that items are waiting, so that it can move credit
+ * - Backlog tells a provider without credit that jobs are waiting, so that it can move credit
  *   here.
  * - A provider withdraws credit by lowering the limit. Deliveries may be in flight, so it reuses
  *   that credit only after the queue has responded with CreditTaken (credit-split.ts).
  *
- * **Leases.** Each delivery is a lease, identified by the item's sequence and a delivery number
+ * **Leases.** Each delivery is a lease, identified by the job's sequence and a delivery number
  * that grows with each grant. That number is the fencing token. Only durations cross the wire, and
  * the queue's monotonic clock decides when a lease expires. The states of a lease:
- * - Granted: the item is in flight, or parked in the provider's sidecar. Left by Started, which the
- *   sidecar sends before the application gets the item, or by Release or a lapse. These make the
- *   item ready again without counting an attempt.
+ * - Granted: the job is in flight, or parked in the provider's sidecar. Left by Started, which the
+ *   sidecar sends before the application gets the job, or by Release or a lapse. These make the
+ *   job ready again without counting an attempt.
  * - Started: Renew extends the lease by `lease.duration`, up to `lease.maxRuntime` in total. Left
  *   by a settlement (Complete, Fail, Reject or Release), or by a lapse, which now counts as a
- *   failed attempt. Save replaces the item's checkpoint meanwhile (../items/checkpoints.ts).
- * - Ended: by a settlement or a lapse, or withdrawn because the item was cancelled or passed its
+ *   failed attempt. Save replaces the job's checkpoint meanwhile (../jobs/checkpoints.ts).
+ * - Ended: by a settlement or a lapse, or withdrawn because the job was cancelled or passed its
  *   deadline. The queue sends Settled or Cancel.
  *
  * A provider retains each settlement until Settled confirms it, and sends it again after a
  * reconnect. The queue confirms a duplicate again, and responds with STALE_LEASE to any other
  * settlement of an ended lease. The exception is a late Complete, which is accepted if the lease
- * lapsed and the item has not been granted again. item.ts has the states of an item, and
+ * lapsed and the job has not been granted again. job.ts has the states of a job, and
  * held-lease.ts those of a lease at the provider.
  *
  * **Invariants.**
- * - An item has at most one live lease, and each run of an item has exactly one outcome.
+ * - A job has at most one live lease, and each run of a job has exactly one outcome.
  * - An outcome is recorded before the settlement is confirmed.
  * - The queue never delivers beyond a channel's limit, and a provider's outstanding credit over all
  *   channels never exceeds its free slots and what it leases ahead.
- * - An application gets an item only when it has a free slot.
+ * - An application gets a job only when it has a free slot.
  *
  * **Failures.**
  * - The worker process dies: its sidecar fails its leases when the presence stream closes. Without
@@ -53,12 +53,12 @@
  *   providers see a new incarnation, and end them with QUEUE_LOST (../replication/queue-pod.ts).
  * - A peer violates the protocol: its channel is closed, and its leases are left to expire.
  *
- * So delivery is at least once: a worker may still be running an item whose lease has lapsed.
+ * So delivery is at least once: a worker may still be running a job whose lease has lapsed.
  *
  * Sources: C. Gray, D. Cheriton, "Leases", SOSP 1989. H. T. Kung, R. Morris, "Credit-Based Flow
  * Control for ATM Networks", IEEE Network, 1995.
  */
-import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import {
@@ -69,41 +69,41 @@ import {
   sendChangedSettings,
 } from "./provider-admission.ts";
 import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
-import type { RestoredRecord } from "../items/state-records.ts";
-import type { Age } from "../items/age-index.ts";
+import type { RestoredRecord } from "../jobs/state-records.ts";
+import type { Age } from "../jobs/age-index.ts";
 import { DemandCalls } from "./demand-calls.ts";
 import type { AdminCall, DemandEffect, DemandInput, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
 import { handleMessage } from "./demand-protocol.ts";
 import { DemandState } from "./demand-state.ts";
 import { demandReport, demandSnapshot } from "./demand-views.ts";
-import { explainItem, type Explanation } from "./explanation.ts";
-import type { FailureGroup, WorkerCount } from "../items/failure-counts.ts";
+import { explainJob, type Explanation } from "./explanation.ts";
+import type { FailureGroup, WorkerCount } from "../jobs/failure-counts.ts";
 import { grantReady } from "./granting.ts";
 import {
   checkpointBytes,
-  type KnownItem,
-  Item,
-  type ItemDetails,
-  type ItemInfo,
-  type ItemState,
+  type KnownJob,
+  Job,
+  type JobDetails,
+  type JobInfo,
+  type JobState,
   waitsForRetry,
-} from "../core/item.ts";
-import { batchesIn, type ItemBatch } from "../core/item-batches.ts";
+} from "../core/job.ts";
+import { batchesIn, type JobBatch } from "../core/job-batches.ts";
 import { sameContract } from "../core/contract-cache.ts";
-import { failureOf, lastAttempts } from "../items/item-attempts.ts";
-import { cancelItem, changeItems, redriveItem } from "./item-changes.ts";
-import { candidatesOf, type ItemFilter, matchesFilter } from "../items/item-filter.ts";
+import { failureOf, lastAttempts } from "../jobs/job-attempts.ts";
+import { cancelJob, changeJobs, redriveJob } from "./job-changes.ts";
+import { candidatesOf, type JobFilter, matchesFilter } from "../jobs/job-filter.ts";
 import { Paging } from "./paging.ts";
-import { toRecord } from "./item-record.ts";
-import { itemInfoOf } from "../items/item-snapshot.ts";
+import { toRecord } from "./job-record.ts";
+import { jobInfoOf } from "../jobs/job-snapshot.ts";
 import { type Charge, type PodMemory, sharesToEvict } from "../core/memory-charge.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
-import type { ScheduleStatus } from "../items/schedules.ts";
-import type { DemandSnapshot, ItemPage, ItemTimes, QueueTally } from "../core/snapshot.ts";
+import type { ScheduleStatus } from "../jobs/schedules.ts";
+import type { DemandSnapshot, JobPage, JobTimes, QueueTally } from "../core/snapshot.ts";
 
 /** The counters that the next primary continues. */
 export interface QueueNumbers {
@@ -122,7 +122,7 @@ const pausedByManifest: WorkRefusal = {
     "The manifest has paused the Demand, and no call can lift that. Set spec.paused to false.",
 };
 
-/** The charge never evicts ended items up to this size, so that a new outcome can be read. */
+/** The charge never evicts ended jobs up to this size, so that a new outcome can be read. */
 const guaranteedEndedBytes = 256 * 1_024;
 
 /** The minimum interval between announcements of changed provider counts. */
@@ -131,7 +131,7 @@ const announcePeriodMs = 200;
 /**
  * The queue of one Demand. Pass it inputs in time order, and execute its effects in the order
  * given. A tick is `begin`, any number of `take` calls, and `finish`. An input costs O(log n) in
- * the number of pending items, plus its deliveries.
+ * the number of pending jobs, plus its deliveries.
  */
 export class DemandQueue {
   readonly name: string;
@@ -176,8 +176,8 @@ export class DemandQueue {
     // limits.
     store.trim(options, nowMs);
     this.#evictForCharge(nowMs);
-    for (let item = store.due(nowMs); item !== undefined; item = store.due(nowMs)) {
-      this.#onItemTimer(item, nowMs);
+    for (let job = store.due(nowMs); job !== undefined; job = store.due(nowMs)) {
+      this.#onJobTimer(job, nowMs);
     }
   }
 
@@ -243,7 +243,7 @@ export class DemandQueue {
     }
   }
 
-  /** Ends a tick. Admits waiting adds, grants items and announces changes, once for all inputs. */
+  /** Ends a tick. Admits waiting adds, grants jobs and announces changes, once for all inputs. */
   finish(nowMs: number): DemandEffect[] {
     const state = this.#state;
     this.#calls.endOvertaken(nowMs);
@@ -256,7 +256,7 @@ export class DemandQueue {
     if (state.providersChanged && nowMs >= this.#announcedAtMs + announcePeriodMs) {
       this.#announce(nowMs);
     }
-    if (state.draining && !this.#drainedEmitted && this.openItems === 0) {
+    if (state.draining && !this.#drainedEmitted && this.openJobs === 0) {
       this.#drainedEmitted = true;
       state.emit({ type: "drained" });
     }
@@ -279,10 +279,10 @@ export class DemandQueue {
     return this.finish(nowMs);
   }
 
-  /** The item with this sequence, while it or its outcome is retained. */
-  item(sequence: number): ItemInfo | undefined {
-    const item = this.#state.store.get(sequence);
-    return item === undefined ? undefined : itemInfoOf(item, this.#state.tickets);
+  /** The job with this sequence, while it or its outcome is retained. */
+  job(sequence: number): JobInfo | undefined {
+    const job = this.#state.store.get(sequence);
+    return job === undefined ? undefined : jobInfoOf(job, this.#state.tickets);
   }
 
   /** As reported by the last `memory` input. */
@@ -306,7 +306,7 @@ export class DemandQueue {
     this.#state.store.batches.setMemories(memories);
   }
 
-  /** The memory of open items, their keys and errors, and of what can be evicted. */
+  /** The memory of open jobs, their keys and errors, and of what can be evicted. */
   get bytes(): Readonly<Record<"open" | "ended" | "expendable", number>> {
     const { pendingBytes, attemptBytes, endedBytes, limiter, ready, checkpoints } =
       this.#state.store;
@@ -318,12 +318,12 @@ export class DemandQueue {
     };
   }
 
-  /** The sequence of the item with this foreign ticket, while it is retained. */
+  /** The sequence of the job with this foreign ticket, while it is retained. */
   sequenceOfForeign(ticket: string): number | undefined {
     return this.#state.store.sequenceOfForeign(ticket);
   }
 
-  /** The sequence of the item with this ticket, whoever issued it, while it is retained. */
+  /** The sequence of the job with this ticket, whoever issued it, while it is retained. */
   sequenceOf(ticket: string): number | undefined {
     return this.#state.store.byTicket(ticket)?.sequence;
   }
@@ -338,23 +338,23 @@ export class DemandQueue {
     return this.#state.store.takeChanges();
   }
 
-  /** Sequences of all records: items, detached receipts and state records. */
+  /** Sequences of all records: jobs, detached receipts and state records. */
   sequences(): number[] {
     const { store } = this.#state;
-    const items: number[] = [];
-    for (const { sequence } of store.all()) items.push(sequence);
-    return items.concat([...store.receipts.detached], [...store.records.sequences()]);
+    const jobs: number[] = [];
+    for (const { sequence } of store.all()) jobs.push(sequence);
+    return jobs.concat([...store.receipts.detached], [...store.records.sequences()]);
   }
 
   /** The record with this sequence, of any kind. Undefined if it does not exist any more. */
-  record(sequence: number, nowMs: number): ItemRecord | undefined {
+  record(sequence: number, nowMs: number): JobRecord | undefined {
     const { store } = this.#state;
-    const item = store.get(sequence);
-    if (item === undefined) {
+    const job = store.get(sequence);
+    if (job === undefined) {
       return store.receipts.record(sequence) ?? store.records.record(sequence, nowMs);
     }
-    const record = toRecord(item, this.#state, nowMs);
-    addContinuation(record, item, nowMs);
+    const record = toRecord(job, this.#state, nowMs);
+    addContinuation(record, job, nowMs);
     return record;
   }
 
@@ -413,54 +413,53 @@ export class DemandQueue {
     this.#state.store.limiter.grantsSent(through, nowMs);
   }
 
-  /** The number of items, including ended ones. */
-  get itemCount(): number {
+  /** The number of jobs, including ended ones. */
+  get jobCount(): number {
     return this.#state.store.size;
   }
 
   /**
-   * The number of items that will get an outcome. A removed demand only finishes its leased items.
+   * The number of jobs that will get an outcome. A removed demand only finishes its leased jobs.
    */
-  get openItems(): number {
+  get openJobs(): number {
     const { removed, store } = this.#state;
-    return removed ? store.counts().leased : store.pendingItems;
+    return removed ? store.counts().leased : store.pendingJobs;
   }
 
-  /** The batches that an item has begun. It parses the checkpoint, so lists do without it. */
-  batchesOf(sequence: number): ItemBatch[] {
+  /** The batches that a job has begun. It parses the checkpoint, so lists do without it. */
+  batchesOf(sequence: number): JobBatch[] {
     return batchesIn(this.#state.store.get(sequence)?.checkpoint?.data);
   }
 
-  /** Undefined if the item is unknown. */
-  details(sequence: number, nowMs: number): ItemDetails | undefined {
-    const item = this.#state.store.get(sequence);
-    if (item === undefined) return undefined;
+  /** Undefined if the job is unknown. */
+  details(sequence: number, nowMs: number): JobDetails | undefined {
+    const job = this.#state.store.get(sequence);
+    if (job === undefined) return undefined;
     return {
-      idempotencyKey: item.idempotencyKey,
-      orderingKey: item.orderingKey,
-      fairnessKey: item.fairnessKey,
-      uniqueKey: item.uniqueKey,
-      request: item.request,
-      attempts: lastAttempts(item, nowMs),
-      failure: failureOf(item),
-      waitsForRetry: waitsForRetry(item),
-      isSleeping: item.state === "delayed" && item.isSleepDelay,
-      checkpoint:
-        item instanceof Item && checkpointBytes(item) > 0 ? item.checkpoint?.data : undefined,
+      idempotencyKey: job.idempotencyKey,
+      orderingKey: job.orderingKey,
+      fairnessKey: job.fairnessKey,
+      uniqueKey: job.uniqueKey,
+      request: job.request,
+      attempts: lastAttempts(job, nowMs),
+      failure: failureOf(job),
+      waitsForRetry: waitsForRetry(job),
+      isSleeping: job.state === "delayed" && job.isSleepDelay,
+      checkpoint: job instanceof Job && checkpointBytes(job) > 0 ? job.checkpoint?.data : undefined,
     };
   }
 
-  /** See `searchItems`. */
-  olderThan(state: ItemState, age: Age): Iterator<KnownItem, undefined> {
+  /** See `searchJobs`. */
+  olderThan(state: JobState, age: Age): Iterator<KnownJob, undefined> {
     return this.#state.store.olderThan(state, age);
   }
 
-  /** The codes with the most dead items, the most frequent first. */
+  /** The codes with the most dead jobs, the most frequent first. */
   deadGroups(): FailureGroup[] {
     return this.#state.store.deadGroups();
   }
 
-  /** The same for the items that wait for a retry. */
+  /** The same for the jobs that wait for a retry. */
   retryGroups(): FailureGroup[] {
     return this.#state.store.retries.groups();
   }
@@ -482,25 +481,25 @@ export class DemandQueue {
   }
 
   /**
-   * Lists items in the order of their sequences. It may scan all items of the queue.
-   * @param page.after the sequence of the last item on the previous page, or 0.
+   * Lists jobs in the order of their sequences. It may scan all jobs of the queue.
+   * @param page.after the sequence of the last job on the previous page, or 0.
    */
   list(
-    filter: ItemFilter,
+    filter: JobFilter,
     page: { readonly limit: number; readonly after: number },
     nowMs: number,
-  ): ItemPage {
+  ): JobPage {
     const { store, tickets } = this.#state;
-    const items: ItemInfo[] = [];
-    for (const item of candidatesOf(store, filter, page.after)) {
-      if (!matchesFilter(item, filter, nowMs)) continue;
-      if (items.length >= page.limit) return { items, more: true };
-      const { code = "", message } = failureOf(item) ?? {};
+    const jobs: JobInfo[] = [];
+    for (const job of candidatesOf(store, filter, page.after)) {
+      if (!matchesFilter(job, filter, nowMs)) continue;
+      if (jobs.length >= page.limit) return { jobs, more: true };
+      const { code = "", message } = failureOf(job) ?? {};
       const failure = message === undefined ? undefined : { code, message };
-      const { request, fairnessKey } = item instanceof Item ? item : {};
-      items.push({ ...itemInfoOf(item, tickets), request, fairnessKey, failure });
+      const { request, fairnessKey } = job instanceof Job ? job : {};
+      jobs.push({ ...jobInfoOf(job, tickets), request, fairnessKey, failure });
     }
-    return { items, more: false };
+    return { jobs, more: false };
   }
 
   /** The number of the last outcome, or 0. */
@@ -517,7 +516,7 @@ export class DemandQueue {
   }
 
   /** @returns waiting and running times since the last call. The first call starts recording. */
-  takeTimes(): ItemTimes {
+  takeTimes(): JobTimes {
     return this.#state.store.takeTimes();
   }
 
@@ -531,10 +530,10 @@ export class DemandQueue {
     return this.#state.providers();
   }
 
-  /** Explains why an item is in its current state. Undefined if the item is unknown. */
+  /** Explains why a job is in its current state. Undefined if the job is unknown. */
   explain(sequence: number, nowMs: number): Explanation | undefined {
-    const item = this.#state.store.get(sequence);
-    return item === undefined ? undefined : explainItem(this.#state, item, nowMs);
+    const job = this.#state.store.get(sequence);
+    return job === undefined ? undefined : explainJob(this.#state, job, nowMs);
   }
 
   /** Handles a call that never waits. */
@@ -544,11 +543,11 @@ export class DemandQueue {
       case "commit":
         return { kind: "committed" };
       case "cancel":
-        return cancelItem(state, input.sequence, nowMs);
+        return cancelJob(state, input.sequence, nowMs);
       case "redrive":
-        return redriveItem(state, input, nowMs);
+        return redriveJob(state, input, nowMs);
       case "bulk":
-        return changeItems(state, input.bulk, { nowMs, hasWaiters: this.#calls.waiters > 0 });
+        return changeJobs(state, input.bulk, { nowMs, hasWaiters: this.#calls.waiters > 0 });
       case "admin":
         return this.#administer(input.request);
     }
@@ -609,25 +608,25 @@ export class DemandQueue {
     state.draining = true;
     state.closed = true;
     this.#calls.refuseWaiting();
-    for (const item of [...state.store.all()]) {
-      if (!(item instanceof Item) || item.outcome !== undefined) continue;
-      const wasLeased = item.state === "leased";
+    for (const job of [...state.store.all()]) {
+      if (!(job instanceof Job) || job.outcome !== undefined) continue;
+      const wasLeased = job.state === "leased";
       const system = { code: input.code, message: input.reason };
-      state.settler.withdraw(item, "cancelled", system, nowMs);
-      if (wasLeased) state.notifyCancelled(item, input.reason);
+      state.settler.withdraw(job, "cancelled", system, nowMs);
+      if (wasLeased) state.notifyCancelled(job, input.reason);
     }
     reviewAdmissions(state);
   }
 
-  #onItemTimer(item: Item, nowMs: number): void {
+  #onJobTimer(job: Job, nowMs: number): void {
     const { store, settler, channels, options } = this.#state;
-    const lease = item.state === "leased" ? item.lease : undefined;
-    if (item.deadlineAtMs <= nowMs) {
-      const message = "the item's deadline passed before it was done";
-      settler.withdraw(item, "expired", { code: "DEADLINE_EXCEEDED", message }, nowMs);
-      if (lease !== undefined) this.#state.notifyCancelled(item, message);
+    const lease = job.state === "leased" ? job.lease : undefined;
+    if (job.deadlineAtMs <= nowMs) {
+      const message = "the job's deadline passed before it was done";
+      settler.withdraw(job, "expired", { code: "DEADLINE_EXCEEDED", message }, nowMs);
+      if (lease !== undefined) this.#state.notifyCancelled(job, message);
     } else if (lease === undefined) {
-      store.wake(item, nowMs);
+      store.wake(job, nowMs);
     } else {
       const reason =
         lease.runtimeUntilMs <= nowMs
@@ -635,8 +634,8 @@ export class DemandQueue {
           : lease.progressUntilMs <= nowMs
             ? "it reported no progress for lease.progressTimeout"
             : "its lease ran out";
-      settler.lapse(item, reason, { options, nowMs });
-      this.#state.notifyLapsed(item);
+      settler.lapse(job, reason, { options, nowMs });
+      this.#state.notifyLapsed(job);
     }
     if (lease !== undefined) channels.release(lease.provider);
   }

@@ -4,18 +4,18 @@ import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandEffect, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type DemandChannel, DemandChannels } from "./demand-channels.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
 import { FailingProviders } from "./failing-providers.ts";
-import type { Item } from "../core/item.ts";
-import { itemInfoOf } from "../items/item-snapshot.ts";
-import { ItemStore } from "../items/item-store.ts";
+import type { Job } from "../core/job.ts";
+import { jobInfoOf } from "../jobs/job-snapshot.ts";
+import { JobStore } from "../jobs/job-store.ts";
 import { ContractCache } from "../core/contract-cache.ts";
 import { maxLeasesPerMessage, settled, toProvider } from "../core/messages.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "../core/ports.ts";
-import { Pauses } from "../items/pauses.ts";
-import { Schedules } from "../items/schedules.ts";
+import { Pauses } from "../jobs/pauses.ts";
+import { Schedules } from "../jobs/schedules.ts";
 import { Settler } from "./settlement.ts";
 import type { Tickets } from "../core/ticket.ts";
 
@@ -45,7 +45,7 @@ interface SettledBatch {
 export class DemandState {
   readonly name: string;
   readonly components: DemandComponents;
-  readonly store: ItemStore;
+  readonly store: JobStore;
   readonly channels = new DemandChannels();
   readonly failing = new FailingProviders(this.channels);
   /** The providers that were refused because of their contract. Only used in explanations. */
@@ -68,9 +68,9 @@ export class DemandState {
     lateCompletes: 0,
     malformed: 0,
   };
-  /** When the program last added an item with an idempotency key or ordering key of its own. */
+  /** When the program last added a job with an idempotency key or ordering key of its own. */
   lastKeyedMs = -Infinity;
-  /** Since when each tick has left items that only lack credit. */
+  /** Since when each tick has left jobs that only lack credit. */
   runnableSinceMs: number | undefined;
   contract: WorkContract;
   options: DemandOptions;
@@ -109,25 +109,25 @@ export class DemandState {
     this.components = components;
     this.contractCache = new ContractCache(components.compareContracts);
     this.tickets = components.tickets;
-    this.store = new ItemStore(this.tickets);
+    this.store = new JobStore(this.tickets);
     this.store.limiter.configure(spec.options);
     this.schedules = new Schedules(this.store.records, components.calendar);
     this.schedules.configure(spec.options.schedules);
     this.pauses = new Pauses(this.store.records, components.calendar);
     this.settler = new Settler(this.store, components.random, {
-      ended: (item) => {
-        if (item.state === "done") this.counters.done += 1;
-        if (item.state === "done") this.store.kinds.countEvent(item, "doneItems");
-        if (item.state === "dead") this.counters.dead += 1;
+      ended: (job) => {
+        if (job.state === "done") this.counters.done += 1;
+        if (job.state === "done") this.store.kinds.countEvent(job, "doneJobs");
+        if (job.state === "dead") this.counters.dead += 1;
         this.emit({
           type: "outcome",
-          number: item.outcomeNumber,
-          sequence: item.sequence,
-          item: itemInfoOf(item, this.tickets),
+          number: job.outcomeNumber,
+          sequence: job.sequence,
+          job: jobInfoOf(job, this.tickets),
         });
       },
-      attemptFailed: (item, lapsed) => {
-        this.store.kinds.countEvent(item, "failedAttempts");
+      attemptFailed: (job, lapsed) => {
+        this.store.kinds.countEvent(job, "failedAttempts");
         this.counters.failed += 1;
         if (lapsed) this.counters.lapsed += 1;
       },
@@ -151,21 +151,21 @@ export class DemandState {
     return this.options.paused || this.pauses.has("call");
   }
 
-  /** Whether the queue grants the items that its limits allow. */
+  /** Whether the queue grants the jobs that its limits allow. */
   get isGranting(): boolean {
     return !this.isPaused && !this.closed && !this.removed;
   }
 
-  /** Whether the queue accepts no more items. */
+  /** Whether the queue accepts no more jobs. */
   get isEnding(): boolean {
     return this.draining || this.closed || this.removed;
   }
 
-  /** Why the queue accepts no more items, if it does not. */
+  /** Why the queue accepts no more jobs, if it does not. */
   get closedRefusal(): WorkRefusal | undefined {
     if (this.removed) return removedDemand(this.name);
     if (!this.isEnding) return undefined;
-    const detail = `The Demand ${this.name} is ending and takes no more items.`;
+    const detail = `The Demand ${this.name} is ending and takes no more jobs.`;
     return { code: "DRAINING", detail };
   }
 
@@ -201,7 +201,7 @@ export class DemandState {
     this.emit({ type: "closeChannel", channelId, reason });
   }
 
-  /** Sends the pending Settled messages. Call this before an item can be delivered again. */
+  /** Sends the pending Settled messages. Call this before a job can be delivered again. */
   flushSettled(): void {
     for (const channelId of this.#settled.keys()) this.#flushSettled(channelId);
   }
@@ -219,16 +219,16 @@ export class DemandState {
     this.#batchSettled(channelId, lease, status, state);
   }
 
-  /** Notifies the provider that the item's latest lease has lapsed, if it is connected. */
-  notifyLapsed(item: Item): void {
-    const lease = item.lease;
+  /** Notifies the provider that the job's latest lease has lapsed, if it is connected. */
+  notifyLapsed(job: Job): void {
+    const lease = job.lease;
     if (lease?.provider.channelId === undefined) return;
-    this.#batchSettled(lease.provider.channelId, lease.wire, SettledStatus.LEASE_LOST, item.state);
+    this.#batchSettled(lease.provider.channelId, lease.wire, SettledStatus.LEASE_LOST, job.state);
   }
 
-  /** Tells the provider of the item's latest lease to stop working, if it is connected. */
-  notifyCancelled(item: Item, reason: string): void {
-    const lease = item.lease;
+  /** Tells the provider of the job's latest lease to stop working, if it is connected. */
+  notifyCancelled(job: Job, reason: string): void {
+    const lease = job.lease;
     if (lease?.provider.channelId === undefined) return;
     this.send(
       lease.provider.channelId,

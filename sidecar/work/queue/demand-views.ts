@@ -3,23 +3,23 @@ import { type DemandReport, withoutEmptyLists } from "../../reports/demand-repor
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { DemandProvider } from "../core/item.ts";
-import { failureOf } from "../items/item-attempts.ts";
-import type { ItemStore } from "../items/item-store.ts";
+import type { DemandProvider } from "../core/job.ts";
+import { failureOf } from "../jobs/job-attempts.ts";
+import type { JobStore } from "../jobs/job-store.ts";
 import { oneLine } from "../core/one-line.ts";
 import { formatFullRefusals } from "./queue-full.ts";
 import { isRecent } from "../core/recent-errors.ts";
-import type { ScheduleStatus } from "../items/schedules.ts";
+import type { ScheduleStatus } from "../jobs/schedules.ts";
 import type { DemandSnapshot } from "../core/snapshot.ts";
 
 /** Status shows at most this many characters of an application's error code. */
 const maxCodeLength = 64;
 
-/** Scans all providers and their leased items. The host adds what the queue does not know. */
+/** Scans all providers and their leased jobs. The host adds what the queue does not know. */
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options, runnableSinceMs } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
-  const failing = failingOf(state, { pendingItems: store.pendingItems }, nowMs);
+  const failing = failingOf(state, { pendingJobs: store.pendingJobs }, nowMs);
   return withoutEmptyLists({
     name: state.name,
     request: state.contract.request,
@@ -52,21 +52,21 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
 /** See `Retries.failing`. */
 export function failingOf(
   { store }: DemandState,
-  counts: { readonly pendingItems: number; readonly retries?: ReadonlyMap<string, number> },
+  counts: { readonly pendingJobs: number; readonly retries?: ReadonlyMap<string, number> },
   nowMs: number,
 ): DemandReport["failing"] {
-  const failing = store.retries.failing(counts.pendingItems, nowMs, counts.retries);
+  const failing = store.retries.failing(counts.pendingJobs, nowMs, counts.retries);
   return failing && { ...failing, code: oneLine(failing.code, maxCodeLength) };
 }
 
 export function demandSnapshot(state: DemandState, waiters: number, nowMs: number): DemandSnapshot {
   const { store } = state;
-  const { pendingItems, pendingBytes, deadLettersDropped, outcomesDropped } = store;
+  const { pendingJobs, pendingBytes, deadLettersDropped, outcomesDropped } = store;
   return {
     ...demandReport(state, nowMs),
-    pendingItems,
+    pendingJobs,
     pendingBytes,
-    blockedItems: store.counts().ready - (state.isPaused ? 0 : store.limiter.runnableItems(nowMs)),
+    blockedJobs: store.counts().ready - (state.isPaused ? 0 : store.limiter.runnableJobs(nowMs)),
     waiters,
     totals: { ...state.counters, deadLettersDropped, outcomesDropped },
   };
@@ -96,21 +96,21 @@ function longestProgress(state: DemandState, nowMs: number): DemandReport["progr
   return longest;
 }
 
-/** The most recent dead item. Undefined if no item that is still dead has died recently. */
-function lastDeadOf(store: ItemStore, nowMs: number): DemandReport["lastDead"] {
+/** The most recent dead job. Undefined if no job that is still dead has died recently. */
+function lastDeadOf(store: JobStore, nowMs: number): DemandReport["lastDead"] {
   const last = store.lastDead();
   if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
-  const code = oneLine(failureOf(last.item)?.code ?? "", maxCodeLength);
-  return { ticket: last.item.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
+  const code = oneLine(failureOf(last.job)?.code ?? "", maxCodeLength);
+  return { ticket: last.job.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
 }
 
-/** @returns a clause and advice for status, or undefined if no dead item was dropped recently. */
-function formatDeadDropped(store: ItemStore, nowMs: number): string | undefined {
+/** @returns a clause and advice for status, or undefined if no dead job was dropped recently. */
+function formatDeadDropped(store: JobStore, nowMs: number): string | undefined {
   const { deadOverflowAtMs } = store;
   if (!isRecent(deadOverflowAtMs, nowMs)) return undefined;
   return (
     `the last one ${formatSeconds(nowMs - deadOverflowAtMs)} ago. Their work is lost. ` +
-    "Redrive dead items sooner, or raise deadLetter.maxItems of the Demand. If the items are " +
+    "Redrive dead jobs sooner, or raise deadLetter.maxJobs of the Demand. If the jobs are " +
     "large, raise the annotation spillway.dev/memory-limit"
   );
 }

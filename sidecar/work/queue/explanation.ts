@@ -1,42 +1,42 @@
 /**
- * Explains why an item is in its current state. The result is data with durations. The host, which
+ * Explains why a job is in its current state. The result is data with durations. The host, which
  * also has the wall clock, turns it into sentences and dates.
  */
 import { creditOf, type DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type KnownItem, type DemandProvider, Item, type ItemState } from "../core/item.ts";
+import { type KnownJob, type DemandProvider, Job, type JobState } from "../core/job.ts";
 import { type LimitReason, limitReasons } from "./limit-reasons.ts";
 import { type ProgressAge, progressAge } from "../core/progress.ts";
 
 /** The maximum number of reasons of one kind. Each is about one provider. */
 const maxReasonsPerKind = 10;
 
-/** One thing that blocks an item, or that is happening to it. */
+/** One thing that blocks a job, or that is happening to it. */
 export type Reason =
   | LimitReason
-  /** The item waits for its delay, or for the backoff after a failed attempt. */
+  /** The job waits for its delay, or for the backoff after a failed attempt. */
   | {
       readonly code: "DELAYED";
       readonly remainingMs: number;
       /** The number of failed attempts in this run. */
       readonly failed: number;
     }
-  /** An earlier item with the same ordering key has not ended. */
+  /** An earlier job with the same ordering key has not ended. */
   | {
       readonly code: "ORDERING_KEY_BLOCKED";
       readonly ticket: string;
-      /** The state of that earlier item. */
-      readonly state: ItemState;
+      /** The state of that earlier job. */
+      readonly state: JobState;
     }
   /**
-   * The demand was removed from the configuration. Nothing is granted, and its items will be
+   * The demand was removed from the configuration. Nothing is granted, and its jobs will be
    * dropped.
    */
   | { readonly code: "DEMAND_REMOVED"; readonly remainingMs: number }
   | { readonly code: "PAUSED"; readonly by: "manifest" | "call" }
-  /** The item's worker has given it back until a later time. */
+  /** The job's worker has given it back until a later time. */
   | { readonly code: "SLEEPING"; readonly remainingMs: number }
-  /** A worker has lately given back an item of this kind, because it lacks the code. */
+  /** A worker has lately given back a job of this kind, because it lacks the code. */
   | { readonly code: "KIND_UNKNOWN"; readonly kind: string }
   /** No new provider is admitted. Connected providers continue. */
   | { readonly code: "DRAINING" }
@@ -47,12 +47,12 @@ export type Reason =
       readonly connected: number;
       /** Their total number of worker slots. */
       readonly slots: number;
-      /** The number of this demand's items that they hold. */
+      /** The number of this demand's jobs that they hold. */
       readonly leased: number;
     }
-  /** The item is a retry, and this provider has credit, but gets only first attempts for now. */
+  /** The job is a retry, and this provider has credit, but gets only first attempts for now. */
   | { readonly code: "PROVIDER_FAILING"; readonly provider: string; readonly failedInARow: number }
-  /** The application of a connected provider cannot accept items. */
+  /** The application of a connected provider cannot accept jobs. */
   | {
       readonly code: "APPLICATION_NOT_LISTENING" | "APPLICATION_NOT_READY";
       readonly provider: string;
@@ -67,21 +67,21 @@ export type Reason =
       readonly capability: string;
       readonly detail: string;
     }
-  /** A provider holds the item. */
+  /** A provider holds the job. */
   | {
       readonly code: "LEASED";
       readonly provider: string;
-      /** The time since the application started on the item. Undefined if it has not started. */
+      /** The time since the application started on the job. Undefined if it has not started. */
       readonly runningMs: number | undefined;
       /** Undefined if the application has not reported any progress. */
       readonly progress: ProgressAge | undefined;
     }
-  /** The provider that holds the item is disconnected. Its lease stays valid until it expires. */
+  /** The provider that holds the job is disconnected. Its lease stays valid until it expires. */
   | { readonly code: "PROVIDER_LOST"; readonly provider: string; readonly remainingMs: number }
-  /** The item has ended. */
+  /** The job has ended. */
   | {
       readonly code: "ENDED";
-      readonly state: ItemState;
+      readonly state: JobState;
       /** The outcome code: "result", or the code of the error. The HTTP API uses this name. */
       readonly word: string;
       /** The finished attempts of this run: the failed ones, and the one that gave the result. */
@@ -91,27 +91,27 @@ export type Reason =
     };
 
 export interface Explanation {
-  readonly state: ItemState;
+  readonly state: JobState;
   readonly reasons: readonly Reason[];
 }
 
-/** The item's state and the reasons for it. For a ready item, this scans all providers. */
-export function explainItem(state: DemandState, item: KnownItem, nowMs: number): Explanation {
-  const reasons = reasonsOf(state, item, nowMs);
-  const isOpen = item instanceof Item && item.outcome === undefined;
-  const limits = isOpen ? limitReasons(state, item, nowMs) : [];
-  // These describe the item and do not stop it, so they come last.
+/** The job's state and the reasons for it. For a ready job, this scans all providers. */
+export function explainJob(state: DemandState, job: KnownJob, nowMs: number): Explanation {
+  const reasons = reasonsOf(state, job, nowMs);
+  const isOpen = job instanceof Job && job.outcome === undefined;
+  const limits = isOpen ? limitReasons(state, job, nowMs) : [];
+  // These describe the job and do not stop it, so they come last.
   const isNote = ({ code }: Reason): boolean =>
     code === "LOWER_PRIORITY" || code === "TAKING_TURNS" || code === "SCHEDULED";
   const stopping = limits.filter((reason) => !isNote(reason));
-  return { state: item.state, reasons: [...stopping, ...reasons, ...limits.filter(isNote)] };
+  return { state: job.state, reasons: [...stopping, ...reasons, ...limits.filter(isNote)] };
 }
 
-function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[] {
-  switch (item.state) {
+function reasonsOf(state: DemandState, job: KnownJob, nowMs: number): Reason[] {
+  switch (job.state) {
     case "delayed": {
-      const remainingMs = Math.max(0, item.delayedUntilMs - nowMs);
-      const { kind = "", failed, isRetryDelay, isSleepDelay, delivery } = item;
+      const remainingMs = Math.max(0, job.delayedUntilMs - nowMs);
+      const { kind = "", failed, isRetryDelay, isSleepDelay, delivery } = job;
       const wasReleased = delivery > 0 && !isRetryDelay;
       const isUnknown = wasReleased && state.store.kinds.isUnknown(kind, nowMs);
       return [
@@ -121,26 +121,26 @@ function reasonsOf(state: DemandState, item: KnownItem, nowMs: number): Reason[]
       ];
     }
     case "ready":
-      return readyReasons(state, item, nowMs);
+      return readyReasons(state, job, nowMs);
     case "leased":
-      return leasedReasons(item, nowMs);
+      return leasedReasons(job, nowMs);
     default:
-      return [endedReason(item)];
+      return [endedReason(job)];
   }
 }
 
-function readyReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
+function readyReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
   const queueWide = queueWideReasons(state, nowMs);
-  const head = state.store.ready.blockedBy(item);
+  const head = state.store.ready.blockedBy(job);
   if (head !== undefined) {
     const { ticket } = head;
     return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...queueWide];
   }
   // A removed demand dismisses its providers itself, so their absence is not a reason.
-  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, item, nowMs)];
+  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, job, nowMs)];
 }
 
-/** The reasons that apply to every item of the queue. */
+/** The reasons that apply to every job of the queue. */
 function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   const remainingMs = Math.max(0, state.removedUntilMs - nowMs);
   return [
@@ -151,11 +151,11 @@ function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   ];
 }
 
-/** Empty if a provider has credit for the item, because then providers are not what blocks it. */
-function providerReasons(state: DemandState, item: Item, nowMs: number): Reason[] {
+/** Empty if a provider has credit for the job, because then providers are not what blocks it. */
+function providerReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
   const admitted = [...state.channels.all()].filter(({ phase }) => phase === "admitted");
   const free = admitted.filter((channel) => creditOf(channel) > 0);
-  const isRetry = item.lane?.retries?.has(item) === true;
+  const isRetry = job.lane?.retries?.has(job) === true;
   if (free.some(({ isRestricted }) => !isRetry || !isRestricted)) return [];
   const failing = free.slice(0, maxReasonsPerKind).map(
     (channel): Reason => ({
@@ -207,8 +207,8 @@ function notReadyReason(provider: DemandProvider | undefined): Reason[] {
   return [{ code, provider: provider.nodeId, capability: provider.capability, port, detail }];
 }
 
-function leasedReasons(item: Item, nowMs: number): Reason[] {
-  const { lease } = item;
+function leasedReasons(job: Job, nowMs: number): Reason[] {
+  const { lease } = job;
   if (lease === undefined) return [];
   const provider = lease.provider.nodeId;
   if (lease.provider.channelId !== undefined) {
@@ -222,7 +222,7 @@ function leasedReasons(item: Item, nowMs: number): Reason[] {
   return [{ code: "PROVIDER_LOST", provider, remainingMs }];
 }
 
-function endedReason({ state, failed, acquired, outcome }: KnownItem): Reason {
+function endedReason({ state, failed, acquired, outcome }: KnownJob): Reason {
   switch (outcome?.kind) {
     case "error": {
       const { code: word, message: detail } = outcome.error;

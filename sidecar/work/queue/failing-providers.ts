@@ -2,27 +2,27 @@
  * Keeps retries away from providers that fail while others do not.
  *
  * **Problem.** A broken worker fails at once, so it is always free. It gets the retries too, and
- * uses up an item's attempts before a good worker has a free slot.
+ * uses up a job's attempts before a good worker has a free slot.
  *
  * **Outliers.** A provider is an outlier if it has failed more attempts in a row than another one
- * that could take its items. So the only provider never is one, and none is once all fail again and
+ * that could take its jobs. So the only provider never is one, and none is once all fail again and
  * again. One result ends it. A retry goes to an outlier only if no other provider has credit.
  *
  * **Restriction.** After each failure, an outlier gets only first attempts for a while, and only
  * those for which no other provider has credit. Retries stay in their places in the ready queue, so
- * they hold up no other item, and reach the other providers in the usual order. When the time is
- * over, the outlier gets any one item as a probe, so that it can show that it has recovered. No
- * retry waits for ever: the other provider's leases end, and then it takes items or stops counting.
+ * they hold up no other job, and reach the other providers in the usual order. When the time is
+ * over, the outlier gets any one job as a probe, so that it can show that it has recovered. No
+ * retry waits for ever: the other provider's leases end, and then it takes jobs or stops counting.
  *
  * Nothing here is a record. After a failover or a reconnect, the next failure finds the outlier
- * again. We do not track which providers have failed an item, because five broken workers would
+ * again. We do not track which providers have failed a job, because five broken workers would
  * still use up five attempts.
  *
  * Source: Envoy, "Outlier detection", by consecutive errors.
  */
 import { backoffCeilingMs } from "../../../runtime/pure/backoff.ts";
 import { creditOf, type DemandChannel, type DemandChannels } from "./demand-channels.ts";
-import type { DemandProvider } from "../core/item.ts";
+import type { DemandProvider } from "../core/job.ts";
 
 /** A stray failure delays a retry about as long as the default backoff does. */
 const restriction = { initialMs: 250, factor: 4, maxMs: 60_000 } as const;

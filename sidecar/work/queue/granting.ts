@@ -1,23 +1,23 @@
-/** Grants ready items to channels with credit, and notifies providers of the backlog. */
+/** Grants ready jobs to channels with credit, and notifies providers of the backlog. */
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { creditOf, type DemandChannel, isThrottled } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import { attemptsLeft } from "./settlement.ts";
-import { allFailures } from "../items/checkpoints.ts";
-import { checkpointBytes, type Item, laneOf } from "../core/item.ts";
+import { allFailures } from "../jobs/checkpoints.ts";
+import { checkpointBytes, type Job, laneOf } from "../core/job.ts";
 import { deliver, leaseOf, toProvider } from "../core/messages.ts";
-import { wrapNumber } from "../core/item-counters.ts";
+import { wrapNumber } from "../core/job-counters.ts";
 
 /** The limits of one Deliver message. A single larger request gets a message of its own. */
-const maxMessageItems = 256;
+const maxMessageJobs = 256;
 const maxMessageBytes = 1_048_576;
 
-/** An item whose delay was cut short may have a year left, which fits no uint32 and no timer. */
+/** A job whose delay was cut short may have a year left, which fits no uint32 and no timer. */
 const maxDeliveredDeadlineMs = 2 ** 31 - 1;
 
 /**
- * Grants items round-robin while there are ready items and credit. Then notifies the channels
- * without credit that items are waiting. Each item costs O(log n), and a channel without credit is
+ * Grants jobs round-robin while there are ready jobs and credit. Then notifies the channels
+ * without credit that jobs are waiting. Each job costs O(log n), and a channel without credit is
  * visited once for each backlog.
  */
 export function grantReady(state: DemandState, nowMs: number): void {
@@ -49,31 +49,31 @@ export function grantReady(state: DemandState, nowMs: number): void {
 }
 
 interface Grant {
-  readonly item: Item;
+  readonly job: Job;
   readonly channel: DemandChannel;
   readonly nowMs: number;
 }
 
-/** Chooses an item and its channel, which the caller must grant. See failing-providers.ts. */
+/** Chooses a job and its channel, which the caller must grant. See failing-providers.ts. */
 function nextGrant({ store, channels, failing }: DemandState, nowMs: number): Grant | undefined {
   const channel = channels.nextWithCredit() ?? channels.nextRestricted();
   if (channel === undefined) return undefined;
-  const item = channel.isRestricted ? store.ready.nextFirstAttempt() : store.ready.choose();
-  if (item === undefined) return undefined;
+  const job = channel.isRestricted ? store.ready.nextFirstAttempt() : store.ready.choose();
+  if (job === undefined) return undefined;
   const better =
-    item.failed > 0 ? channels.skipTo((it) => failing.outlier(it) === undefined) : undefined;
-  return { item, channel: better ?? channel, nowMs };
+    job.failed > 0 ? channels.skipTo((it) => failing.outlier(it) === undefined) : undefined;
+  return { job, channel: better ?? channel, nowMs };
 }
 
-function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
+function grant(state: DemandState, { job, channel, nowMs }: Grant): Delivery {
   const provider = channel.provider;
   if (provider === undefined) throw new Error("a channel with credit must have a provider");
-  state.store.recordWait(item, nowMs);
+  state.store.recordWait(job, nowMs);
   const { calendar } = state.components;
-  item.createdEpochMs ??= calendar && Math.round(calendar.nowEpochMs() - nowMs + item.createdAtMs);
-  item.delivery = wrapNumber(item.delivery + 1);
-  const wire = leaseOf(item.sequence, item.delivery);
-  state.store.lease(item, {
+  job.createdEpochMs ??= calendar && Math.round(calendar.nowEpochMs() - nowMs + job.createdAtMs);
+  job.delivery = wrapNumber(job.delivery + 1);
+  const wire = leaseOf(job.sequence, job.delivery);
+  state.store.lease(job, {
     wire,
     provider,
     channelId: channel.id,
@@ -86,32 +86,32 @@ function grant(state: DemandState, { item, channel, nowMs }: Grant): Delivery {
     previous: undefined,
   });
   // The delivery then waits for the backup or the log, so the next primary knows what runs.
-  state.store.markChanged(item);
+  state.store.markChanged(job);
   state.counters.granted += 1;
-  state.store.limiter.granted(laneOf(item).key, state.counters.granted);
+  state.store.limiter.granted(laneOf(job).key, state.counters.granted);
   const delivery: Delivery = {
     $typeName: "spillway.work.v1.Delivery",
     lease: wire,
-    ticket: item.ticket,
-    request: item.request,
-    attempt: allFailures(item) + item.interrupted + 1,
-    traceparent: item.options?.traceparent ?? "",
-    contractTag: item.contractTag,
-    createdEpochMs: item.createdEpochMs,
+    ticket: job.ticket,
+    request: job.request,
+    attempt: allFailures(job) + job.interrupted + 1,
+    traceparent: job.options?.traceparent ?? "",
+    contractTag: job.contractTag,
+    createdEpochMs: job.createdEpochMs,
   };
-  if (item.deadlineAtMs !== Infinity) {
-    const remainingMs = Math.max(1, Math.ceil(item.deadlineAtMs - nowMs));
+  if (job.deadlineAtMs !== Infinity) {
+    const remainingMs = Math.max(1, Math.ceil(job.deadlineAtMs - nowMs));
     delivery.deadlineMs = Math.min(remainingMs, maxDeliveredDeadlineMs);
   }
-  if (attemptsLeft(item, state.options.retry) <= 1) delivery.isLastAttempt = true;
-  if (item.run > 1) delivery.run = item.run;
-  if (item.holds > 0) delivery.holds = item.holds;
-  const runAtEpochMs = item.options?.runAtEpochMs;
+  if (attemptsLeft(job, state.options.retry) <= 1) delivery.isLastAttempt = true;
+  if (job.run > 1) delivery.run = job.run;
+  if (job.holds > 0) delivery.holds = job.holds;
+  const runAtEpochMs = job.options?.runAtEpochMs;
   if (runAtEpochMs !== undefined) delivery.scheduledEpochMs = runAtEpochMs;
-  if (item.kind !== undefined) delivery.kind = item.kind;
-  if (item.batch !== undefined) delivery.batch = item.batch;
-  if (checkpointBytes(item) > 0) delivery.checkpoint = item.checkpoint?.data;
-  if (item.checkpoint?.generation) delivery.generation = item.checkpoint.generation;
+  if (job.kind !== undefined) delivery.kind = job.kind;
+  if (job.batch !== undefined) delivery.batch = job.batch;
+  if (checkpointBytes(job) > 0) delivery.checkpoint = job.checkpoint?.data;
+  if (job.checkpoint?.generation) delivery.generation = job.checkpoint.generation;
   return delivery;
 }
 
@@ -122,7 +122,7 @@ function flush(state: DemandState, channel: DemandChannel): void {
   let bytes = 0;
   for (const delivery of outbox) {
     const sizeBytes = delivery.request.length + (delivery.checkpoint?.length ?? 0);
-    const full = pending.length >= maxMessageItems || bytes + sizeBytes > maxMessageBytes;
+    const full = pending.length >= maxMessageJobs || bytes + sizeBytes > maxMessageBytes;
     if (full && pending.length > 0) {
       state.send(channel.id, deliver(pending));
       pending = [];
@@ -135,7 +135,7 @@ function flush(state: DemandState, channel: DemandChannel): void {
 }
 
 /**
- * Reports an empty backlog to providers that gave credit for items that are no longer waiting, so
+ * Reports an empty backlog to providers that gave credit for jobs that are no longer waiting, so
  * that they can use the credit elsewhere.
  */
 function notifyEmptyBacklog(state: DemandState): void {

@@ -45,7 +45,7 @@ export class HeldEffects<Other extends { readonly type: "sendToPod" }> {
     const released = this.#uncommitted.release(committed);
     for (const effect of released) {
       if (effect.type === "send" && effect.message.kind.case === "deliver") {
-        this.#sentGrants += effect.message.kind.value.items.length;
+        this.#sentGrants += effect.message.kind.value.jobs.length;
         this.#queue.grantsSent(this.#sentGrants, nowMs);
       }
       if (effect.type === "closeChannel") this.#channels.delete(effect.channelId);

@@ -1,18 +1,18 @@
-/** Moves items into and out of a queue whose items are rows. ../window/window.ts explains it. */
-import { Item, type KnownItem } from "../core/item.ts";
-import type { RestoredRecord } from "../items/state-records.ts";
-import { startAfter } from "../items/unique-keys.ts";
+/** Moves jobs into and out of a queue whose jobs are rows. ../window/window.ts explains it. */
+import { Job, type KnownJob } from "../core/job.ts";
+import type { RestoredRecord } from "../jobs/state-records.ts";
+import { startAfter } from "../jobs/unique-keys.ts";
 import type { DemandState } from "./demand-state.ts";
 import { failingOf } from "./demand-views.ts";
-import { itemFromRecord } from "./item-record.ts";
+import { jobFromRecord } from "./job-record.ts";
 import { restoreRecord } from "./restore.ts";
 
 export interface LoadOptions {
-  /** The item is not granted until `unpark`. */
+  /** The job is not granted until `unpark`. */
   readonly isParked: boolean;
-  /** Why its request does not fit the contract. An item that waits is then dead. */
+  /** Why its request does not fit the contract. A job that waits is then dead. */
   readonly problem?: string | undefined;
-  /** It is an add that `merge` has found no item for. */
+  /** It is an add that `merge` has found no job for. */
   readonly isAdd: boolean;
 }
 
@@ -21,11 +21,11 @@ export interface UnmergedAdd
   extends Omit<RestoredRecord, "sequence">,
     Pick<LoadOptions, "problem"> {
   readonly keepsExisting: boolean;
-  /** An item that has had a lease since the add was made. */
+  /** A job that has had a lease since the add was made. */
   readonly runningSequence: number | undefined;
 }
 
-/** Neither loading nor forgetting an item counts as a change of its record. */
+/** Neither loading nor forgetting a job counts as a change of its record. */
 export class Paging {
   readonly #state: DemandState;
 
@@ -33,8 +33,8 @@ export class Paging {
     this.#state = state;
   }
 
-  /** The number of items that are ready or delayed. */
-  get waitingItems(): number {
+  /** The number of jobs that are ready or delayed. */
+  get waitingJobs(): number {
     const { ready, delayed } = this.#state.store.counts();
     return ready + delayed;
   }
@@ -49,7 +49,7 @@ export class Paging {
     return this.#state.isGranting && limiter.allowsGrant && limiter.allowsNewKey;
   }
 
-  /** A sequence that no item has. Those of earlier terms may be anywhere. */
+  /** A sequence that no job has. Those of earlier terms may be anywhere. */
   nextSequence(): number {
     const { tickets, store } = this.#state;
     let sequence = tickets.next();
@@ -57,7 +57,7 @@ export class Paging {
     return sequence;
   }
 
-  get(sequence: number): KnownItem | undefined {
+  get(sequence: number): KnownJob | undefined {
     return this.#state.store.get(sequence);
   }
 
@@ -71,48 +71,48 @@ export class Paging {
     const { sequence, record } = restored;
     if (isParked) store.ready.parked.add(sequence);
     restoreRecord(this.#state, restored, nowMs);
-    const item = store.get(sequence);
+    const job = store.get(sequence);
     // A lease whose worker has restarted does not continue, and its row must say so.
-    if (record.state !== "leased" || item?.state === "leased") store.unmarkChanged(sequence);
-    if (item?.state !== "ready" && item?.state !== "delayed") return;
-    if (isAdd) item.debounce = startAfter(timesOf(item, restored)).debounce;
-    this.#reviewWaiting(item, problem, nowMs);
+    if (record.state !== "leased" || job?.state === "leased") store.unmarkChanged(sequence);
+    if (job?.state !== "ready" && job?.state !== "delayed") return;
+    if (isAdd) job.debounce = startAfter(timesOf(job, restored)).debounce;
+    this.#reviewWaiting(job, problem, nowMs);
   }
 
-  /** @returns the sequence of the item that has taken the add, or undefined if none may. */
+  /** @returns the sequence of the job that has taken the add, or undefined if none may. */
   merge(given: UnmergedAdd, nowMs: number): number | undefined {
     const { store } = this.#state;
     const { uniqueKeys } = store.ready;
-    const add = itemFromRecord(given.record, 0, given.recordedAtMs);
+    const add = jobFromRecord(given.record, 0, given.recordedAtMs);
     if (given.keepsExisting) return uniqueKeys.last(add)?.sequence;
-    const item = uniqueKeys.replaceable(add);
-    if (item === undefined || item.sequence === given.runningSequence) return undefined;
-    const { debounce, readyAtMs } = startAfter(timesOf(add, given), item);
+    const job = uniqueKeys.replaceable(add);
+    if (job === undefined || job.sequence === given.runningSequence) return undefined;
+    const { debounce, readyAtMs } = startAfter(timesOf(add, given), job);
     const { request, contractTag, options, deadlineAtMs, lifetimeMs } = add;
     const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
-    store.replace(item, replacement, readyAtMs, nowMs);
-    this.#reviewWaiting(item, given.problem, nowMs);
-    return item.sequence;
+    store.replace(job, replacement, readyAtMs, nowMs);
+    this.#reviewWaiting(job, given.problem, nowMs);
+    return job.sequence;
   }
 
-  /** See `ItemStore.setAlias`. */
+  /** See `JobStore.setAlias`. */
   setAlias(ticket: string, sequence: number | undefined): void {
     this.#state.store.setAlias(ticket, sequence);
   }
 
-  /** Whether an item is ready, but waits for another of its unique key. */
+  /** Whether a job is ready, but waits for another of its unique key. */
   isBehind(sequence: number): boolean {
-    const item = this.get(sequence);
-    return item?.state === "ready" && this.#isSecond(item);
+    const job = this.get(sequence);
+    return job?.state === "ready" && this.#isSecond(job);
   }
 
-  /** The items that would be granted, if this one had not begun with their ordering key. */
-  heldBackBy(sequence: number): Item[] {
-    const [{ ready }, item] = [this.#state.store, this.get(sequence)];
-    if (!(item instanceof Item) || item.orderingKey === undefined) return [];
-    if (item.delivery === 0 || this.isParked(sequence)) return [];
-    const all = ready.ofOrderingKey(item.orderingKey, Infinity) ?? [];
-    return all.filter((it) => ready.blockedBy(it) === item && !this.isParked(it.sequence));
+  /** The jobs that would be granted, if this one had not begun with their ordering key. */
+  heldBackBy(sequence: number): Job[] {
+    const [{ ready }, job] = [this.#state.store, this.get(sequence)];
+    if (!(job instanceof Job) || job.orderingKey === undefined) return [];
+    if (job.delivery === 0 || this.isParked(sequence)) return [];
+    const all = ready.ofOrderingKey(job.orderingKey, Infinity) ?? [];
+    return all.filter((it) => ready.blockedBy(it) === job && !this.isParked(it.sequence));
   }
 
   /** See `Kinds.isUnserved`. */
@@ -120,50 +120,50 @@ export class Paging {
     return this.#state.store.kinds.unserved(nowMs);
   }
 
-  /** Whether an item is delayed because it was given back, and its kind is unserved. */
+  /** Whether a job is delayed because it was given back, and its kind is unserved. */
   isUnserved(sequence: number, nowMs: number): boolean {
-    const item = this.get(sequence);
-    if (item?.state !== "delayed" || item.lease?.end !== "release") return false;
-    return this.#state.store.kinds.isUnserved(item.kind ?? "", nowMs);
+    const job = this.get(sequence);
+    if (job?.state !== "delayed" || job.lease?.end !== "release") return false;
+    return this.#state.store.kinds.isUnserved(job.kind ?? "", nowMs);
   }
 
-  /** From now on, a dead item that is redriven is not granted until `unpark`. */
+  /** From now on, a dead job that is redriven is not granted until `unpark`. */
   parkRedriven(): void {
     this.#state.store.parksRedriven = true;
   }
 
   unpark(sequence: number): void {
     const { store } = this.#state;
-    const item = store.get(sequence);
-    if (store.ready.parked.delete(sequence) && item?.state === "ready") store.ready.add(item);
+    const job = store.get(sequence);
+    if (store.ready.parked.delete(sequence) && job?.state === "ready") store.ready.add(job);
   }
 
   isParked(sequence: number): boolean {
     return this.#state.store.ready.parked.has(sequence);
   }
 
-  /** Drops an item that is not leased. */
+  /** Drops a job that is not leased. */
   forget(sequence: number): void {
     const { store } = this.#state;
-    const item = store.get(sequence);
-    if (item !== undefined) store.forget(item);
+    const job = store.get(sequence);
+    if (job !== undefined) store.forget(job);
     store.ready.parked.delete(sequence);
   }
 
-  /** The number of lanes of a priority that have an item to grant. */
+  /** The number of lanes of a priority that have a job to grant. */
   lanesOf(priority: number): number {
     return this.#state.store.ready.lanesOf(priority);
   }
 
-  /** @param key is empty for the items without one. */
+  /** @param key is empty for the jobs without one. */
   isBlocked(key: string): boolean {
     const { limiter } = this.#state.store;
     const known = limiter.find(key);
     return known !== undefined && limiter.isBlocked(known);
   }
 
-  /** The number of items that wait for their turn in a lane. */
-  itemsOf(priority: number, key: string): number {
+  /** The number of jobs that wait for their turn in a lane. */
+  jobsOf(priority: number, key: string): number {
     const lanes = this.#state.store.limiter.find(key)?.lanes;
     const lane = lanes?.find(({ level }) => level.priority === priority);
     return (lane?.firstAttempts.size ?? 0) + (lane?.retries?.size ?? 0);
@@ -175,38 +175,38 @@ export class Paging {
   }
 
   /** See `Retries.failing`. */
-  failing(pendingItems: number, retries: ReadonlyMap<string, number>, nowMs: number) {
-    return failingOf(this.#state, { pendingItems, retries }, nowMs);
+  failing(pendingJobs: number, retries: ReadonlyMap<string, number>, nowMs: number) {
+    return failingOf(this.#state, { pendingJobs, retries }, nowMs);
   }
 
-  /** The ready items, the first of each lane first. Scans all items. */
-  readyItems(): Item[] {
-    const items = [...this.#state.store.all()].filter((it) => it instanceof Item);
-    return items.filter(({ state }) => state === "ready").sort((a, b) => a.order - b.order);
+  /** The ready jobs, the first of each lane first. Scans all jobs. */
+  readyJobs(): Job[] {
+    const jobs = [...this.#state.store.all()].filter((it) => it instanceof Job);
+    return jobs.filter(({ state }) => state === "ready").sort((a, b) => a.order - b.order);
   }
 
   /**
-   * Ends a waiting item whose request is invalid. The second item of a unique key is parked
+   * Ends a waiting job whose request is invalid. The second job of a unique key is parked
    * instead, and so is loaded again when it is the first.
    */
-  #reviewWaiting(item: Item, problem: string | undefined, nowMs: number): void {
+  #reviewWaiting(job: Job, problem: string | undefined, nowMs: number): void {
     const { store, settler } = this.#state;
-    if (this.#isSecond(item)) store.ready.parked.add(item.sequence);
+    if (this.#isSecond(job)) store.ready.parked.add(job.sequence);
     else if (problem !== undefined) {
-      // A key has only one dead item that may be redriven.
-      const superseded = store.ready.uniqueKeys.supersedeDead(item);
+      // A key has only one dead job that may be redriven.
+      const superseded = store.ready.uniqueKeys.supersedeDead(job);
       if (superseded !== undefined) store.markChanged(superseded);
-      settler.withdraw(item, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
+      settler.withdraw(job, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
     }
   }
 
-  #isSecond(item: Item): boolean {
-    return (this.#state.store.ready.uniqueKeys.first(item) ?? item) !== item;
+  #isSecond(job: Job): boolean {
+    return (this.#state.store.ready.uniqueKeys.first(job) ?? job) !== job;
   }
 }
 
 /** The row of an add has not changed since it was made, so its record has the whole delay. */
-function timesOf(add: Item, { record, recordedAtMs }: Omit<RestoredRecord, "sequence">) {
+function timesOf(add: Job, { record, recordedAtMs }: Omit<RestoredRecord, "sequence">) {
   const hasRunAt = add.options?.runAtEpochMs !== undefined;
   return { addedAtMs: recordedAtMs, delayMs: Math.round(record.readyInMs), hasRunAt };
 }

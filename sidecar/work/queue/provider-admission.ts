@@ -5,9 +5,9 @@
 import type { Hello, Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { WorkPeer } from "./demand-events.ts";
 import { type DemandChannel, maxChannels } from "./demand-channels.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { DemandProvider, Item } from "../core/item.ts";
+import type { DemandProvider, Job } from "../core/job.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { providersOf, toProvider } from "../core/messages.ts";
 import { maxHeldLeases } from "../core/credit-limits.ts";
@@ -170,8 +170,8 @@ function endLeases(
   reason: string,
   nowMs: number,
 ): void {
-  for (const item of [...provider.leased.values()]) {
-    state.settler.lapse(item, reason, { options: state.options, nowMs });
+  for (const job of [...provider.leased.values()]) {
+    state.settler.lapse(job, reason, { options: state.options, nowMs });
   }
 }
 
@@ -186,22 +186,22 @@ function renewHeld(
   hello: Hello,
   nowMs: number,
 ): Lease[] {
-  const held = new Set<Item>();
+  const held = new Set<Job>();
   const renewed: Lease[] = [];
   if (Number(hello.heldOfIncarnation) === state.incarnation) {
     for (const lease of hello.held) {
-      const item = state.store.get(Number(lease.sequence));
-      if (item?.state !== "leased" || item.lease?.provider !== provider) continue;
-      if (item.lease.wire.delivery !== lease.delivery) continue;
-      item.lease.untilMs = nowMs + state.options.lease.durationMs;
-      held.add(item);
-      renewed.push(item.lease.wire);
+      const job = state.store.get(Number(lease.sequence));
+      if (job?.state !== "leased" || job.lease?.provider !== provider) continue;
+      if (job.lease.wire.delivery !== lease.delivery) continue;
+      job.lease.untilMs = nowMs + state.options.lease.durationMs;
+      held.add(job);
+      renewed.push(job.lease.wire);
     }
   }
-  for (const item of [...provider.leased.values()]) {
-    if (held.has(item)) continue;
+  for (const job of [...provider.leased.values()]) {
+    if (held.has(job)) continue;
     const reason = "the provider came back without it";
-    state.settler.lapse(item, reason, { options: state.options, nowMs });
+    state.settler.lapse(job, reason, { options: state.options, nowMs });
   }
   return renewed;
 }
@@ -215,7 +215,7 @@ export function sendChangedSettings(state: DemandState, before: DemandOptions): 
     if (channel.phase === "admitted") sendAdmit(state, channel, []);
 }
 
-/** An item that is leased ahead would use up a limit before it has started. */
+/** A job that is leased ahead would use up a limit before it has started. */
 function mayLeaseAhead({ maxRunning, rateLimit }: DemandOptions): boolean {
   return [maxRunning, rateLimit].every((it) => (it?.demand ?? it?.perKey) === undefined);
 }

@@ -18,30 +18,30 @@ import type { WorkRefusal } from "../core/refusal.ts";
 /** How long a producer should wait after QUEUE_FULL. */
 export const fullRetryMs = 1_000;
 
-/** @returns the refusal of one more item with this fairness key, or undefined if it has room. */
+/** @returns the refusal of one more job with this fairness key, or undefined if it has room. */
 export function keyFullRefusal(
   { store, options }: DemandState,
   fairnessKey: string | undefined,
 ): WorkRefusal | undefined {
-  const bound = options.queue.maxItemsPerKey;
+  const bound = options.queue.maxJobsPerKey;
   if (bound === undefined) return undefined;
-  const value = store.limiter.openItems(fairnessKey);
+  const value = store.limiter.openJobs(fairnessKey);
   if (value < bound) return undefined;
   const which = fairnessKey === undefined ? "no fairness key" : `the fairness key "${fairnessKey}"`;
   const detail =
-    `The queue has ${String(value)} items with ${which}, and queue.maxItemsPerKey is ` +
+    `The queue has ${String(value)} jobs with ${which}, and queue.maxJobsPerKey is ` +
     `${String(bound)}. Try again later, or raise that limit.`;
   return { code: "QUEUE_FULL", detail, bound, value, retryAfterMs: fullRetryMs };
 }
 
 export function isWithin(
   { store }: DemandState,
-  { items, bytes }: Growth,
-  limits: { readonly maxItems: number; readonly maxBytes: number },
+  { jobs, bytes }: Growth,
+  limits: { readonly maxJobs: number; readonly maxBytes: number },
 ): boolean {
-  if (items === 0) return bytes <= Math.max(0, limits.maxBytes - store.pendingBytes);
-  const { pendingItems, pendingBytes } = store;
-  return pendingItems + items <= limits.maxItems && pendingBytes + bytes <= limits.maxBytes;
+  if (jobs === 0) return bytes <= Math.max(0, limits.maxBytes - store.pendingBytes);
+  const { pendingJobs, pendingBytes } = store;
+  return pendingJobs + jobs <= limits.maxJobs && pendingBytes + bytes <= limits.maxBytes;
 }
 
 /** The pod in which the queue would not fit after this growth. See core/memory-charge.ts. */
@@ -56,24 +56,24 @@ export function hasMemory(state: DemandState, growth: Growth): boolean {
   return fullPod(state, growth) === undefined;
 }
 
-/** Whether the open items fit after this growth, with a part of each pod's reserve. */
+/** Whether the open jobs fit after this growth, with a part of each pod's reserve. */
 export function fitsReserve(state: DemandState, growth: Growth, usable: number): boolean {
   if (state.store.isShortOfMemory) return false;
   const charge = chargeAfter(state, growth);
   return !state.memories.some((it) => exceedsReserve(charge, it, "open", usable));
 }
 
-function chargeAfter({ store }: DemandState, { items, bytes }: Growth): Charge {
-  return addCharges(store.charge, chargeOf(items * recordBytes.item, bytes));
+function chargeAfter({ store }: DemandState, { jobs, bytes }: Growth): Charge {
+  return addCharges(store.charge, chargeOf(jobs * recordBytes.job, bytes));
 }
 
-/** The refusal of an add that exceeds `queue.maxItems` or `queue.maxBytes`. */
+/** The refusal of an add that exceeds `queue.maxJobs` or `queue.maxBytes`. */
 export function limitRefusal(state: DemandState): WorkRefusal {
-  const { maxItems, maxBytes } = state.options.queue;
-  const { pendingItems, pendingBytes } = state.store;
+  const { maxJobs, maxBytes } = state.options.queue;
+  const { pendingJobs, pendingBytes } = state.store;
   const [field, bound, value] =
-    pendingItems >= maxItems
-      ? (["maxItems", maxItems, pendingItems] as const)
+    pendingJobs >= maxJobs
+      ? (["maxJobs", maxJobs, pendingJobs] as const)
       : (["maxBytes", maxBytes, pendingBytes] as const);
   const advice = `Try again later, add providers, or raise queue.${field}`;
   return fullRefusal(state, { advice, bound, value });
@@ -89,10 +89,10 @@ export function memoryRefusal(state: DemandState, growth: Growth): [WorkRefusal,
   const part = pod && exceededPart(charge, pod);
   if (pod === undefined || part === undefined) {
     const advice = `The sidecar of ${self} is short of memory. ${raise}`;
-    const { pendingItems, pendingBytes } = state.store;
+    const { pendingJobs, pendingBytes } = state.store;
     const usage =
-      pendingItems >= exemptLimits.maxItems
-        ? { bound: exemptLimits.maxItems, value: pendingItems }
+      pendingJobs >= exemptLimits.maxJobs
+        ? { bound: exemptLimits.maxJobs, value: pendingJobs }
         : { bound: exemptLimits.maxBytes, value: pendingBytes };
     return [fullRefusal(state, { advice, ...usage }), advice];
   }
@@ -113,27 +113,27 @@ function fullRefusal(
   return { code: "QUEUE_FULL", detail, ...usage, retryAfterMs: fullRetryMs };
 }
 
-/** For example: "has 2 of 10 items and 300 of 1000 bytes". */
+/** For example: "has 2 of 10 jobs and 300 of 1000 bytes". */
 function formatUsage({ store, options }: DemandState): string {
-  const { maxItems, maxBytes } = options.queue;
+  const { maxJobs, maxBytes } = options.queue;
   return (
-    `has ${String(store.pendingItems)} of ${String(maxItems)} items and ` +
+    `has ${String(store.pendingJobs)} of ${String(maxJobs)} jobs and ` +
     `${String(store.pendingBytes)} of ${String(maxBytes)} bytes`
   );
 }
 
 /**
  * Describes recent refusals for lack of capacity. The counts alone would not show them, because a
- * large item is refused where a small one fits. Callers that wait (`overflow: Wait`) do not count.
+ * large job is refused where a small one fits. Callers that wait (`overflow: Wait`) do not count.
  * @returns a clause and advice for status, or undefined if nobody was refused recently.
  */
 export function formatFullRefusals(state: DemandState, nowMs: number): string | undefined {
   const { refusedFullAtMs } = state;
   if (!isRecent(refusedFullAtMs, nowMs)) return undefined;
   return (
-    `the last item was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${formatUsage(state)}. ` +
+    `the last job was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${formatUsage(state)}. ` +
     (state.memoryAdvice ??
-      "Start more providers, or raise queue.maxItems and queue.maxBytes of the Demand")
+      "Start more providers, or raise queue.maxJobs and queue.maxBytes of the Demand")
   );
 }
 

@@ -54,7 +54,7 @@ export class UncommittedEffects<Effect extends HeldEffect = DemandEffect> {
 
 function sizeOf(effect: HeldEffect): number {
   if (effect.type === "outcome") {
-    const { outcome } = effect.item;
+    const { outcome } = effect.job;
     return outcome?.kind === "result" ? outcome.result.length : 0;
   }
   if (effect.type !== "send") return 0;

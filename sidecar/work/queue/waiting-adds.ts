@@ -1,5 +1,5 @@
-import type { DemandOptions } from "../items/demand-options.ts";
-import type { AddId } from "../items/receipts.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+import type { AddId } from "../jobs/receipts.ts";
 import type { AddOptions } from "../core/add-options.ts";
 
 /** An add that waits for capacity. */

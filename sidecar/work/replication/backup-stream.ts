@@ -2,7 +2,7 @@
  * The primary's stream to one pod, which fills its replica and then keeps it up to date. replica.ts
  * is the other end.
  *
- * Each changed item is sent as one record, as it is when its message leaves. So an item that
+ * Each changed job is sent as one record, as it is when its message leaves. So a job that
  * changes again while it waits is sent once. A large request goes only with its first record.
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
@@ -10,7 +10,7 @@ import type { Changes, Version } from "../../../proto/gen/spillway/queues/v1/rep
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { Member, QueueVersion } from "../../terms/queue-term.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import { countErrorChars } from "../items/item-attempts.ts";
+import { countErrorChars } from "../jobs/job-attempts.ts";
 import { maxExcerptBytes } from "../core/limits.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import type { Fill, FillBudget } from "./fill-budget.ts";
@@ -81,7 +81,7 @@ export class BackupStream implements Fill {
   confirmedTick = -1;
   /** As of the pod's last confirmation. */
   memory: PodMemory | undefined;
-  /** The changed items that are not sent yet, in the order of their first change. */
+  /** The changed jobs that are not sent yet, in the order of their first change. */
   #unsent: Set<number>;
   /** The large request in the last record that was sent for a sequence. */
   readonly #sentRequests = new ChurnMap<number, Uint8Array>();
@@ -249,16 +249,16 @@ export class BackupStream implements Fill {
     for (const sequence of this.#unsent) {
       if (records.length >= messageLimits.records || bytes >= messageLimits.bytes) break;
       const record = recordAt(queue, sequence, nowMs);
-      const { item } = record;
-      const request = item?.request ?? noBytes;
+      const { job } = record;
+      const request = job?.request ?? noBytes;
       record.hasSameRequest = this.#sentRequests.get(sequence) === request;
-      if (item !== undefined && record.hasSameRequest) item.request = noBytes;
-      const result = item?.outcome?.kind;
+      if (job !== undefined && record.hasSameRequest) job.request = noBytes;
+      const result = job?.outcome?.kind;
       const sizeBytes =
         recordOverheadBytes +
-        (item === undefined ? 0 : item.request.length + maxBytesPerChar * countErrorChars(item)) +
-        (item?.checkpoint?.data.length ?? 0) +
-        maxBytesPerChar * ((item?.batch?.length ?? 0) + (item?.batchState?.cursor?.length ?? 0)) +
+        (job === undefined ? 0 : job.request.length + maxBytesPerChar * countErrorChars(job)) +
+        (job?.checkpoint?.data.length ?? 0) +
+        maxBytesPerChar * ((job?.batch?.length ?? 0) + (job?.batchState?.cursor?.length ?? 0)) +
         (result?.case === "result" ? result.value.length : 0);
       // A large record is sent alone, or the message could exceed the size limit.
       if (records.length > 0 && bytes + sizeBytes > messageLimits.bytes) break;

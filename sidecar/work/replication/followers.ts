@@ -1,25 +1,25 @@
-/** The watched tickets of merged adds, by the ticket of their item. See ../window/merges.ts. */
+/** The watched tickets of merged adds, by the ticket of their job. See ../window/merges.ts. */
 export class Followers {
-  readonly #byItem = new Map<string, Set<string>>();
-  readonly #items = new Map<string, string>();
+  readonly #byJob = new Map<string, Set<string>>();
+  readonly #jobs = new Map<string, string>();
 
-  of(itemTicket: string): Iterable<string> {
-    return this.#byItem.get(itemTicket) ?? [];
+  of(jobTicket: string): Iterable<string> {
+    return this.#byJob.get(jobTicket) ?? [];
   }
 
-  /** Does nothing if the ticket is the item's own. */
-  add(ticket: string, itemTicket: string): void {
-    if (ticket === itemTicket) return;
-    this.#items.set(ticket, itemTicket);
-    this.#byItem.set(itemTicket, (this.#byItem.get(itemTicket) ?? new Set<string>()).add(ticket));
+  /** Does nothing if the ticket is the job's own. */
+  add(ticket: string, jobTicket: string): void {
+    if (ticket === jobTicket) return;
+    this.#jobs.set(ticket, jobTicket);
+    this.#byJob.set(jobTicket, (this.#byJob.get(jobTicket) ?? new Set<string>()).add(ticket));
   }
 
   delete(ticket: string): void {
-    const itemTicket = this.#items.get(ticket);
-    if (itemTicket === undefined) return;
-    this.#items.delete(ticket);
-    const others = this.#byItem.get(itemTicket);
+    const jobTicket = this.#jobs.get(ticket);
+    if (jobTicket === undefined) return;
+    this.#jobs.delete(ticket);
+    const others = this.#byJob.get(jobTicket);
     others?.delete(ticket);
-    if (others?.size === 0) this.#byItem.delete(itemTicket);
+    if (others?.size === 0) this.#byJob.delete(jobTicket);
   }
 }

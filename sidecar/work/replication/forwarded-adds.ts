@@ -11,8 +11,8 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
 import type { DemandEffect, DemandInput, DemandReply } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
-import { itemMessageOf } from "../queue/item-record.ts";
-import type { ItemInfo } from "../core/item.ts";
+import { jobMessageOf } from "../queue/job-record.ts";
+import type { JobInfo } from "../core/job.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import { Followers } from "./followers.ts";
 import type { Outgoing } from "./pod-events.ts";
@@ -26,7 +26,7 @@ const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has 
 /** The most that the strings of a refusal or an error outcome can take. */
 const maxErrorBytes = 65_536;
 
-/** A new primary may be sent the tickets of all its items at once, so it takes them in slices. */
+/** A new primary may be sent the tickets of all its jobs at once, so it takes them in slices. */
 const watchListsPerTick = 4;
 
 /** A pod that adds, in one round. */
@@ -38,7 +38,7 @@ interface Sender {
   /** Its tickets in `#watchLists`, without those that it has ceased to await since. */
   readonly listed: Set<string>;
   adds: AddResult[];
-  ended: { readonly ticket: string; readonly item: ItemInfo | undefined }[];
+  ended: { readonly ticket: string; readonly job: JobInfo | undefined }[];
 }
 
 /** An add that has no reply yet. */
@@ -56,7 +56,7 @@ export class ForwardedAdds {
   /** Calls are negative, so that they differ from those of the host. */
   readonly #calls = new ChurnMap<number, Call>();
   readonly #lookUp: ((ticket: string) => boolean) | undefined;
-  /** The pods that await the outcome of an open item, by `#nameOf` it. */
+  /** The pods that await the outcome of an open job, by `#nameOf` it. */
   readonly #watchers = new ChurnMap<number | string, NodeId[]>();
   readonly #followers = new Followers();
   readonly #diskRefusals: Sender[] = [];
@@ -67,8 +67,8 @@ export class ForwardedAdds {
   #routedCall = 0;
 
   /**
-   * @param lookUp is for a queue that has only some of its items. It gets each watched ticket that
-   *   the queue lacks, and returns whether the item may exist. Call `lookedUp` unless that is open.
+   * @param lookUp is for a queue that has only some of its jobs. It gets each watched ticket that
+   *   the queue lacks, and returns whether the job may exist. Call `lookedUp` unless that is open.
    */
   constructor(queue: DemandQueue, log: ReplicaLog | undefined, lookUp?: (it: string) => boolean) {
     this.#lookUp = lookUp;
@@ -108,11 +108,11 @@ export class ForwardedAdds {
     }
   }
 
-  /** The queue now has the item of this ticket, if it exists. */
+  /** The queue now has the job of this ticket, if it exists. */
   lookedUp(ticket: string): void {
-    const item = this.#queue.item(this.#queue.sequenceOfForeign(ticket) ?? 0);
-    if (item === undefined || item.outcome !== undefined) this.#endWatch(ticket, item);
-    else if (this.#watchers.has(ticket)) this.#followers.add(ticket, item.ticket);
+    const job = this.#queue.job(this.#queue.sequenceOfForeign(ticket) ?? 0);
+    if (job === undefined || job.outcome !== undefined) this.#endWatch(ticket, job);
+    else if (this.#watchers.has(ticket)) this.#followers.add(ticket, job.ticket);
   }
 
   /** Drops a pod's watches, and its adds that wait for capacity. It repeats them if it returns. */
@@ -128,7 +128,7 @@ export class ForwardedAdds {
   route(effects: readonly DemandEffect[], nowMs: number): (DemandEffect | Outgoing)[] {
     const routed: (DemandEffect | Outgoing)[] = [];
     for (const effect of effects) {
-      if (effect.type === "outcome") this.#announce(effect.item);
+      if (effect.type === "outcome") this.#announce(effect.job);
       if (effect.type === "reply" && effect.call < 0) this.#respond(effect.call, effect.reply);
       else routed.push(effect);
     }
@@ -184,12 +184,12 @@ export class ForwardedAdds {
   }
 
   #watch(sender: Sender, ticket: string, sequence = 0): void {
-    const item = this.#queue.item(sequence);
-    if (item === undefined ? this.#lookUp?.(ticket) !== true : item.outcome !== undefined) {
-      sender.ended.push({ ticket, item });
+    const job = this.#queue.job(sequence);
+    if (job === undefined ? this.#lookUp?.(ticket) !== true : job.outcome !== undefined) {
+      sender.ended.push({ ticket, job });
       return;
     }
-    if (item !== undefined) this.#followers.add(ticket, item.ticket);
+    if (job !== undefined) this.#followers.add(ticket, job.ticket);
     const name = this.#nameOf({ ticket, sequence });
     const watchers = this.#watchers.get(name) ?? [];
     if (!watchers.includes(sender.nodeId)) this.#watchers.set(name, [...watchers, sender.nodeId]);
@@ -204,28 +204,28 @@ export class ForwardedAdds {
     if (typeof name === "string") this.#followers.delete(name);
   }
 
-  #endWatch(ticket: string, item: ItemInfo | undefined): void {
+  #endWatch(ticket: string, job: JobInfo | undefined): void {
     for (const nodeId of this.#watchers.get(ticket) ?? []) {
-      this.#senders.get(nodeId)?.ended.push({ ticket, item });
+      this.#senders.get(nodeId)?.ended.push({ ticket, job });
     }
     this.#watchers.delete(ticket);
     this.#followers.delete(ticket);
   }
 
-  /** A sequence is faster, but an item gets another each time that it is loaded. */
-  #nameOf({ ticket, sequence }: Pick<ItemInfo, "ticket" | "sequence">): number | string {
+  /** A sequence is faster, but a job gets another each time that it is loaded. */
+  #nameOf({ ticket, sequence }: Pick<JobInfo, "ticket" | "sequence">): number | string {
     return this.#lookUp === undefined ? sequence : ticket;
   }
 
-  #announce(item: ItemInfo): void {
-    const { ticket } = item;
-    const watchers = this.#watchers.get(this.#nameOf(item)) ?? [];
+  #announce(job: JobInfo): void {
+    const { ticket } = job;
+    const watchers = this.#watchers.get(this.#nameOf(job)) ?? [];
     for (const nodeId of watchers) {
-      this.#senders.get(nodeId)?.ended.push({ ticket, item });
+      this.#senders.get(nodeId)?.ended.push({ ticket, job });
     }
-    this.#watchers.delete(this.#nameOf(item));
+    this.#watchers.delete(this.#nameOf(job));
     if (this.#lookUp === undefined) return;
-    for (const it of this.#followers.of(item.ticket)) this.#endWatch(it, item);
+    for (const it of this.#followers.of(job.ticket)) this.#endWatch(it, job);
   }
 }
 
@@ -249,7 +249,7 @@ function takeResults(sender: Sender, nowMs: number): Outgoing[] {
   };
   const adds = inMessages(sender.adds, ({ refusal }) => refusal?.detail.length ?? 0);
   const ended = inMessages(
-    sender.ended.map(({ ticket, item }) => itemMessageOf(ticket, item, nowMs)),
+    sender.ended.map(({ ticket, job }) => jobMessageOf(ticket, job, nowMs)),
     ({ outcome }) => (outcome?.kind.case === "result" ? outcome.kind.value.length : maxErrorBytes),
   );
   sender.adds = [];

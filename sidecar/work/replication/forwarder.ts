@@ -21,10 +21,10 @@ import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { Random } from "../../../runtime/pure/ports.ts";
 import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
 import type { DemandInput, DemandReply } from "../queue/demand-events.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
-import { itemOfMessage } from "../queue/item-record.ts";
-import { validateItem } from "../queue/item-validation.ts";
-import { itemStates } from "../core/item.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+import { jobOfMessage } from "../queue/job-record.ts";
+import { validateJob } from "../queue/job-validation.ts";
+import { jobStates } from "../core/job.ts";
 import type { WorkRefusal, WorkRefusalCode } from "../core/refusal.ts";
 import type { Tickets } from "../core/ticket.ts";
 import type { QueuePodEffect } from "./pod-events.ts";
@@ -79,7 +79,7 @@ export class Forwarder {
   readonly #id: string;
   readonly #pending = new SequenceMap<PendingAdd>();
   readonly #byCall = new ChurnMap<number, PendingAdd>();
-  /** The waiters by ticket. There is at most one entry for each open item of the queue. */
+  /** The waiters by ticket. There is at most one entry for each open job of the queue. */
   readonly #watched = new ChurnMap<string, object[]>();
   #pendingBytes = 0;
   #lastNumber = 0;
@@ -118,7 +118,7 @@ export class Forwarder {
     const { call, request, options } = input;
     const { origin, waiter, withoutOutcome = false } = input.caller ?? {};
     const { queue } = this.#components.options();
-    const refusal = input.refusal ?? validateItem(request, options, queue, origin);
+    const refusal = input.refusal ?? validateJob(request, options, queue, origin);
     const isFinal = refusal !== undefined && origin?.isRepeat !== true;
     const atOnce = isFinal ? refusal : this.#overLimit(request.length, queue.maxWaitingBytes);
     if (atOnce !== undefined) {
@@ -157,12 +157,12 @@ export class Forwarder {
     else this.#unsent.adds = this.#unsent.adds.filter((it) => it !== message);
   }
 
-  /** Whether `addedItemEnded` will follow for this ticket. */
+  /** Whether `addedJobEnded` will follow for this ticket. */
   awaits(ticket: string): boolean {
     return this.#watched.has(ticket);
   }
 
-  /** Awaits the outcome of an item, whichever pod has added it. */
+  /** Awaits the outcome of a job, whichever pod has added it. */
   watch(ticket: string, waiter?: object): void {
     if (!this.awaits(ticket)) this.#unsent.watched.push(ticket);
     this.#addWaiter(ticket, waiter);
@@ -245,8 +245,8 @@ export class Forwarder {
     for (const ended of results.ended) {
       const { ticket } = ended;
       if (!this.#watched.delete(ticket)) continue;
-      const item = itemOfMessage(ended, this.#components.tickets.demand, nowMs);
-      this.#emit({ type: "addedItemEnded", ticket, item: item?.outcome && item });
+      const job = jobOfMessage(ended, this.#components.tickets.demand, nowMs);
+      this.#emit({ type: "addedJobEnded", ticket, job: job?.outcome && job });
     }
   }
 
@@ -289,12 +289,12 @@ function timedOut({ ticket }: ForwardedAdd): WorkRefusal {
   const time = `${String(responseTimeoutMs / 1_000)} s`;
   if (ticket === "") {
     const detail =
-      `The Demand has had no primary for ${time}, so the item was not added. Try again. If this ` +
+      `The Demand has had no primary for ${time}, so the job was not added. Try again. If this ` +
       "lasts, run `spillway status`.";
     return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
   }
   const detail =
-    `The Demand's primary did not respond in ${time}. The item may exist with the ticket ` +
+    `The Demand's primary did not respond in ${time}. The job may exist with the ticket ` +
     `${ticket}. Look it up, or repeat the add with an idempotency key.`;
   return { code: "QUEUE_AWAY", detail, value: ticket };
 }
@@ -303,8 +303,8 @@ function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAd
   if (refusal !== undefined) {
     return { kind: "refused", refusal: pending.refusal ?? refusalOf(refusal) };
   }
-  const state = itemStates.find((it) => it === name) ?? "ready";
-  // A repeat after a failover finds the item that this very add created.
+  const state = jobStates.find((it) => it === name) ?? "ready";
+  // A repeat after a failover finds the job that this very add created.
   const created = ticket === pending.message.ticket;
   return { kind: "added", ticket, sequence: 0, state, created, waiter: pending.waiter };
 }

@@ -26,7 +26,7 @@ export function takeAsGroupOfOne(own: OwnQueue, input: QueuePodInput, nowMs: num
   if (input.type === "add") {
     const { call, request, caller } = input;
     const refusal = log?.admit(request.length, nowMs);
-    // The reply must not wait for that disk. Only a repeat may already have its item.
+    // The reply must not wait for that disk. Only a repeat may already have its job.
     if (refusal === undefined) queue.take(input, nowMs);
     else if (caller?.origin?.isRepeat === true) queue.take({ ...input, refusal }, nowMs);
     else outbox.push({ type: "reply", call, reply: { kind: "refused", refusal } });

@@ -4,7 +4,7 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Member, TermRequest } from "../../terms/queue-term.ts";
 import type { TermNotice } from "../../terms/term-authority.ts";
 import type { DemandEffect, DemandInput } from "../queue/demand-events.ts";
-import type { ItemInfo } from "../core/item.ts";
+import type { JobInfo } from "../core/job.ts";
 import type { Charge, PodMemory } from "../core/memory-charge.ts";
 import type { ReplicaWrite, ReplicaWritten } from "./replica-log.ts";
 
@@ -24,9 +24,9 @@ export type PrimaryInput = Exclude<
 >;
 
 export type QueuePodInput =
-  /** Works at every pod. The reply has `sequence` 0, because only the primary has the item. */
+  /** Works at every pod. The reply has `sequence` 0, because only the primary has the job. */
   | Extract<DemandInput, { readonly type: "add" | "addCancelled" }>
-  /** Awaits the outcome of an item of a replicated queue, so that `addedItemEnded` follows. */
+  /** Awaits the outcome of a job of a replicated queue, so that `addedJobEnded` follows. */
   | { readonly type: "watchTicket"; readonly ticket: string; readonly waiter?: object }
   /** This waiter has left. The watch ends with its last one. */
   | { readonly type: "unwatchTicket"; readonly ticket: string; readonly waiter: object }
@@ -50,7 +50,7 @@ export type QueuePodInput =
   | { readonly type: "fillTurn" }
   /** Only for a group of one. A closed queue is not written any more. */
   | Extract<DemandInput, { readonly type: "close" }>
-  /** This pod is stopping. Its program may still add items. */
+  /** This pod is stopping. Its program may still add jobs. */
   | { readonly type: "stopping" }
   /** Follows `stopping` when the program has ended. The pod should end once `isDrained` is true. */
   | { readonly type: "drain" };
@@ -70,10 +70,10 @@ export type QueuePodEffect =
   | { readonly type: "reportChanged" }
   /** This pod has no memory for a replica of this charge. It follows each attempt to fill it. */
   | { readonly type: "fillDeclined"; readonly charge: Charge; readonly memory: PodMemory }
-  /** An item that this pod added has ended. `item` is undefined if the queue does not have it. */
+  /** A job that this pod added has ended. `job` is undefined if the queue does not have it. */
   | {
-      readonly type: "addedItemEnded";
+      readonly type: "addedJobEnded";
       readonly ticket: string;
       /** Its `sequence` is 0. */
-      readonly item: ItemInfo | undefined;
+      readonly job: JobInfo | undefined;
     };

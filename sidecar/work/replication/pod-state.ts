@@ -21,7 +21,7 @@ export const defaultSliceRecords = 250;
 
 export const draining: WorkRefusal = {
   code: "DRAINING",
-  detail: "This pod is shutting down and takes no more items. Add them at another pod.",
+  detail: "This pod is shutting down and takes no more jobs. Add them at another pod.",
 };
 
 export type Phase =

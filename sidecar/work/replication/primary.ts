@@ -7,7 +7,7 @@ import type { PodMemory } from "../core/memory-charge.ts";
 import type { DemandEffect } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { HeldEffects, stallMs } from "../queue/held-effects.ts";
-import { pageBytes } from "../queue/item-validation.ts";
+import { pageBytes } from "../queue/job-validation.ts";
 import { BackupStream, type Heartbeat } from "./backup-stream.ts";
 import type { Fill, FillBudget } from "./fill-budget.ts";
 import { ForwardedAdds } from "./forwarded-adds.ts";
@@ -152,7 +152,7 @@ export class Primary {
 
   take(input: PrimaryInput, nowMs: number): void {
     if (input.type === "batch" && input.batch.page !== undefined) {
-      const refusal = this.#log?.admit(pageBytes(input.batch.page.items), nowMs);
+      const refusal = this.#log?.admit(pageBytes(input.batch.page.jobs), nowMs);
       this.#held.take({ ...input, refusal }, nowMs);
     } else this.#held.take(input, nowMs);
   }
@@ -365,7 +365,7 @@ function withoutAcknowledgement(effect: PrimaryEffect): PrimaryEffect {
   if (effect.type !== "reply" || effect.reply.kind !== "added") return effect;
   const { ticket: value } = effect.reply;
   const detail =
-    `The item ${value} is in the queue, but its volume cannot be written, so a crash would lose ` +
+    `The job ${value} is in the queue, but its volume cannot be written, so a crash would lose ` +
     "it. Look it up, or repeat the add with an idempotency key.";
   return { ...effect, reply: { kind: "refused", refusal: { code: "QUEUE_AWAY", detail, value } } };
 }

@@ -45,7 +45,7 @@
  *
  * **A stopping pod** waits only for something that can come. If no third pod runs or starts within
  * 3 s, a primary that stays asks for a term without its stopping backup. The last primary works off
- * its items, does the same, and closes the queue. A pod with an old replica waits while no member
+ * its jobs, does the same, and closes the queue. A pod with an old replica waits while no member
  * stays and another pod can come. A pod that is no longer needed *leaves*: it never acts for this
  * queue again, and reports that. So the authority can tell a clean end from a loss. Other Demands
  * may keep its process alive, so it retains an old replica, but does not wait for its sake. If both
@@ -57,7 +57,7 @@
  * when a term is asked for, so no invariant rests on them. CockroachDB quiesces its ranges so.
  *
  * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
- * the (id, number) of items/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
+ * the (id, number) of jobs/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the tickets whose outcomes it awaits. A
  * pod that is the primary again ignores what was sent to it in its earlier time, because those adds
  * may have finished elsewhere, and their receipts may be gone.
@@ -93,7 +93,7 @@
  * - The authority is unavailable: the pair continues. If one of them fails too, the queue waits.
  *   The pods that notice it try to reach the authority every second (`waitsForTerm`).
  * - Primary and backup have both ended: the authority names the pod with the newest old replica.
- *   The queue gets a new id, what that replica lacks is lost, and items that have ended since may
+ *   The queue gets a new id, what that replica lacks is lost, and jobs that have ended since may
  *   run again.
  *
  * This is Vertical Paxos with one backup: L. Lamport, D. Malkhi, L. Zhou, "Vertical Paxos and
@@ -156,7 +156,7 @@ export class QueuePod {
   #stoppingSinceMs: number | undefined;
   #isDraining = false;
   /** The last part of the report, once this pod has left. */
-  #farewell: Pick<PodReport, "hasLeft" | "deadItems"> | undefined;
+  #farewell: Pick<PodReport, "hasLeft" | "deadJobs"> | undefined;
   #isRemoved = false;
   #heartbeatAtMs = 0;
   /** Since when the primary has not responded to adds, or has been disconnected. */
@@ -215,11 +215,11 @@ export class QueuePod {
     return this.#witnesses.expectsSuccessor;
   }
 
-  /** The unfinished items that neither a disk nor a pod which stays has. */
-  unsavedItems(nowMs: number): number {
+  /** The unfinished jobs that neither a disk nor a pod which stays has. */
+  unsavedJobs(nowMs: number): number {
     const backup = this.isRedundant(nowMs) ? this.#term?.backup : undefined;
     const isSaved = backup !== undefined && this.#witnesses.isStaying(backup);
-    return isSaved || this.#log !== undefined ? 0 : (this.queue?.openItems ?? 0);
+    return isSaved || this.#log !== undefined ? 0 : (this.queue?.openJobs ?? 0);
   }
 
   /** Whether this pod's work may stand still until it hears from the authority. */
@@ -283,7 +283,7 @@ export class QueuePod {
     return nowMs - (this.#primary?.waitsSinceMs ?? Infinity) >= patience.primary.witnessedMs;
   }
 
-  /** Whether `addedItemEnded` will follow for this ticket. */
+  /** Whether `addedJobEnded` will follow for this ticket. */
   awaits(ticket: string): boolean {
     return this.#forwarder.awaits(ticket);
   }
@@ -298,7 +298,7 @@ export class QueuePod {
     return nodeId === this.#components.self.nodeId || this.#log?.wasUsedBy(nodeId) === true;
   }
 
-  /** Whether the ticket is of an earlier queue that may have had items, or a power cut lost it. */
+  /** Whether the ticket is of an earlier queue that may have had jobs, or a power cut lost it. */
   hasLost(ticket: TicketParts): boolean {
     if (ticket.incarnation < (this.#term?.finishedSince ?? this.#term?.queueId ?? 0)) return true;
     return this.#ownTerm !== undefined && this.#log?.hasLost(ticket) === true;
@@ -474,7 +474,7 @@ export class QueuePod {
     // A notice from before the stop cannot show the pod that replaces this one.
     const isNoticed = !this.#witnesses.isStaying(this.#components.self);
     const hasWaited = nowMs - (this.#stoppingSinceMs ?? nowMs) >= replacementWaitMs;
-    const isEmpty = this.queue?.openItems === 0 && this.#forwarder.pendingAdds === 0;
+    const isEmpty = this.queue?.openJobs === 0 && this.#forwarder.pendingAdds === 0;
     return isEmpty && (isNoticed || hasWaited);
   }
 
@@ -483,7 +483,7 @@ export class QueuePod {
     if (this.#farewell !== undefined || this.#log !== undefined) return;
     const primary = this.#primary;
     if (!this.#isDispensable && !(primary?.isAlone === true && this.#isFinished(nowMs))) return;
-    this.#farewell = { hasLeft: true, deadItems: primary?.queue.snapshot(nowMs).counts.dead ?? 0 };
+    this.#farewell = { hasLeft: true, deadJobs: primary?.queue.snapshot(nowMs).counts.dead ?? 0 };
     if (primary !== undefined) this.#outbox.turnAway(primary.open.channels, primary.open.calls);
     this.#phase = { name: "forwarder" };
     this.#replica.endStream();
@@ -644,7 +644,7 @@ export class QueuePod {
       return;
     }
     if ("primary" in phase && before !== undefined) this.#stepDown(phase, before, nowMs);
-    // The items of an old replica are done, and a new queue must not begin with them.
+    // The jobs of an old replica are done, and a new queue must not begin with them.
     if (term.queueId !== before?.queueId && term.finishedSince !== undefined) this.#replica.drop();
     const isSuccessor = this.#log?.succeeds(term) === true && !this.#replica.isLaterThan(term);
     if (isSameMember(term.primary, self)) {

@@ -20,12 +20,12 @@
  * the queue waits.
  *
  * **A group of one** (`Disk`) syncs its writes a second later, so a power cut can lose acknowledged
- * items. Each writer notes the last sequence that it found, which tells these items from finished
+ * jobs. Each writer notes the last sequence that it found, which tells these jobs from finished
  * ones. A crash can tear a change of more than 1 MiB, of which nothing was acknowledged yet. While
- * its disk fails, the queue refuses adds, and works off its items without the disk.
+ * its disk fails, the queue refuses adds, and works off its jobs without the disk.
  */
 import type {
-  Item,
+  Job,
   Record as QueueRecord,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
@@ -39,20 +39,20 @@ const retryMs = 5_000;
 /** Only a pod that is restarted this often without a new term loses its claim to the queue. */
 const maxWriters = 32;
 
-/** The current record for a sequence. Without an item, it is a deletion. */
+/** The current record for a sequence. Without a job, it is a deletion. */
 export function recordAt(queue: DemandQueue, sequence: number, nowMs: number): QueueRecord {
-  const item = queue.record(sequence, nowMs);
+  const job = queue.record(sequence, nowMs);
   return {
     $typeName: "spillway.queues.v1.Record",
     sequence: BigInt(sequence),
-    item,
+    job,
     hasSameRequest: false,
   };
 }
 
-/** An item as a replica has it. The durations in its record count from `recordedAtMs`. */
+/** A job as a replica has it. The durations in its record count from `recordedAtMs`. */
 export interface TimedRecord {
-  readonly record: Item;
+  readonly record: Job;
   readonly recordedAtMs: number;
 }
 
@@ -77,13 +77,13 @@ export interface ReplicaHeader {
 
 /** The replica that a pod finds on its disk when it starts. */
 export interface StoredReplica extends ReplicaHeader {
-  readonly items: Map<number, TimedRecord>;
+  readonly jobs: Map<number, TimedRecord>;
   readonly space: DiskSpace;
 }
 
 /** The free space of a disk, which the queues of all Demands share. */
 export interface DiskSpace {
-  /** Reserves space for a new item until `release`. @returns false if there is not enough. */
+  /** Reserves space for a new job until `release`. @returns false if there is not enough. */
   tryReserve(sizeBytes: number): boolean;
   release(sizeBytes: number): void;
 }
@@ -123,10 +123,10 @@ export class ReplicaLog {
   /** The space that is reserved for adds which are not written yet. */
   readonly #admittedBytes = { waiting: 0, inFlight: 0 };
 
-  constructor(self: Member, { writers, state, items, space }: StoredReplica) {
+  constructor(self: Member, { writers, state, jobs, space }: StoredReplica) {
     let foundSequence = state?.numbers.lastSequence ?? 0;
     // A crash can leave a group of one with records that are newer than the header.
-    for (const sequence of items.keys()) foundSequence = Math.max(foundSequence, sequence);
+    for (const sequence of jobs.keys()) foundSequence = Math.max(foundSequence, sequence);
     this.#space = space;
     this.#predecessors = writers;
     this.#writers = [...writers, { ...self, foundSequence }].slice(-maxWriters);
@@ -172,7 +172,7 @@ export class ReplicaLog {
     return this.#writers.some((it) => it.incarnation > incarnation && it.foundSequence < sequence);
   }
 
-  /** @returns why a new item of this size must be refused, if it must. */
+  /** @returns why a new job of this size must be refused, if it must. */
   admit(sizeBytes: number, nowMs: number): WorkRefusal | undefined {
     if (this.isFailing(nowMs)) return volumeRefusals.unwritable;
     if (!this.#space.tryReserve(sizeBytes)) return volumeRefusals.full;

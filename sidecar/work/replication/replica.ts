@@ -3,7 +3,7 @@ import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../terms/queue-term.ts";
 import { type Charge, chargeOf, noCharge, recordBytes } from "../core/memory-charge.ts";
-import type { RestoredRecord } from "../items/state-records.ts";
+import type { RestoredRecord } from "../jobs/state-records.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { confirmedMessage } from "./pod-messages.ts";
 import {
@@ -23,14 +23,14 @@ const deliveryGap = 1_000;
 /** The queue as it was after one tick. */
 interface Snapshot extends ReplicaState {
   readonly charge: Charge;
-  readonly items: Map<number, TimedRecord>;
+  readonly jobs: Map<number, TimedRecord>;
 }
 
 interface Stream {
   readonly primarySince: number;
   readonly number: number;
-  /** The items of the snapshot, or a new map while the stream fills one. */
-  readonly items: Map<number, TimedRecord>;
+  /** The jobs of the snapshot, or a new map while the stream fills one. */
+  readonly jobs: Map<number, TimedRecord>;
   index: number;
   /** The charge of the whole queue, however much of it has arrived. */
   charge: Charge;
@@ -43,7 +43,7 @@ interface Stream {
 /** Each step converts one record. */
 type Steps = Generator<void, void>;
 
-interface CopyTarget extends Pick<Snapshot, "items"> {
+interface CopyTarget extends Pick<Snapshot, "jobs"> {
   /** The sequences that the stream has changed or deleted since the copy began. */
   readonly changed: ReadonlySet<number>;
 }
@@ -67,7 +67,7 @@ export class Replica {
     this.#log = log;
     this.#snapshot = stored?.state && {
       ...stored.state,
-      items: stored.items,
+      jobs: stored.jobs,
       charge: estimate(stored),
     };
   }
@@ -78,12 +78,12 @@ export class Replica {
 
   /** Whether a stream has begun a replica that is not complete yet. */
   get isFilling(): boolean {
-    return this.#stream !== undefined && this.#stream.items !== this.#snapshot?.items;
+    return this.#stream !== undefined && this.#stream.jobs !== this.#snapshot?.jobs;
   }
 
   /** The number of records, including those of a replica that is being filled. */
   get size(): number {
-    const [complete, filling] = [this.#snapshot?.items, this.#stream?.items];
+    const [complete, filling] = [this.#snapshot?.jobs, this.#stream?.jobs];
     return (complete?.size ?? 0) + (filling === complete ? 0 : (filling?.size ?? 0));
   }
 
@@ -117,12 +117,12 @@ export class Replica {
     let stream = this.#stream;
     if (stream?.primarySince !== primarySince || stream.number !== records.stream) {
       if (index !== 1 || this.isLaterThan(term)) return undefined;
-      const items = this.#baseOf(changes);
-      if (items === undefined) return confirmedMessage(primarySince, records.stream, 0);
+      const jobs = this.#baseOf(changes);
+      if (jobs === undefined) return confirmedMessage(primarySince, records.stream, 0);
       stream = {
         primarySince,
         number: records.stream,
-        items,
+        jobs,
         index: 0,
         staged: [],
         charge: noCharge,
@@ -164,7 +164,7 @@ export class Replica {
    * must not change any more. The replica counts as complete at once, and can take changes.
    */
   copy(queue: DemandQueue, at: Pick<Snapshot, "queueId" | "version">, nowMs: number): void {
-    this.#snapshot = { ...at, numbers: queue.numbers, items: new Map(), charge: queue.charge };
+    this.#snapshot = { ...at, numbers: queue.numbers, jobs: new Map(), charge: queue.charge };
     this.#beginCopy(queue, this.#snapshot, nowMs);
   }
 
@@ -202,7 +202,7 @@ export class Replica {
   }
 
   get #fill(): Stream | undefined {
-    return this.#stream?.items === this.#snapshot?.items ? undefined : this.#stream;
+    return this.#stream?.jobs === this.#snapshot?.jobs ? undefined : this.#stream;
   }
 
   #dropSnapshot(): void {
@@ -211,16 +211,16 @@ export class Replica {
     this.#conversion = undefined;
   }
 
-  #beginCopy(queue: DemandQueue, { items }: Snapshot, nowMs: number): void {
+  #beginCopy(queue: DemandQueue, { jobs }: Snapshot, nowMs: number): void {
     const changed = new Set<number>();
-    this.#conversion = this.#copySteps(queue, { items, changed }, nowMs);
+    this.#conversion = this.#copySteps(queue, { jobs, changed }, nowMs);
     this.#copying = { changed, steps: this.#conversion };
   }
 
   *#copySteps(queue: DemandQueue, to: CopyTarget, nowMs: number): Steps {
     for (const sequence of queue.sequences()) {
       const record = to.changed.has(sequence) ? undefined : queue.record(sequence, nowMs);
-      if (record !== undefined) to.items.set(sequence, { record, recordedAtMs: nowMs });
+      if (record !== undefined) to.jobs.set(sequence, { record, recordedAtMs: nowMs });
       yield;
     }
     this.#copying = undefined;
@@ -231,18 +231,18 @@ export class Replica {
     if (this.#copying !== undefined) yield* this.#copying.steps;
     const snapshot = this.#snapshot;
     const isSame = snapshot?.queueId === queueId;
-    const stored = this.#log !== undefined && isSame ? [...snapshot.items.keys()] : [];
+    const stored = this.#log !== undefined && isSame ? [...snapshot.jobs.keys()] : [];
     if (snapshot !== undefined) {
       const records = recordsOf(snapshot, isSame && !mayLackGrants);
       for (const sequence of queue.restore(records, snapshot.numbers, nowMs)) {
-        if (sequence !== undefined) snapshot.items.delete(sequence);
+        if (sequence !== undefined) snapshot.jobs.delete(sequence);
         yield;
       }
     }
     const changes: Records["records"] = [];
     for (const sequence of this.#log === undefined || isSame ? stored : queue.sequences()) {
       const record = recordAt(queue, sequence, nowMs);
-      if (!isSame || record.item === undefined) changes.push(record);
+      if (!isSame || record.job === undefined) changes.push(record);
       yield;
     }
     // The disk gets the new version even if nothing has changed, so that it counts as the newer.
@@ -253,16 +253,16 @@ export class Replica {
 
   /** @param state is set if the staged messages end a tick. */
   #apply(stream: Stream, state: ReplicaState | undefined): void {
-    const isFill = stream.items !== this.#snapshot?.items;
+    const isFill = stream.jobs !== this.#snapshot?.jobs;
     if (!isFill && state === undefined) return;
-    const { items, charge } = stream;
-    const stored = stream.staged.splice(0).map((it) => storeRecords(items, it.records, it.atMs));
-    const old = isFill ? this.#snapshot?.items : undefined;
+    const { jobs, charge } = stream;
+    const stored = stream.staged.splice(0).map((it) => storeRecords(jobs, it.records, it.atMs));
+    const old = isFill ? this.#snapshot?.jobs : undefined;
     if (old !== undefined) {
-      for (const it of stored.flat()) stream.ownBytes += share(Number(it.sequence), old, items);
+      for (const it of stored.flat()) stream.ownBytes += share(Number(it.sequence), old, jobs);
     }
     if (isFill && state !== undefined) this.#dropSnapshot();
-    if (state !== undefined) this.#snapshot = { ...state, items, charge };
+    if (state !== undefined) this.#snapshot = { ...state, jobs, charge };
     if (!isFill && this.#copying !== undefined) {
       for (const { sequence } of stored.flat()) this.#copying.changed.add(Number(sequence));
     }
@@ -272,12 +272,12 @@ export class Replica {
     else if (records.length > 0) this.#log.write("change", records, state);
   }
 
-  /** The items that a new stream begins with. Undefined if this pod does not have them. */
+  /** The jobs that a new stream begins with. Undefined if this pod does not have them. */
   #baseOf({ base }: Changes): Map<number, TimedRecord> | undefined {
     if (base === undefined) return new Map();
-    const { version, items } = this.#snapshot ?? {};
+    const { version, jobs } = this.#snapshot ?? {};
     const isSame = version?.primarySince === base.primarySince && version.tick === base.tick;
-    return isSame ? items : undefined;
+    return isSame ? jobs : undefined;
   }
 }
 
@@ -286,12 +286,12 @@ function payloadOf({ heapBytes, totalBytes }: Charge): number {
 }
 
 /** The charge of a replica from a disk, until a primary tells it. */
-function estimate({ items }: StoredReplica): Charge {
+function estimate({ jobs }: StoredReplica): Charge {
   let payloadBytes = 0;
-  for (const { record } of items.values()) {
+  for (const { record } of jobs.values()) {
     payloadBytes += record.request.length + (record.checkpoint?.data.length ?? 0);
   }
-  return chargeOf(items.size * recordBytes.item, payloadBytes);
+  return chargeOf(jobs.size * recordBytes.job, payloadBytes);
 }
 
 /**
@@ -299,8 +299,8 @@ function estimate({ items }: StoredReplica): Charge {
  * a key or a receipt, which never changes.
  * @returns the bytes of its payloads that are not shared.
  */
-function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"]): number {
-  const [before, record] = [old.get(sequence), items.get(sequence)?.record];
+function share(sequence: number, old: Snapshot["jobs"], jobs: Snapshot["jobs"]): number {
+  const [before, record] = [old.get(sequence), jobs.get(sequence)?.record];
   if (record === undefined) return 0;
   const { request, outcome } = record;
   const otherBytes =
@@ -317,7 +317,7 @@ function share(sequence: number, old: Snapshot["items"], items: Snapshot["items"
     identifying.every((it) => record[it] === before.record[it]);
   // The ticket of a key's record is its primary's, and means nothing.
   if (isSame && (record.state === "key" || record.ticket === before.record.ticket)) {
-    items.set(sequence, before);
+    jobs.set(sequence, before);
   }
   return otherBytes;
 }
@@ -331,8 +331,8 @@ function hasSameBytes(one: Uint8Array, other: Uint8Array): boolean {
   return true;
 }
 
-function* recordsOf({ items }: Snapshot, hasLeases: boolean): Generator<RestoredRecord> {
-  for (const [sequence, { record: stored, recordedAtMs }] of items) {
+function* recordsOf({ jobs }: Snapshot, hasLeases: boolean): Generator<RestoredRecord> {
+  for (const [sequence, { record: stored, recordedAtMs }] of jobs) {
     const record = hasLeases
       ? stored
       : { ...stored, delivery: stored.delivery + deliveryGap, lease: undefined };
@@ -341,20 +341,20 @@ function* recordsOf({ items }: Snapshot, hasLeases: boolean): Generator<Restored
 }
 
 /**
- * Applies changed and deleted records to the items of a replica, which are indexed by sequence.
+ * Applies changed and deleted records to the jobs of a replica, which are indexed by sequence.
  * @returns the records, each with its request.
  */
 function storeRecords(
-  items: Map<number, TimedRecord>,
+  jobs: Map<number, TimedRecord>,
   records: Records["records"],
   nowMs: number,
 ): Records["records"] {
   return records.map((sent) => {
     const sequence = Number(sent.sequence);
-    const request = sent.hasSameRequest ? items.get(sequence)?.record.request : undefined;
-    const record = sent.item && request ? { ...sent.item, request } : sent.item;
-    if (record === undefined) items.delete(sequence);
-    else items.set(sequence, { record, recordedAtMs: nowMs });
-    return request === undefined ? sent : { ...sent, item: record, hasSameRequest: false };
+    const request = sent.hasSameRequest ? jobs.get(sequence)?.record.request : undefined;
+    const record = sent.job && request ? { ...sent.job, request } : sent.job;
+    if (record === undefined) jobs.delete(sequence);
+    else jobs.set(sequence, { record, recordedAtMs: nowMs });
+    return request === undefined ? sent : { ...sent, job: record, hasSameRequest: false };
   });
 }

@@ -10,8 +10,8 @@
  */
 import type { Refusal } from "../../refusals/refusal.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
-import type { ItemInfo, ItemState } from "../core/item.ts";
-import type { ItemPage } from "../core/snapshot.ts";
+import type { JobInfo, JobState } from "../core/job.ts";
+import type { JobPage } from "../core/snapshot.ts";
 import {
   type CallKind,
   type PlainResponse,
@@ -22,11 +22,11 @@ import type { ReasonCode } from "./reason-code.ts";
 
 /** The response that each call gets, unless it is refused. */
 const responseCases = {
-  lookup: "item",
+  lookup: "job",
   explain: "explained",
-  cancel: "item",
-  redrive: "item",
-  restart: "item",
+  cancel: "job",
+  redrive: "job",
+  restart: "job",
   list: "page",
   bulk: "slice",
   batch: "batch",
@@ -50,8 +50,8 @@ export type Call = CallKind & {
 
 export type CallResponse =
   | PlainResponse
-  | { readonly case: "item"; readonly value: ItemInfo }
-  | { readonly case: "page"; readonly value: ItemPage }
+  | { readonly case: "job"; readonly value: JobInfo }
+  | { readonly case: "page"; readonly value: JobPage }
   | { readonly case: "explained"; readonly value: ExplanationView }
   | { readonly case: "report"; readonly value: DemandReport };
 
@@ -65,10 +65,10 @@ export type CallResult<Case extends Call["case"] = Call["case"]> =
       readonly pod?: string;
     });
 
-/** Why an item is in its current state. */
+/** Why a job is in its current state. */
 export interface ExplanationView {
-  readonly state: ItemState;
-  /** The node whose queue has the item. */
+  readonly state: JobState;
+  /** The node whose queue has the job. */
   readonly nodeId: string;
   /**
    * The most immediate reason comes first. The list can be empty between two ticks of the queue.

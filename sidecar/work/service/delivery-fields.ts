@@ -1,11 +1,11 @@
 /** The metadata of an HTTP delivery, as JSON fields and as headers. */
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
-import type { PulledItem } from "./work-service.ts";
+import type { PulledJob } from "./work-service.ts";
 
 /** The fields of a pull in JSON. Those that are undefined are left out of it. */
-export function deliveryFields(item: PulledItem) {
-  const { ticket, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = item;
-  const { kind, batch, generation } = item;
+export function deliveryFields(job: PulledJob) {
+  const { ticket, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = job;
+  const { kind, batch, generation } = job;
   const deadline = deadlineMs === undefined ? undefined : formatDurationMs(deadlineMs);
   return {
     ticket,
@@ -14,8 +14,8 @@ export function deliveryFields(item: PulledItem) {
     isLastAttempt,
     holds,
     deadline,
-    createdAt: dateOf(item.createdEpochMs),
-    scheduledAt: dateOf(item.scheduledEpochMs),
+    createdAt: dateOf(job.createdEpochMs),
+    scheduledAt: dateOf(job.scheduledEpochMs),
     traceparent,
     kind,
     batch,
@@ -27,10 +27,10 @@ export function deliveryFields(item: PulledItem) {
  * The same as headers, for a push and for a pull whose body is the request. A checkpoint is too
  * large for a header, so the worker gets its size, and reads it by its lease.
  */
-export function deliveryHeaders(item: PulledItem): Record<string, string> {
-  const { deadline, createdAt, scheduledAt } = deliveryFields(item);
-  const { ticket, lease, attempt, isLastAttempt, holds, traceparent } = item;
-  const { kind, batch, generation, checkpoint } = item;
+export function deliveryHeaders(job: PulledJob): Record<string, string> {
+  const { deadline, createdAt, scheduledAt } = deliveryFields(job);
+  const { ticket, lease, attempt, isLastAttempt, holds, traceparent } = job;
+  const { kind, batch, generation, checkpoint } = job;
   return {
     "spillway-ticket": ticket,
     "spillway-lease": lease,

@@ -1,4 +1,4 @@
-/** Turns the engine's reasons why an item is not moving into the messages of the API. */
+/** Turns the engine's reasons why a job is not moving into the messages of the API. */
 import type { ExplanationView } from "./work-service.ts";
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
@@ -20,14 +20,14 @@ export function explanationViewOf(
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 
-/** An explanation without the tickets of other items, and without the text of an error. */
+/** An explanation without the tickets of other jobs, and without the text of an error. */
 export function redactedExplanation(view: ExplanationView): ExplanationView {
   const redacted = ({ code, message, facts }: ReasonView): ReasonView => {
     const { ticket, ...others } = facts;
     if (code === "ENDED") {
       return { code, message: message.split(": ", 2).join(": "), facts: { ...facts, detail: "" } };
     }
-    const text = typeof ticket === "string" ? message.replace(ticket, "another item") : message;
+    const text = typeof ticket === "string" ? message.replace(ticket, "another job") : message;
     return { code, message: text, facts: others };
   };
   return { ...view, reasons: view.reasons.map(redacted) };
@@ -50,7 +50,7 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
     }
     case "DEMAND_REMOVED": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);
-      const message = `the Demand was removed: the item will be deleted at ${until}, unless the manifest is back before`;
+      const message = `the Demand was removed: the job will be deleted at ${until}, unless the manifest is back before`;
       return { code: reason.code, message, facts: { until } };
     }
     case "PROVIDER_LOST": {
@@ -66,7 +66,7 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
     }
     case "RATE_LIMITED": {
       const { code, scope, remainingMs } = reason;
-      const allows = `rateLimit.${scope} allows the next item of ${scopeNames[scope]}`;
+      const allows = `rateLimit.${scope} allows the next job of ${scopeNames[scope]}`;
       if (remainingMs === Infinity) {
         const message = `${allows} after the backup has confirmed the last ones`;
         return { code, message, facts: { scope } };
@@ -121,9 +121,9 @@ function messageOf(
     case "UNIQUE_KEY_BLOCKED":
       return `it waits for ${reason.ticket}, which has the same unique key`;
     case "MAX_RUNNING":
-      return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "item")} at once`;
+      return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "job")} at once`;
     case "LOWER_PRIORITY":
-      return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} items that start`;
+      return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that start`;
     case "TAKING_TURNS":
       return `its fairness key takes turns with ${formatCount(reason.otherKeys, "other key")}`;
     case "SCHEDULED":
@@ -133,7 +133,7 @@ function messageOf(
         ? "the Demand is paused. Set spec.paused to false to continue"
         : "a call has paused the Demand. Run spillway resume to continue";
     case "KIND_UNKNOWN":
-      return `workers give it back, because they have no code for ${reason.kind === "" ? "items without a kind" : `the kind ${reason.kind}`}`;
+      return `workers give it back, because they have no code for ${reason.kind === "" ? "jobs without a kind" : `the kind ${reason.kind}`}`;
     case "DRAINING":
       return "the sidecar is shutting down and accepts no new providers";
     case "NO_PROVIDER":
@@ -141,7 +141,7 @@ function messageOf(
     case "NO_CREDIT": {
       const { connected, slots, leased } = reason;
       const providers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
-      return `all providers are busy, or do not ask for items: ${providers}, working on ${formatCount(leased, "item")} of this Demand`;
+      return `all providers are busy, or do not ask for jobs: ${providers}, working on ${formatCount(leased, "job")} of this Demand`;
     }
     case "PROVIDER_FAILING":
       return `it waits for another provider: ${reason.provider} is free, but has failed ${formatCount(reason.failedInARow, "attempt")} in a row`;

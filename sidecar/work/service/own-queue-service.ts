@@ -3,11 +3,11 @@
  * command line queries each pod and merges the responses. All times are Unix time.
  */
 import type { Refusal, Result } from "../../refusals/refusal.ts";
-import type { FailureGroup, WorkerCount } from "../items/failure-counts.ts";
-import type { ItemSearch } from "../queue/item-search.ts";
-import type { Attempt, ItemDetails } from "../core/item.ts";
-import type { HistoryStep } from "../items/queue-history.ts";
-import type { ItemState, ItemInfo } from "./work-service.ts";
+import type { FailureGroup, WorkerCount } from "../jobs/failure-counts.ts";
+import type { JobSearch } from "../queue/job-search.ts";
+import type { Attempt, JobDetails } from "../core/job.ts";
+import type { HistoryStep } from "../jobs/queue-history.ts";
+import type { JobState, JobInfo } from "./work-service.ts";
 
 export interface QueueActivity {
   readonly demand: string;
@@ -17,11 +17,11 @@ export interface QueueActivity {
   readonly workers: readonly WorkerCount[];
 }
 
-/** An item without its result. cli/inspect/queue-reports.ts describes the fields. */
-export interface ItemRow {
+/** A job without its result. cli/inspect/queue-reports.ts describes the fields. */
+export interface JobRow {
   readonly ticket: string;
   readonly demand: string;
-  readonly state: ItemState;
+  readonly state: JobState;
   readonly kind: string | undefined;
   readonly batch: string | undefined;
   readonly createdAtMs: number;
@@ -45,27 +45,27 @@ export type AttemptRow = Omit<Attempt, "startedAtMs" | "message"> & {
   readonly message?: string;
 };
 
-export interface RowQuery extends Omit<ItemSearch, "after"> {
+export interface RowQuery extends Omit<JobSearch, "after"> {
   readonly demand?: string | undefined;
   readonly cursor?: string | undefined;
 }
 
 export interface RowPage {
-  readonly items: readonly (ItemRow & { readonly cursor: string })[];
+  readonly jobs: readonly (JobRow & { readonly cursor: string })[];
   readonly next: { readonly cursor: string; readonly createdAtMs: number } | undefined;
 }
 
 /** `restart` is a redrive that clears the checkpoint. */
-export const itemActions = ["cancel", "redrive", "restart", "discard"] as const;
+export const jobActions = ["cancel", "redrive", "restart", "discard"] as const;
 
-export type ItemAction = (typeof itemActions)[number];
+export type JobAction = (typeof jobActions)[number];
 
-export interface ItemChanges {
+export interface JobChanges {
   readonly changed: readonly string[];
   readonly refused: readonly (Pick<Refusal, "code" | "detail"> & { readonly ticket: string })[];
 }
 
-/** A pod that is not the primary has no items. */
+/** A pod that is not the primary has no jobs. */
 export interface OwnQueueService {
   /** @param demand if absent, all Demands. */
   activity(demand: string | undefined, withSteps: boolean): QueueActivity[];
@@ -73,10 +73,10 @@ export interface OwnQueueService {
   errorMessages(demand: string): Record<string, string>;
   /** The newest first. Refusals: INVALID_ARGUMENT for a cursor of another process. */
   list(query: RowQuery): Promise<Result<RowPage>>;
-  /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the item. */
-  item(ticket: string): Promise<Result<ItemRow & { readonly attempts: readonly AttemptRow[] }>>;
-  /** The item, with its checkpoint and what there is of its request. It is refused like `item`. */
-  withPayloads(ticket: string): Promise<Result<ItemInfo & Pick<ItemDetails, "checkpoint">>>;
-  /** Ignores the tickets whose items may be at another pod. */
-  change(action: ItemAction, tickets: readonly string[]): Promise<ItemChanges>;
+  /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the job. */
+  job(ticket: string): Promise<Result<JobRow & { readonly attempts: readonly AttemptRow[] }>>;
+  /** The job, with its checkpoint and what there is of its request. It is refused like `job`. */
+  withPayloads(ticket: string): Promise<Result<JobInfo & Pick<JobDetails, "checkpoint">>>;
+  /** Ignores the tickets whose jobs may be at another pod. */
+  change(action: JobAction, tickets: readonly string[]): Promise<JobChanges>;
 }

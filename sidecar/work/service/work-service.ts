@@ -4,22 +4,22 @@
  */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
-import type { PulledItem, Settlement } from "../provider/capability-events.ts";
-import type { ItemFilter } from "../items/item-filter.ts";
+import type { PulledJob, Settlement } from "../provider/capability-events.ts";
+import type { JobFilter } from "../jobs/job-filter.ts";
 import type { AddOptions } from "../core/add-options.ts";
 import type { AddCaller, BulkSlice } from "../queue/demand-events.ts";
-import type { ItemInfo, ItemState } from "../core/item.ts";
+import type { JobInfo, JobState } from "../core/job.ts";
 import type { NotReadyReason } from "../core/not-ready-reason.ts";
-import type { ItemPage } from "../core/snapshot.ts";
+import type { JobPage } from "../core/snapshot.ts";
 import type { Result } from "../../refusals/refusal.ts";
 import type { Call, CallResult } from "./calls.ts";
 
 export type { ExplanationView } from "./calls.ts";
-export type { PulledItem, Settlement } from "../provider/capability-events.ts";
-export type { ItemFilter } from "../items/item-filter.ts";
+export type { PulledJob, Settlement } from "../provider/capability-events.ts";
+export type { JobFilter } from "../jobs/job-filter.ts";
 export type { AddOptions } from "../core/add-options.ts";
 export type { Bulk } from "../queue/demand-events.ts";
-export type { ApplicationErrorInfo, ItemInfo, ItemState, Outcome } from "../core/item.ts";
+export type { ApplicationErrorInfo, JobInfo, JobState, Outcome } from "../core/job.ts";
 export type { NotReadyReason } from "../core/not-ready-reason.ts";
 
 /** The caller of an add at this pod. */
@@ -28,24 +28,24 @@ export interface LocalCaller extends AddCaller {
   readonly signal?: AbortSignal;
 }
 
-/** Both clocks, read at the same moment. Items have monotonic times, and responses have dates. */
+/** Both clocks, read at the same moment. Jobs have monotonic times, and responses have dates. */
 export interface ClockReadings {
   readonly nowMs: number;
   readonly nowEpochMs: number;
 }
 
-export interface BulkResult extends BulkSlice, Pick<ItemsPage, "pod"> {}
+export interface BulkResult extends BulkSlice, Pick<JobsPage, "pod"> {}
 
-/** Selects one page of a Demand's items. */
-export interface ItemsQuery {
+/** Selects one page of a Demand's jobs. */
+export interface JobsQuery {
   /** 1 to 1,000. */
   readonly limit: number;
-  readonly filter: ItemFilter;
-  /** The `sequence` of the last item on the previous page. That item need not exist any more. */
+  readonly filter: JobFilter;
+  /** The `sequence` of the last job on the previous page. That job need not exist any more. */
   readonly cursor?: string | undefined;
 }
 
-export interface ItemsPage extends ItemPage {
+export interface JobsPage extends JobPage {
   /** Only with `Memory` and `Disk`: the node id of the one pod whose queue is covered. */
   readonly pod?: string;
 }
@@ -58,8 +58,8 @@ export interface CapabilityChannelView {
   readonly state: string;
   readonly score?: number;
   readonly rttMs?: number;
-  /** The time since the application last got an item of this queue. */
-  readonly lastItemSeconds?: number;
+  /** The time since the application last got a job of this queue. */
+  readonly lastJobSeconds?: number;
   /** One sentence that says why the Capability has not joined the Demand. */
   readonly reason?: string;
 }
@@ -71,10 +71,10 @@ export interface CapabilityView {
   readonly response: string;
   readonly running: number;
   readonly slots: number;
-  /** For how long the application has asked for more items than it has got. */
+  /** For how long the application has asked for more jobs than it has got. */
   readonly freeSeconds?: number;
   readonly demands: readonly CapabilityChannelView[];
-  /** One sentence that says why the application gets no items. Absent if it can get them. */
+  /** One sentence that says why the application gets no jobs. Absent if it can get them. */
   readonly notDelivering?: string;
   /** A sentence about leases that recently expired before their result arrived, if any. */
   readonly lostLeases?: string;
@@ -84,14 +84,14 @@ export interface CapabilityView {
 
 /** The response to a settlement that took effect. */
 export interface SettlementResult {
-  readonly state: ItemState;
-  /** The producer has cancelled the item, so the worker should stop. */
+  readonly state: JobState;
+  /** The producer has cancelled the job, so the worker should stop. */
   readonly cancelled: boolean;
 }
 
 /** One outcome of a subscription. */
 export interface OutcomeEvent {
-  readonly item: ItemInfo;
+  readonly job: JobInfo;
   /** The queue is at another pod, so `countReader` does not slow its workers. */
   readonly isFromOtherPod?: boolean;
 }
@@ -107,12 +107,12 @@ export interface ProducerService {
   /** Completes a report of `demands` or `demand` with the numbers of its primary, if it has one. */
   describe(own: DemandReport): Promise<DemandReport>;
   /**
-   * Adds an item. With overflow `wait`, it resolves when the queue has capacity.
+   * Adds a job. With overflow `wait`, it resolves when the queue has capacity.
    * The caller must have checked `request` against the Demand's current contract.
    *
    * A repeat (`caller.origin`) gets the ticket of its first add. Its `state` is then
-   * meaningless: read the item. If the primary does not respond for 20 s, or the queue closes
-   * first, the refusal is QUEUE_AWAY, which means that the item may exist. Other refusals
+   * meaningless: read the job. If the primary does not respond for 20 s, or the queue closes
+   * first, the refusal is QUEUE_AWAY, which means that the job may exist. Other refusals
    * include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT and DRAINING.
    */
   add(
@@ -120,12 +120,12 @@ export interface ProducerService {
     request: Uint8Array,
     options: AddOptions,
     caller?: LocalCaller,
-  ): Promise<Result<{ readonly ticket: string; readonly state: ItemState }>>;
+  ): Promise<Result<{ readonly ticket: string; readonly state: JobState }>>;
   /** Runs any other call of a producer, at the pod that has its queue. See calls.ts. */
   call<C extends Call>(call: C): Promise<CallResult<C["case"]>>;
   /**
-   * Makes `subscribeOutcomes` at this pod report the outcome of this unfinished item.
-   * @returns false if it cannot, because the item is in the own queue of another pod.
+   * Makes `subscribeOutcomes` at this pod report the outcome of this unfinished job.
+   * @returns false if it cannot, because the job is in the own queue of another pod.
    */
   watch(ticket: string, waiter: object): boolean;
   /**
@@ -139,7 +139,7 @@ export interface ProducerService {
    * Subscribes to the later outcomes of a Demand. They include all that this pod awaits.
    * @param options.onEnd called when the Demand is dropped. No events follow, even if it is
    *   configured again.
-   * @param options.onMissing called when the queue lacks items that this pod added. Look them up.
+   * @param options.onMissing called when the queue lacks jobs that this pod added. Look them up.
    * @param listener is called in order, and must not block.
    */
   subscribeOutcomes(
@@ -151,10 +151,10 @@ export interface ProducerService {
     listener: (event: OutcomeEvent) => void,
   ): Result<Unsubscribe>;
   /**
-   * Counts a reader that starts (1) or stops (-1) waiting to read the item's result. Unread results
+   * Counts a reader that starts (1) or stops (-1) waiting to read the job's result. Unread results
    * apply backpressure to the workers.
    */
-  countReader(item: ItemInfo, change: 1 | -1): void;
+  countReader(job: JobInfo, change: 1 | -1): void;
 }
 
 /** The provider's side of the API. */
@@ -162,15 +162,15 @@ export interface ProviderService {
   capabilities(): readonly CapabilityView[];
   capability(name: string): Result<CapabilityView>;
   /**
-   * Takes up to `max` items, and waits up to `waitMs` for the first. If `signal` aborts before the
-   * response, the items are released, which does not count as an attempt. Every request matches the
-   * Capability's contract: an item that does not is rejected with INVALID_PAYLOAD instead.
+   * Takes up to `max` jobs, and waits up to `waitMs` for the first. If `signal` aborts before the
+   * response, the jobs are released, which does not count as an attempt. Every request matches the
+   * Capability's contract: a job that does not is rejected with INVALID_PAYLOAD instead.
    */
   pull(
     capability: string,
     options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
     signal?: AbortSignal,
-  ): Promise<Result<readonly PulledItem[]>>;
+  ): Promise<Result<readonly PulledJob[]>>;
   /** The Capability that holds this lease, or undefined if the lease is unknown. */
   capabilityOfLease(lease: string): string | undefined;
   /**
@@ -186,7 +186,7 @@ export interface ProviderService {
   settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>>;
   /**
    * Registers an application process. The sidecar renews the leases of all pulls that name this
-   * presence. `close` ends these leases: started items count a failed attempt, and the others are
+   * presence. `close` ends these leases: started jobs count a failed attempt, and the others are
    * released.
    * @param onEnd called when the Capability is removed. If it is added again, open a new presence.
    * @param onConfigured called when the Capability's settings have changed.
@@ -197,7 +197,7 @@ export interface ProviderService {
     onConfigured?: () => void,
   ): Result<{ readonly id: string; readonly close: () => void }>;
   /**
-   * Sets why the application cannot accept items, or clears the reason. It is sent to the Demands,
+   * Sets why the application cannot accept jobs, or clears the reason. It is sent to the Demands,
    * which show it in `explain`. An unknown Capability is ignored.
    */
   reportNotReady(capability: string, reason: NotReadyReason | undefined): void;
@@ -207,16 +207,16 @@ export interface ProviderService {
    * @param reason must not contain any part of the payload.
    */
   reportRefusedResult(lease: string, reason: string): void;
-  /** Begins or ends a restart of the application, which costs its items no attempt. */
+  /** Begins or ends a restart of the application, which costs its jobs no attempt. */
   setRestarting(isRestarting: boolean): void;
-  /** Calls `listener` when the producer cancels the item or the lease is lost. */
+  /** Calls `listener` when the producer cancels the job or the lease is lost. */
   onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe;
 }
 
-/** @param isWithdrawn the item was cancelled or has expired. Otherwise it may run again. */
+/** @param isWithdrawn the job was cancelled or has expired. Otherwise it may run again. */
 export type LeaseListener = (reason: string, isWithdrawn: boolean) => void;
 
-/** The Demands and Capabilities of this node, and their items. */
+/** The Demands and Capabilities of this node, and their jobs. */
 export interface WorkService extends ProducerService, ProviderService {
   /** The resolved contract of a configured Demand or Capability. */
   contractOf(kind: "demand" | "capability", name: string): ResolvedContract | undefined;

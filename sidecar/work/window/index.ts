@@ -1,4 +1,4 @@
-/** A queue whose items are the rows of a table. window.ts explains it. */
+/** A queue whose jobs are the rows of a table. window.ts explains it. */
 export { StatementSize } from "./statement-size.ts";
 export { nextMultipleMs, restAfterMs } from "./surveys.ts";
 export {

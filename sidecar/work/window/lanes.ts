@@ -2,12 +2,12 @@
 import type { Paging } from "../queue/paging.ts";
 import { type Lane, pageLanes, type Row, type Statement, type SurveyedLane } from "./table.ts";
 
-/** The lanes of one priority share this many items, or fewer if they are large. */
-const levelItems = 1_000;
+/** The lanes of one priority share this many jobs, or fewer if they are large. */
+const levelJobs = 1_000;
 
 const priorities = [9, 8, 7, 6, 5, 4, 3, 2, 1, 0];
 
-type View = Pick<Paging, "isBlocked" | "itemsOf" | "lanesOf">;
+type View = Pick<Paging, "isBlocked" | "jobsOf" | "lanesOf">;
 type Wanted = Statement<"load">["lanes"];
 
 interface KnownLane extends Lane {
@@ -41,16 +41,16 @@ class Level {
 /** The lanes that the surveys have found. */
 export class Lanes {
   readonly #view: View;
-  readonly #maxItems: () => number;
+  readonly #maxJobs: () => number;
   readonly #levels = new Map(priorities.map((it) => [it, new Level(it)]));
   /** The mean size of a request in the last load. */
-  #itemBytes = 0;
+  #jobBytes = 0;
   #loads = 0;
 
-  /** @param maxItems the number of items for which the window has room. */
-  constructor(view: View, maxItems = () => Infinity) {
+  /** @param maxJobs the number of jobs for which the window has room. */
+  constructor(view: View, maxJobs = () => Infinity) {
     this.#view = view;
-    this.#maxItems = maxItems;
+    this.#maxJobs = maxJobs;
   }
 
   /** Whether a priority with many lanes has room for their next page. */
@@ -94,7 +94,7 @@ export class Lanes {
     }
   }
 
-  /** Forgets the lanes until the next survey, because items before their hints were dropped. */
+  /** Forgets the lanes until the next survey, because jobs before their hints were dropped. */
   clear(): void {
     for (const level of this.#levels.values()) level.lanes.clear();
   }
@@ -112,17 +112,17 @@ export class Lanes {
     for (const level of this.#levels.values()) {
       const { priority, lanes, cursor } = level;
       level.isNew = false;
-      // A full window still takes an item of a priority that has none, or an urgent one would wait.
+      // A full window still takes a job of a priority that has none, or an urgent one would wait.
       if (lanes.size === 0 || (bytes.used >= bytes.max && view.lanesOf(priority) > 0)) continue;
       const share = this.shareOf(priority, bytes.max);
-      // A key with a rate limit is blocked at most moments, and must have items when it is not.
+      // A key with a rate limit is blocked at most moments, and must have jobs when it is not.
       const hasSpare = cursor === undefined && bytes.used < bytes.max / 2;
       const blockedShare = hasSpare ? this.#share(lanes.size, bytes.max) : 0;
       for (const lane of lanes.values()) {
         if (!lane.isWanted) continue;
         const own = view.isBlocked(lane.key) ? blockedShare : share;
-        const items = view.itemsOf(priority, lane.key);
-        if (own > 0 && items <= own / 2) wanted.push({ ...lane, count: own - items });
+        const jobs = view.jobsOf(priority, lane.key);
+        if (own > 0 && jobs <= own / 2) wanted.push({ ...lane, count: own - jobs });
       }
     }
     return wanted.sort((one, other) => one.servedIn - other.servedIn);
@@ -136,8 +136,8 @@ export class Lanes {
       const lane = level?.lanes.get(asked.key);
       if (level === undefined || lane === undefined) continue;
       const own = byLane.get(nameOf(asked)) ?? [];
-      const cut = own.find(({ state, item }) => state === "ready" && item === undefined);
-      const isServed = own.some((it) => it.item !== undefined);
+      const cut = own.find(({ state, job }) => state === "ready" && job === undefined);
+      const isServed = own.some((it) => it.job !== undefined);
       lane.hasMore = own.length === count || cut !== undefined;
       // Among many lanes, each gets one share in a round.
       lane.isWanted = lane.hasMore && (level.cursor === undefined || !isServed);
@@ -147,14 +147,14 @@ export class Lanes {
       if (isServed) lane.servedIn = this.#loads;
       level.hasProgress ||= own.length > 0;
     }
-    const sizes = rows.flatMap(({ item }) => item?.record.request.length ?? []);
-    if (sizes.length > 0) this.#itemBytes = sizes.reduce((sum, it) => sum + it) / sizes.length;
+    const sizes = rows.flatMap(({ job }) => job?.record.request.length ?? []);
+    if (sizes.length > 0) this.#jobBytes = sizes.reduce((sum, it) => sum + it) / sizes.length;
   }
 
   #share(lanes: number, maxBytes: number): number {
-    const fitting = Math.min(this.#maxItems(), maxBytes / Math.max(1, this.#itemBytes));
-    const items = Math.min(levelItems, fitting / 2);
-    return Math.max(1, Math.floor(items / Math.max(1, lanes)));
+    const fitting = Math.min(this.#maxJobs(), maxBytes / Math.max(1, this.#jobBytes));
+    const jobs = Math.min(levelJobs, fitting / 2);
+    return Math.max(1, Math.floor(jobs / Math.max(1, lanes)));
   }
 
   #hasRoom({ priority, cursor, isNew }: Level): boolean {

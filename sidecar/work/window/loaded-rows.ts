@@ -1,8 +1,8 @@
-/** The rows that a queue has as items. It decides when each leaves. window.ts explains it. */
+/** The rows that a queue has as jobs. It decides when each leaves. window.ts explains it. */
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
-import { Item, type KnownItem } from "../core/item.ts";
-import { failureOf } from "../items/item-attempts.ts";
-import { messagePatternOf } from "../items/message-groups.ts";
+import { Job, type KnownJob } from "../core/job.ts";
+import { failureOf } from "../jobs/job-attempts.ts";
+import { messagePatternOf } from "../jobs/message-groups.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { Room } from "./room.ts";
 import {
@@ -14,7 +14,7 @@ import {
   type Statement,
 } from "./table.ts";
 
-/** An item that must wait for longer leaves the window. */
+/** A job that must wait for longer leaves the window. */
 const maxDelayMs = 1_000;
 
 /** The limits of the outcomes that stay, for settlements that are sent again. */
@@ -25,7 +25,7 @@ export type LoadCause = "start" | "lane" | "guest";
 interface Entry {
   readonly id: number;
   readonly sequence: number;
-  /** These are the item's numbers as its row has them. */
+  /** These are the job's numbers as its row has them. */
   run: number;
   holds: number;
   isBlocked: boolean;
@@ -55,7 +55,7 @@ export class LoadedRows {
 
   constructor(queue: DemandQueue) {
     this.#queue = queue;
-    // A redriven item must take its place in the table first.
+    // A redriven job must take its place in the table first.
     queue.paging.parkRedriven();
   }
 
@@ -89,14 +89,14 @@ export class LoadedRows {
    * Gives the queue a row that it does not have.
    * @param why `start` continues its lease or its outcome. A `guest` leaves when nobody visits it.
    */
-  load({ id, item, state, uniqueKey }: Row, why: LoadCause, nowMs: number): void {
-    if (item === undefined || this.#byId.get(id) !== undefined) return;
+  load({ id, job, state, uniqueKey }: Row, why: LoadCause, nowMs: number): void {
+    if (job === undefined || this.#byId.get(id) !== undefined) return;
     const { paging } = this.#queue;
-    const { record, ageMs, problem } = item;
+    const { record, ageMs, problem } = job;
     // Workers name a lease by its sequence, also when they send its settlement again.
     const isContinued = why === "start" && (state === "leased" || record.outcome !== undefined);
-    const isFree = isContinued && paging.get(item.sequence) === undefined;
-    const sequence = isFree ? item.sequence : paging.nextSequence();
+    const isFree = isContinued && paging.get(job.sequence) === undefined;
+    const sequence = isFree ? job.sequence : paging.nextSequence();
     const restored = { record, sequence, recordedAtMs: nowMs - Math.max(0, ageMs) };
     // A lease goes on although its row no longer fits the contract, but no other one follows it.
     const isParked = why === "guest" || problem !== undefined;
@@ -131,16 +131,16 @@ export class LoadedRows {
     const [rows, states]: [RowChange[], StateChange[]] = [[], []];
     for (const sequence of this.#unwritten) {
       const record = this.#queue.record(sequence, nowMs);
-      const item = this.#queue.paging.get(sequence);
+      const job = this.#queue.paging.get(sequence);
       const known = this.#bySequence.get(sequence);
-      const newId = known === undefined && item && record ? rowIdOf(record.ticket) : undefined;
+      const newId = known === undefined && job && record ? rowIdOf(record.ticket) : undefined;
       const entry = newId === undefined ? known : this.#add(newId, sequence, { run: 1, holds: 0 });
       if (entry === undefined) {
         states.push({ sequence, record });
         continue;
       }
       const [run, holds] = [record?.run ?? entry.run, record?.holds ?? 0];
-      const sleeps = item?.state === "delayed" && item.order === 0;
+      const sleeps = job?.state === "delayed" && job.order === 0;
       if (entry.key !== undefined) this.#updateBlocks(entry);
       const moves = {
         isRedriven: run > entry.run,
@@ -148,7 +148,7 @@ export class LoadedRows {
         isBlocked: entry.isBlocked,
         isUnserved: this.#queue.paging.isUnserved(sequence, nowMs),
       };
-      const failure = item && failureIn(item);
+      const failure = job && failureIn(job);
       rows.push({ id: entry.id, sequence, record, isNew: known === undefined, ...moves, failure });
       entry.run = run;
       entry.holds = holds;
@@ -185,7 +185,7 @@ export class LoadedRows {
     const oldMs = nowMs - Math.min(maxAgeMs, recentLimits.ageMs);
     for (const entry of this.#ended) {
       const fits =
-        this.#ended.size <= Math.min(recentOutcomes, room.items) &&
+        this.#ended.size <= Math.min(recentOutcomes, room.jobs) &&
         this.#queue.bytes.ended <= Math.min(recentLimits.bytes, room.bytes);
       if (fits && (entry.endedAtMs ?? 0) > oldMs) break;
       this.#ended.delete(entry);
@@ -201,8 +201,8 @@ export class LoadedRows {
     return hasReadyLeft;
   }
 
-  /** Drops a ready item, unless it must stay. @returns whether it has left. */
-  drop({ sequence, ticket }: Item, nowMs: number): boolean {
+  /** Drops a ready job, unless it must stay. @returns whether it has left. */
+  drop({ sequence, ticket }: Job, nowMs: number): boolean {
     const entry = this.#bySequence.get(sequence);
     if (entry === undefined || !this.#isSettled(entry) || this.#isOfSchedule(ticket)) return false;
     return this.#leave(entry, nowMs);
@@ -229,22 +229,22 @@ export class LoadedRows {
     this.#ended.add(entry);
   }
 
-  /** Whether its row is as the item is, and nobody is about to read it. */
+  /** Whether its row is as the job is, and nobody is about to read it. */
   #isSettled({ sequence, visitors }: Entry): boolean {
     return visitors === 0 && !this.#unwritten.has(sequence) && !this.#inWrite.has(sequence);
   }
 
-  /** The item of a schedule must stay, and so ceases to be a guest here. */
+  /** The job of a schedule must stay, and so ceases to be a guest here. */
   #mayLeave(entry: Entry, nowMs: number): boolean {
     if (!this.#isSettled(entry) || this.#byId.get(entry.id) !== entry) return false;
     const { paging } = this.#queue;
-    const item = paging.get(entry.sequence);
-    if (!(item instanceof Item) || item.outcome !== undefined) return true;
+    const job = paging.get(entry.sequence);
+    if (!(job instanceof Job) || job.outcome !== undefined) return true;
     const isFar =
       paging.isUnserved(entry.sequence, nowMs) ||
-      (item.state === "delayed" && item.delayedUntilMs - nowMs > maxDelayMs);
-    if (item.state === "leased" || !(isFar || paging.isParked(entry.sequence))) return false;
-    if (!this.#isOfSchedule(item.ticket)) return true;
+      (job.state === "delayed" && job.delayedUntilMs - nowMs > maxDelayMs);
+    if (job.state === "leased" || !(isFar || paging.isParked(entry.sequence))) return false;
+    if (!this.#isOfSchedule(job.ticket)) return true;
     paging.unpark(entry.sequence);
     return false;
   }
@@ -262,7 +262,7 @@ export class LoadedRows {
     return true;
   }
 
-  /** A schedule looks at its last item before it adds the next. */
+  /** A schedule looks at its last job before it adds the next. */
   #isOfSchedule(ticket: string): boolean {
     return this.#queue.schedules().some((it) => it.ticket === ticket);
   }
@@ -275,7 +275,7 @@ export class LoadedRows {
     return isBlocked !== this.#queue.paging.isBehind(sequence);
   }
 
-  /** The write that ends the first item of a unique key must also free the second. */
+  /** The write that ends the first job of a unique key must also free the second. */
   #updateBlocks(entry: Entry): void {
     entry.isBlocked = this.#queue.paging.isBehind(entry.sequence);
     for (const it of this.#ofKey(entry))
@@ -302,8 +302,8 @@ export class LoadedRows {
   }
 }
 
-function failureIn(item: KnownItem): RowChange["failure"] {
-  const failure = failureOf(item);
+function failureIn(job: KnownJob): RowChange["failure"] {
+  const failure = failureOf(job);
   if (failure === undefined) return undefined;
   const group = messagePatternOf(failure);
   return { code: group?.code ?? failure.code ?? "UNKNOWN", pattern: group?.message };

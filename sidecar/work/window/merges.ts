@@ -1,28 +1,28 @@
 /**
- * Unique keys in a table. ../items/unique-keys.ts has their rules, and the engine applies them.
+ * Unique keys in a table. ../jobs/unique-keys.ts has their rules, and the engine applies them.
  *
- * **Problem.** An add that updated the item of its key would lock that row until the application's
+ * **Problem.** An add that updated the job of its key would lock that row until the application's
  * transaction ends, and the primary could not write it. So each add inserts a row of its own, which
  * is *unmerged*. No lane has it, whatever its delay. Each survey names the oldest of these rows,
  * without a cursor, so a late commit is found like any other.
  *
  * **Merging.** The engine decides, because it knows of starts and ends that the table does not have
  * yet. It takes the adds of a key in the order of their ids, so one that was committed before
- * another began comes first. An add becomes an item, or it is *merged* into the last item of its
- * key. Its row then points to that item. An item is never merged, so pointers form no chains.
+ * another began comes first. An add becomes a job, or it is *merged* into the last job of its
+ * key. Its row then points to that job. A job is never merged, so pointers form no chains.
  *
- * An add is merged some time after it was made. It does not replace an item that has had a lease in
+ * An add is merged some time after it was made. It does not replace a job that has had a lease in
  * that time. Otherwise a job that adds its next run and then fails would lose its retries.
  *
  * **Invariants.**
- * - If the engine has an open item of a key, it has all of them, and the dead one that a grant
- *   would supersede. They are read together, and leave together (loaded-rows.ts). So two items of a
+ * - If the engine has an open job of a key, it has all of them, and the dead one that a grant
+ *   would supersede. They are read together, and leave together (loaded-rows.ts). So two jobs of a
  *   key never hold leases at once.
- * - The second item of a key is a guest. While it is ready, its row is `blocked`, so that no lane
- *   loads it again. The write that ends the first item frees it.
- * - One write has a merge and its effect on the item. If that is lost, the add is still unmerged,
+ * - The second job of a key is a guest. While it is ready, its row is `blocked`, so that no lane
+ *   loads it again. The write that ends the first job frees it.
+ * - One write has a merge and its effect on the job. If that is lost, the add is still unmerged,
  *   and the next primary decides again.
- * - Whatever reads the items of a key also merges its adds, as far as the statement has room. A
+ * - Whatever reads the jobs of a key also merges its adds, as far as the statement has room. A
  *   call by an id waits for the adds up to that id, and a search waits for all adds before it.
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
@@ -33,8 +33,8 @@ export class Merges {
   readonly #queue: DemandQueue;
   readonly #rows: LoadedRows;
   /** The merged adds whose tickets the queue knows, by id. */
-  readonly #pointers = new Map<number, { readonly ticket: string; readonly itemId: number }>();
-  /** The merges for the next write, by the id of their item. */
+  readonly #pointers = new Map<number, { readonly ticket: string; readonly jobId: number }>();
+  /** The merges for the next write, by the id of their job. */
   readonly #unwritten = new Map<number, Merge>();
 
   constructor(queue: DemandQueue, rows: LoadedRows) {
@@ -46,14 +46,14 @@ export class Merges {
     return this.#unwritten.size > 0;
   }
 
-  /** The id of a merged add's item. Any other id is returned as it is. */
-  itemIdOf(id: number): number {
-    return this.#pointers.get(id)?.itemId ?? id;
+  /** The id of a merged add's job. Any other id is returned as it is. */
+  jobIdOf(id: number): number {
+    return this.#pointers.get(id)?.jobId ?? id;
   }
 
   /**
    * Gives the queue what a statement has read.
-   * @returns its `rows`, with the items that have come in `keyRows`.
+   * @returns its `rows`, with the jobs that have come in `keyRows`.
    */
   load(read: ReadRows, why: LoadCause, nowMs: number): readonly Row[] {
     const byId = new Map(read.keyRows.map((it) => [it.id, it]));
@@ -86,40 +86,40 @@ export class Merges {
   }
 
   written(merges: readonly Merge[]): void {
-    for (const { itemId } of merges) this.#rows.countVisitor(itemId, -1);
+    for (const { jobId } of merges) this.#rows.countVisitor(jobId, -1);
   }
 
-  /** Forgets the pointers that nobody needs. Call it before their items can leave. */
+  /** Forgets the pointers that nobody needs. Call it before their jobs can leave. */
   review(): void {
-    for (const [id, { ticket, itemId }] of this.#pointers) {
-      if (this.#rows.hasVisitors(itemId)) continue;
+    for (const [id, { ticket, jobId }] of this.#pointers) {
+      if (this.#rows.hasVisitors(jobId)) continue;
       this.#pointers.delete(id);
       this.#queue.paging.setAlias(ticket, undefined);
     }
   }
 
   #merge(add: Row, nowMs: number): void {
-    const { id, item, keepsExisting = false, runningId = 0 } = add;
+    const { id, job, keepsExisting = false, runningId = 0 } = add;
     const rows = this.#rows;
     // A load and a fetch may both read an add before its write.
-    if (item === undefined || rows.sequenceOf(this.itemIdOf(id)) !== undefined) return;
-    // An item that is past its deadline must take no add with it.
+    if (job === undefined || rows.sequenceOf(this.jobIdOf(id)) !== undefined) return;
+    // A job that is past its deadline must take no add with it.
     this.#queue.begin(nowMs);
-    const recordedAtMs = nowMs - Math.max(0, item.ageMs);
+    const recordedAtMs = nowMs - Math.max(0, job.ageMs);
     const runningSequence = rows.sequenceOf(runningId);
-    const given = { ...item, recordedAtMs, keepsExisting, runningSequence };
-    const itemId = rows.idOf(this.#queue.paging.merge(given, nowMs) ?? 0);
-    if (itemId === undefined) return rows.load(add, "guest", nowMs);
-    const merge = this.#unwritten.get(itemId) ?? { itemId, addIds: [], requestId: undefined };
-    if (merge.addIds.length === 0) rows.countVisitor(itemId, 1);
+    const given = { ...job, recordedAtMs, keepsExisting, runningSequence };
+    const jobId = rows.idOf(this.#queue.paging.merge(given, nowMs) ?? 0);
+    if (jobId === undefined) return rows.load(add, "guest", nowMs);
+    const merge = this.#unwritten.get(jobId) ?? { jobId, addIds: [], requestId: undefined };
+    if (merge.addIds.length === 0) rows.countVisitor(jobId, 1);
     merge.addIds.push(id);
     if (!keepsExisting) merge.requestId = id;
-    this.#unwritten.set(itemId, merge);
-    this.#point(add, itemId);
+    this.#unwritten.set(jobId, merge);
+    this.#point(add, jobId);
   }
 
-  #point({ id, ticket }: RowName, itemId: number): void {
-    this.#pointers.set(id, { ticket, itemId });
-    this.#queue.paging.setAlias(ticket, this.#rows.sequenceOf(itemId));
+  #point({ id, ticket }: RowName, jobId: number): void {
+    this.#pointers.set(id, { ticket, jobId });
+    this.#queue.paging.setAlias(ticket, this.#rows.sequenceOf(jobId));
   }
 }

@@ -4,20 +4,20 @@
  * Each window may take a share of what the other Demands leave free, by the pod's ledger
  * (../core/memory-charge.ts). Network switches share their buffers with such a *dynamic threshold*.
  * So one busy Demand among idle ones has a whole window, many busy ones never use up the memory,
- * and a window drops waiting items when other queues grow.
+ * and a window drops waiting jobs when other queues grow.
  */
 import { exemptLimits, type PodMemory, recordBytes } from "../core/memory-charge.ts";
 
-/** These limits hold for the open items of a window, and once more for its recent outcomes. */
+/** These limits hold for the open jobs of a window, and once more for its recent outcomes. */
 export interface Room {
-  readonly items: number;
+  readonly jobs: number;
   readonly bytes: number;
 }
 
-const mostRoom: Room = { items: 10_000, bytes: 64 * 1_048_576 };
+const mostRoom: Room = { jobs: 10_000, bytes: 64 * 1_048_576 };
 
 /** A window has this much even during a memory alarm, so that no Demand stands still. */
-export const leastRoom: Room = { items: exemptLimits.maxItems, bytes: exemptLimits.maxBytes };
+export const leastRoom: Room = { jobs: exemptLimits.maxJobs, bytes: exemptLimits.maxBytes };
 
 /** The rest of the pod's limit is for running loads, and for adds to queues in memory. */
 const usableShare = 3 / 4;
@@ -30,8 +30,8 @@ export function roomIn(memory: PodMemory | undefined): Room {
   const { limit, others } = memory;
   const bytes = shareOfFree * (usableShare * limit.totalBytes - others.totalBytes);
   const heapBytes = shareOfFree * (usableShare * limit.heapBytes - others.heapBytes);
-  const items = Math.min(bytes, heapBytes) / recordBytes.item;
-  return { items: bounded("items", items), bytes: bounded("bytes", bytes) };
+  const jobs = Math.min(bytes, heapBytes) / recordBytes.job;
+  return { jobs: bounded("jobs", jobs), bytes: bounded("bytes", bytes) };
 }
 
 function bounded(unit: keyof Room, value: number): number {

@@ -2,9 +2,9 @@
  * The statements that a pod runs on the table of one Demand, and their results. Each makes its
  * changes in one transaction. ../postgres/sql/ has them, and test/sim/table/ has a model.
  */
-import type { Item as ItemRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Term } from "../../terms/queue-term.ts";
-import type { ItemState } from "../core/item.ts";
+import type { JobState } from "../core/job.ts";
 import { parseTicket } from "../core/ticket.ts";
 
 /** A term that is not renewed may be taken after this time, by the database's clock. */
@@ -50,7 +50,7 @@ export interface Cursor {
 
 /** A record, whose durations count from `ageMs` ago. */
 export interface AgedRecord {
-  readonly record: ItemRecord;
+  readonly record: JobRecord;
   readonly ageMs: number;
   /** The sequence that it had at its last write. 0 if it has had none. */
   readonly sequence: number;
@@ -64,36 +64,36 @@ export interface RowName {
 /** `fromUs` is the row's own time. */
 export interface Row extends RowName, Lane {
   /** A `blocked` row waits for an earlier one of its ordering key or unique key. */
-  readonly state: ItemState | "blocked" | "unmerged" | "merged";
+  readonly state: JobState | "blocked" | "unmerged" | "merged";
   /**
    * Its kind and its unique key, if it is open, or dead and not superseded. The queue then takes
-   * its item from `keyRows`.
+   * its job from `keyRows`.
    */
   readonly uniqueKey: string | undefined;
-  /** The id of a merged add's item. */
+  /** The id of a merged add's job. */
   readonly mergedInto?: number | undefined;
-  /** An unmerged add leaves an open item of its key as it is. */
+  /** An unmerged add leaves an open job of its key as it is. */
   readonly keepsExisting?: boolean;
-  /** The id of an item that has had a lease since this unmerged add was made. */
+  /** The id of a job that has had a lease since this unmerged add was made. */
   readonly runningId?: number | undefined;
   /** Absent if the statement had no room for it, or was not to load it. */
-  readonly item?: (AgedRecord & { readonly problem?: string | undefined }) | undefined;
+  readonly job?: (AgedRecord & { readonly problem?: string | undefined }) | undefined;
 }
 
 export interface ReadRows {
   readonly rows: readonly Row[];
   /**
    * These are the rows of the unique keys in `rows`, for as many keys as there was room. Each key
-   * has its dead item, its open items and its first unmerged adds, in this order.
+   * has its dead job, its open jobs and its first unmerged adds, in this order.
    */
   readonly keyRows: readonly Row[];
 }
 
-/** Some adds have become a part of an item. */
+/** Some adds have become a part of a job. */
 export interface Merge {
-  readonly itemId: number;
+  readonly jobId: number;
   readonly addIds: number[];
-  /** The add whose request the item has now. Undefined if it has kept its own. */
+  /** The add whose request the job has now. Undefined if it has kept its own. */
   requestId: number | undefined;
 }
 
@@ -101,8 +101,8 @@ export interface RowChange {
   readonly id: number;
   readonly sequence: number;
   /** Undefined: the row is deleted. */
-  readonly record: ItemRecord | undefined;
-  /** A schedule has added the item, so the row is inserted. */
+  readonly record: JobRecord | undefined;
+  /** A schedule has added the job, so the row is inserted. */
   readonly isNew: boolean;
   /** It was redriven, and goes behind the others of its lane and of its ordering key. */
   readonly isRedriven: boolean;
@@ -110,7 +110,7 @@ export interface RowChange {
   readonly goesBack: boolean;
   /** It is delayed, and no worker has its kind. */
   readonly isUnserved: boolean;
-  /** It is ready, but waits for the first item of its unique key. */
+  /** It is ready, but waits for the first job of its unique key. */
   readonly isBlocked: boolean;
   /** Why it has failed. With a `pattern`, the code is that of its message group. */
   readonly failure: { readonly code: string; readonly pattern?: string | undefined } | undefined;
@@ -119,7 +119,7 @@ export interface RowChange {
 /** The change of a hold, a pause or a schedule. Without a record, it is deleted. */
 export interface StateChange {
   readonly sequence: number;
-  readonly record: ItemRecord | undefined;
+  readonly record: JobRecord | undefined;
 }
 
 /** Those that have a `term` fail unless it is still the Demand's term, on the same server. */
@@ -135,7 +135,7 @@ interface Requests {
   start: {
     readonly term: number;
     readonly spareRows: number;
-    readonly outcomes: { readonly maxItems: number; readonly maxBytes: number };
+    readonly outcomes: { readonly maxJobs: number; readonly maxBytes: number };
   };
   /**
    * Reads the first ready rows of lanes, except those in `knownIds`. It marks those as blocked that
@@ -150,8 +150,8 @@ interface Requests {
     readonly maxBytes: number;
   };
   /**
-   * Reads rows in this order. Those of `watchedIds` get their item only if it has ended, and those
-   * of `addIds` are read only if they are unmerged. A merged add comes with the row of its item.
+   * Reads rows in this order. Those of `watchedIds` get their job only if it has ended, and those
+   * of `addIds` are read only if they are unmerged. A merged add comes with the row of its job.
    */
   fetch: {
     readonly ids: readonly number[];

@@ -21,7 +21,7 @@ export interface Visited {
 
 interface Components {
   readonly rows: LoadedRows;
-  readonly merges: Pick<Merges, "itemIdOf">;
+  readonly merges: Pick<Merges, "jobIdOf">;
   readonly adds: () => Pick<ForwardedAdds, "lookedUp">;
   readonly emit: (visited: Visited) => void;
 }
@@ -112,18 +112,17 @@ export class Visits {
   fetched(result: readonly Row[]): void {
     const { rows, merges, adds } = this.#components;
     const leftIds = new Set<number>();
-    for (const { id, uniqueKey, item } of result) {
-      if (rows.sequenceOf(merges.itemIdOf(id)) === undefined || (uniqueKey && !item))
-        leftIds.add(id);
+    for (const { id, uniqueKey, job } of result) {
+      if (rows.sequenceOf(merges.jobIdOf(id)) === undefined || (uniqueKey && !job)) leftIds.add(id);
     }
-    for (const { id } of result) if (leftIds.has(merges.itemIdOf(id))) leftIds.add(id);
+    for (const { id } of result) if (leftIds.has(merges.jobIdOf(id))) leftIds.add(id);
     const left = result.filter(({ id }) => leftIds.has(id));
     for (const visit of this.#fetching.visits) this.#reply(visit, leftIds);
     const states = new Map(left.map(({ ticket, state }) => [ticket, state]));
     for (const ticket of this.#fetching.tickets) {
       const state = states.get(ticket);
       const isOpen = state === "ready" || state === "delayed" || state === "blocked";
-      // The statement had no room for its outcome, or for the item of a merged add.
+      // The statement had no room for its outcome, or for the job of a merged add.
       if (state !== undefined && !isOpen) continue;
       this.#watched.delete(ticket);
       if (!isOpen) adds().lookedUp(ticket);
@@ -136,7 +135,7 @@ export class Visits {
     const all = this.#waiting.get(visit) ?? [];
     const end = all.findIndex((id) => leftIds.has(id));
     if (end === 0) return;
-    const ids = (end < 0 ? all : all.slice(0, end)).map((id) => merges.itemIdOf(id));
+    const ids = (end < 0 ? all : all.slice(0, end)).map((id) => merges.jobIdOf(id));
     const loaded = ids.filter((id) => rows.sequenceOf(id) !== undefined);
     for (const id of loaded) rows.countVisitor(id, 1);
     this.#waiting.delete(visit);

@@ -43,7 +43,7 @@ const claimWait = { perDemandMs: 100, maxMs: 1_500, stoppingMs: 2_000, heldMs: 5
 /** A primary whose statement has taken this long responds to no calls. */
 const stalledMs = 3_000;
 
-/** A pod awaits the outcomes of at most this many items of a Demand. */
+/** A pod awaits the outcomes of at most this many jobs of a Demand. */
 export const maxWatches = 50_000;
 
 /** The most messages that wait for the result of a claim. */
@@ -133,7 +133,7 @@ export class WindowPod {
     return this.#window?.charge ?? noCharge;
   }
 
-  /** The number of items whose outcomes it awaits. */
+  /** The number of jobs whose outcomes it awaits. */
   get watches(): number {
     return this.#forwarder.watches;
   }
@@ -244,7 +244,7 @@ export class WindowPod {
 
   #claimOrResign(nowMs: number): void {
     const term = this.#window === undefined ? 0 : (this.#term?.number ?? 0);
-    const isOver = this.#isDraining || (this.#isRemoved && this.queue?.openItems === 0);
+    const isOver = this.#isDraining || (this.#isRemoved && this.queue?.openJobs === 0);
     if (isOver && this.#window?.isCommitted === true) {
       this.#stepDown();
       this.#claim = { name: "resign", term };

@@ -1,11 +1,11 @@
 /**
- * A queue whose items are the rows of a table (`durability: Postgres`). The table replaces the
+ * A queue whose jobs are the rows of a table (`durability: Postgres`). The table replaces the
  * backup, the disk and the authority. The one engine, `DemandQueue`, has a *window* of the rows.
  * Statements (table.ts) only select and store them: grants, retries, limits and outcomes are the
  * engine's.
  *
  * **Adds** are inserts, by a program or by its sidecar. None enters the engine directly, because
- * two paths would disagree about order and keys. So adds need no primary. The exception is the item
+ * two paths would disagree about order and keys. So adds need no primary. The exception is the job
  * of a schedule, which must be committed with the schedule's record. It takes a spare id.
  *
  * **Terms** are a row (window-pod.ts). Each write checks the term and the server's start time under
@@ -19,13 +19,13 @@
  * **Commit.** The effects of a tick wait for the next write, even if nothing has changed: otherwise
  * a primary that was replaced could renew leases. There is one write at a time.
  *
- * **The window is a cache.** Loading a row writes nothing, so a waiting item can be dropped at any
- * time. Loads and writes never overlap, and an item is dropped only after its write. Otherwise a
- * load could bring back a finished item. An item that must wait for more than a second leaves, so
+ * **The window is a cache.** Loading a row writes nothing, so a waiting job can be dropped at any
+ * time. Loads and writes never overlap, and a job is dropped only after its write. Otherwise a
+ * load could bring back a finished job. A job that must wait for more than a second leaves, so
  * retries cannot fill the window (loaded-rows.ts). Its size follows the pod's memory (room.ts).
  *
  * **Lanes.** The window is filled by lanes, which are a priority and a fairness key, and never by
- * age. A *survey* finds up to 500 lanes of each priority, round robin. They share 1,000 items, and
+ * age. A *survey* finds up to 500 lanes of each priority, round robin. They share 1,000 jobs, and
  * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
  * out of order: a survey reads each lane from its head, and loads start at the time that it has
  * found. Only surveys must cross dead rows, so they run beside the writes, with a rest after
@@ -35,7 +35,7 @@
  * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
  *
- * **Unserved kinds.** When workers only give the items of a kind back, these stay delayed in the
+ * **Unserved kinds.** When workers only give the jobs of a kind back, these stay delayed in the
  * table, because each try costs three writes. One row a second probes whether that has changed.
  *
  * **Ordering keys.** Only the first open row of a key is loaded. A load marks the others as
@@ -46,14 +46,14 @@
  * **Unique keys.** Such an add is an insert too, which the primary then merges (merges.ts).
  *
  * **Guests.** A call about a row outside the window *visits* it: the row is loaded, but parked, so
- * that it is not granted. The engine then cancels, redrives or expires it like any other item, and
+ * that it is not granted. The engine then cancels, redrives or expires it like any other job, and
  * it leaves after its write (visits.ts).
  *
  * **Batches** have their records in the table alone, because pages are adds, and need no primary
- * (../postgres/sql/batches.sql). The engine sees only the label of an item.
+ * (../postgres/sql/batches.sql). The engine sees only the label of a job.
  */
 import type { Charge } from "../core/memory-charge.ts";
-import type { DemandOptions } from "../items/demand-options.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { HeldEffects, stallMs } from "../queue/held-effects.ts";
 import {
@@ -88,7 +88,7 @@ const maxLoadBytes = 16 * mebibyte;
 /** The windows of a pod read at most this much at once. Its renewals wait behind those reads. */
 const maxPodLoadBytes = 32 * mebibyte;
 
-/** Each of 32 schedules can add two items before a write has replaced their ids. */
+/** Each of 32 schedules can add two jobs before a write has replaced their ids. */
 const spareRows = 64;
 
 /** A load blocks this many rows behind those that it has read. */
@@ -97,13 +97,13 @@ const maxFollowers = 2_000;
 const probePeriodMs = 1_000;
 
 /** The window decides what leaves, so the engine must drop nothing and refuse nothing. */
-const unlimited = { maxItems: Infinity, maxBytes: Infinity, maxAgeMs: Infinity } as const;
+const unlimited = { maxJobs: Infinity, maxBytes: Infinity, maxAgeMs: Infinity } as const;
 
 export interface WindowComponents {
-  /** Makes an empty queue with the current options. `scheduledTicket` names its new items. */
+  /** Makes an empty queue with the current options. `scheduledTicket` names its new jobs. */
   readonly createQueue: (scheduledTicket: () => string | undefined) => DemandQueue;
   readonly options: () => DemandOptions;
-  /** Beyond it, waiting items are dropped. `queue.maxBytes` may be lower. */
+  /** Beyond it, waiting jobs are dropped. `queue.maxBytes` may be lower. */
   readonly room: () => Room;
   /** The number of the pod's windows, with this one. */
   readonly windows: () => number;
@@ -136,7 +136,7 @@ export class Window {
   /** Whether the lanes may need a load, and what ran last. */
   #mayLoad = false;
   #lastName: Statement["name"] = "start";
-  #itemsAfterShed = 0;
+  #jobsAfterShed = 0;
   #room: Room;
   #probeAtMs = 0;
   #lastTickMs: number;
@@ -150,7 +150,7 @@ export class Window {
     this.#rows = new LoadedRows(this.queue);
     this.#merges = new Merges(this.queue, this.#rows);
     this.#room = components.room();
-    this.#lanes = new Lanes(this.queue.paging, () => components.sizes.write.of(this.#room.items));
+    this.#lanes = new Lanes(this.queue.paging, () => components.sizes.write.of(this.#room.jobs));
     this.#surveys = new Surveys(nowMs);
     this.visits = new Visits({
       rows: this.#rows,
@@ -161,7 +161,7 @@ export class Window {
     this.adds = new ForwardedAdds(this.queue, undefined, (it) => this.visits.watch(it));
     this.#lastTickMs = nowMs;
     const { start } = components.sizes;
-    const outcomes = { maxItems: start.of(recentOutcomes), maxBytes: start.of(maxLoadBytes) };
+    const outcomes = { maxJobs: start.of(recentOutcomes), maxBytes: start.of(maxLoadBytes) };
     this.#run({ name: "start", term, spareRows, outcomes }, nowMs);
   }
 
@@ -289,7 +289,7 @@ export class Window {
   #load(read: ReadRows, why: "lane" | "guest", nowMs: number): readonly Row[] {
     if (this.#isEnding) return read.rows;
     const rows = this.#merges.load(read, why, nowMs);
-    // An item that is past its deadline must not be granted.
+    // A job that is past its deadline must not be granted.
     this.queue.begin(nowMs);
     return rows;
   }
@@ -357,14 +357,14 @@ export class Window {
     if (!this.#mayLoad) return undefined;
     this.#mayLoad = false;
     const max = this.#maxBytes;
-    // Shedding leaves an item for each lane, which may exceed the limit. It scans the window, so it
+    // Shedding leaves a job for each lane, which may exceed the limit. It scans the window, so it
     // runs again only after the window has grown.
-    const shedAtItems = Math.max(this.#room.items, this.#itemsAfterShed + this.#room.items / 5);
-    if (this.queue.paging.waitingItems >= shedAtItems || this.queue.bytes.open >= max) {
+    const shedAtJobs = Math.max(this.#room.jobs, this.#jobsAfterShed + this.#room.jobs / 5);
+    if (this.queue.paging.waitingJobs >= shedAtJobs || this.queue.bytes.open >= max) {
       this.#shed(nowMs);
     }
     const used = this.queue.bytes.open;
-    // Leased items count too, because the next primary must load them all.
+    // Leased jobs count too, because the next primary must load them all.
     const isFull = used >= max + Math.min(max, maxLoadBytes) && this.queue.paging.hasLeases;
     const wanted = isFull ? [] : this.#lanes.plan({ used, max });
     if (wanted.length === 0) return undefined;
@@ -375,24 +375,21 @@ export class Window {
     return { name: "load", term: this.#term, lanes, knownIds, maxBytes, followers };
   }
 
-  /** Drops the items of blocked keys, and then those beyond the share of their lane. */
+  /** Drops the jobs of blocked keys, and then those beyond the share of their lane. */
   #shed(nowMs: number): void {
     const { paging } = this.queue;
-    const byLane = Map.groupBy(
-      paging.readyItems(),
-      (it) => `${it.priority}${it.fairnessKey ?? ""}`,
-    );
+    const byLane = Map.groupBy(paging.readyJobs(), (it) => `${it.priority}${it.fairnessKey ?? ""}`);
     const shares = new Map<number, number>();
     let hasDropped = false;
-    for (const items of byLane.values()) {
-      const { priority = 0, fairnessKey = "" } = items[0] ?? {};
+    for (const jobs of byLane.values()) {
+      const { priority = 0, fairnessKey = "" } = jobs[0] ?? {};
       const share = shares.get(priority) ?? this.#lanes.shareOf(priority, this.#maxBytes);
       shares.set(priority, share);
-      for (const item of items.slice(paging.isBlocked(fairnessKey) ? 0 : share)) {
-        if (this.#rows.drop(item, nowMs)) hasDropped = true;
+      for (const job of jobs.slice(paging.isBlocked(fairnessKey) ? 0 : share)) {
+        if (this.#rows.drop(job, nowMs)) hasDropped = true;
       }
     }
-    this.#itemsAfterShed = paging.waitingItems;
+    this.#jobsAfterShed = paging.waitingJobs;
     if (!hasDropped) return;
     this.#lanes.clear();
     this.#surveys.ask();
@@ -410,7 +407,7 @@ export function windowOptions(options: DemandOptions): DemandOptions {
   const { queue, retention, deadLetter } = options;
   return {
     ...options,
-    queue: { ...queue, maxItems: Infinity, maxBytes: Infinity },
+    queue: { ...queue, maxJobs: Infinity, maxBytes: Infinity },
     retention: { ...retention, ...unlimited },
     deadLetter: { ...deadLetter, ...unlimited },
   };

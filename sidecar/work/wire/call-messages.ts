@@ -2,17 +2,17 @@
 import type {
   Bulk as BulkMessage,
   BulkSlice as SliceMessage,
-  ItemFilter as FilterMessage,
-  ListItems,
+  JobFilter as FilterMessage,
+  ListJobs,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../http/limits.ts";
-import { itemStates } from "../core/item.ts";
+import { jobStates } from "../core/job.ts";
 import { refusalIf, refused, type WorkResult } from "../core/refusal.ts";
-import { noItems } from "../items/kinds.ts";
+import { noJobs } from "../jobs/kinds.ts";
 import { type Bulk, bulkActions, type BulkSlice } from "../queue/demand-events.ts";
-import { validateBulk } from "../queue/item-changes.ts";
-import { type ItemFilter, validateFilter } from "../items/item-filter.ts";
-import type { ItemsQuery } from "../service/work-service.ts";
+import { validateBulk } from "../queue/job-changes.ts";
+import { type JobFilter, validateFilter } from "../jobs/job-filter.ts";
+import type { JobsQuery } from "../service/work-service.ts";
 
 export function bulkCall(demand: string, { filter, all = false, restart = false, ...rest }: Bulk) {
   const $typeName = "spillway.app.v1.Bulk";
@@ -20,29 +20,29 @@ export function bulkCall(demand: string, { filter, all = false, restart = false,
   return { demand, case: "bulk", value } as const;
 }
 
-export function listCall(demand: string, { filter, ...page }: ItemsQuery) {
-  const $typeName = "spillway.app.v1.ListItems";
+export function listCall(demand: string, { filter, ...page }: JobsQuery) {
+  const $typeName = "spillway.app.v1.ListJobs";
   const value = { $typeName, ...page, filter: filterMessage(filter) } as const;
   return { demand, case: "list", value } as const;
 }
 
-function filterMessage({ tickets = [], ...fields }: ItemFilter): FilterMessage {
-  return { $typeName: "spillway.app.v1.ItemFilter", ...fields, tickets: [...tickets] };
+function filterMessage({ tickets = [], ...fields }: JobFilter): FilterMessage {
+  return { $typeName: "spillway.app.v1.JobFilter", ...fields, tickets: [...tickets] };
 }
 
 export function sliceMessage({ counts, skipped, isFull, next }: BulkSlice): SliceMessage {
   const $typeName = "spillway.app.v1.BulkSlice";
-  const message = { $typeName: "spillway.app.v1.ItemCounts", ...counts } as const;
+  const message = { $typeName: "spillway.app.v1.JobCounts", ...counts } as const;
   return { $typeName, counts: message, skipped, isFull, next };
 }
 
 export function sliceOf(message: SliceMessage): BulkSlice {
-  const counts = noItems();
-  for (const state of itemStates) counts[state] = message.counts?.[state] ?? 0;
+  const counts = noJobs();
+  for (const state of jobStates) counts[state] = message.counts?.[state] ?? 0;
   return { counts, skipped: message.skipped, isFull: message.isFull, next: message.next };
 }
 
-export function readQuery({ filter: message, limit, cursor }: ListItems): WorkResult<ItemsQuery> {
+export function readQuery({ filter: message, limit, cursor }: ListJobs): WorkResult<JobsQuery> {
   const filter = readFilter(message);
   if (!filter.ok) return filter;
   if (limit >= 1 && limit <= apiLimits.maxPageSize) {
@@ -62,11 +62,11 @@ export function readBulk(message: BulkMessage): WorkResult<Bulk> {
   return refusalIf(validateBulk(bulk)) ?? { ok: true, value: bulk };
 }
 
-function readFilter(message: FilterMessage | undefined): WorkResult<ItemFilter> {
+function readFilter(message: FilterMessage | undefined): WorkResult<JobFilter> {
   if (message === undefined) return { ok: true, value: {} };
   const { $typeName: _type, $unknown: _unknown, state: name, tickets, ...fields } = message;
-  const state = itemStates.find((it) => it === name);
-  if (name !== undefined && state === undefined) return notOneOf("state", name, itemStates);
+  const state = jobStates.find((it) => it === name);
+  if (name !== undefined && state === undefined) return notOneOf("state", name, jobStates);
   const filter = { ...fields, state, tickets: tickets.length > 0 ? tickets : undefined };
   return refusalIf(validateFilter(filter)) ?? { ok: true, value: filter };
 }

@@ -19,10 +19,10 @@ import {
 import { demandReportOf } from "../../reports/demand-report.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import { problemStatus, type ProblemCode, type Refusal } from "../../refusals/refusal.ts";
-import { itemStates } from "../core/item.ts";
+import { jobStates } from "../core/job.ts";
 import { reasonCodes } from "../service/reason-code.ts";
 import type { Call, CallResult, ExplanationView } from "../service/calls.ts";
-import { itemMessageOf, itemOfMessage } from "../queue/item-record.ts";
+import { jobMessageOf, jobOfMessage } from "../queue/job-record.ts";
 import { tryDecode } from "./try-decode.ts";
 import { isValidInfo } from "./record-codec.ts";
 
@@ -59,22 +59,22 @@ export function decodeResponse(bytes: Uint8Array): FromQueue | undefined {
   const message = tryDecode(FromQueueSchema, bytes.slice());
   const { kind } = message ?? {};
   const isValid =
-    (kind?.case !== "item" || isValidInfo(kind.value)) &&
-    (kind?.case !== "page" || kind.value.items.every(isValidInfo));
+    (kind?.case !== "job" || isValidInfo(kind.value)) &&
+    (kind?.case !== "page" || kind.value.jobs.every(isValidInfo));
   return isValid ? message : undefined;
 }
 
 export function responseOf(result: CallResult, nowMs: number): QueueResponse {
   if (!result.ok) return { case: "refused", value: result.refusal };
   switch (result.case) {
-    case "item":
-      return { case: "item", value: itemMessageOf(result.value.ticket, result.value, nowMs) };
+    case "job":
+      return { case: "job", value: jobMessageOf(result.value.ticket, result.value, nowMs) };
     case "page": {
-      const items = result.value.items.map((item) => ({
-        ...itemMessageOf(item.ticket, item, nowMs),
-        sequence: item.sequence,
+      const jobs = result.value.jobs.map((job) => ({
+        ...jobMessageOf(job.ticket, job, nowMs),
+        sequence: job.sequence,
       }));
-      return { case: "page", value: { items, more: result.value.more } };
+      return { case: "page", value: { jobs, more: result.value.more } };
     }
     default:
       // Reports and explanations have the fields of their messages, and `create` only reads them.
@@ -95,13 +95,13 @@ export function resultOf(
       const refusal = refusalOf(kind.value);
       return refusal && { ok: false, refusal };
     }
-    case "item": {
-      const value = itemOfMessage(kind.value, demand, nowMs);
-      return value && { ok: true, case: "item", value };
+    case "job": {
+      const value = jobOfMessage(kind.value, demand, nowMs);
+      return value && { ok: true, case: "job", value };
     }
     case "page": {
-      const items = kind.value.items.flatMap((it) => itemOfMessage(it, demand, nowMs) ?? []);
-      return { ok: true, case: "page", value: { items, more: kind.value.more } };
+      const jobs = kind.value.jobs.flatMap((it) => jobOfMessage(it, demand, nowMs) ?? []);
+      return { ok: true, case: "page", value: { jobs, more: kind.value.more } };
     }
     case "explained": {
       const value = explanationOf(kind.value, nodeId);
@@ -113,8 +113,8 @@ export function resultOf(
     }
     case "app": {
       const { kind: plain } = kind.value;
-      // Pods send items and refusals in their own, richer messages.
-      const isOwn = plain.case === "item" || plain.case === "page" || plain.case === "refusal";
+      // Pods send jobs and refusals in their own, richer messages.
+      const isOwn = plain.case === "job" || plain.case === "page" || plain.case === "refusal";
       return isOwn || plain.case === undefined ? undefined : { ok: true, ...plain };
     }
     default:
@@ -127,7 +127,7 @@ export function resultOf(
  * @returns undefined if this version does not know the state. Unknown reasons are left out.
  */
 function explanationOf({ state, reasons }: Explained, nodeId: string): ExplanationView | undefined {
-  const known = itemStates.find((it) => it === state);
+  const known = jobStates.find((it) => it === state);
   if (known === undefined) return undefined;
   const decoded = reasons.flatMap(({ code, message, facts = {} }) => {
     const knownCode = reasonCodes.find((it) => it === code);
@@ -143,7 +143,7 @@ function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["fac
   return Object.fromEntries(entries);
 }
 
-/** @returns undefined for an empty code, which means that the pod does not have the item. */
+/** @returns undefined for an empty code, which means that the pod does not have the job. */
 function refusalOf({ code, detail, retryAfterMs, fieldPath }: Refused): Refusal | undefined {
   if (code === "") return undefined;
   const retry = retryAfterMs === undefined ? {} : { retryAfterMs };

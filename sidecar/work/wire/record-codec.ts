@@ -1,29 +1,29 @@
-/** Encodes and validates the records of items. */
-import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+/** Encodes and validates the records of jobs. */
+import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import {
   type Debounce,
-  type Item,
-  type ItemInfo,
+  type Job,
+  type JobInfo,
   type Record as QueueRecord,
   type RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { maxKeyLength } from "../../../runtime/pure/item-key.ts";
+import { maxKeyLength } from "../../../runtime/pure/job-key.ts";
 import { batchLimits } from "../core/batch-id.ts";
-import { countErrorChars } from "../items/item-attempts.ts";
+import { countErrorChars } from "../jobs/job-attempts.ts";
 import { largestPayloadBytes, maxErrorChars } from "../core/limits.ts";
 import { isTicket } from "../core/ticket.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
 /** @returns bytes that the caller owns. */
-export function encodeItem(item: Item): Uint8Array {
-  return itemCodec.encode(item);
+export function encodeJob(job: Job): Uint8Array {
+  return jobCodec.encode(job);
 }
 
-/** Longer than any item lives: 300 years. */
+/** Longer than any job lives: 300 years. */
 const maxTimeMs = 1e13;
-/** No real item has this many deliveries or attempts. */
+/** No real job has this many deliveries or attempts. */
 const maxCount = 2 ** 31;
-/** The limit of an item's other strings, in characters. */
+/** The limit of a job's other strings, in characters. */
 const maxTextLength = 256;
 
 export function isTime(ms: number): boolean {
@@ -44,7 +44,7 @@ function isValidDebounce({ longestMs, firstMsAgo, delayMs, changedMsAgo }: Debou
   return [longestMs, firstMsAgo, delayMs, changedMsAgo].every(isTime);
 }
 
-function hasValidTimes(attempt: Pick<Item, "startedMsAgo" | "durationMs">): boolean {
+function hasValidTimes(attempt: Pick<Job, "startedMsAgo" | "durationMs">): boolean {
   return isTime(attempt.startedMsAgo) && isTime(attempt.durationMs);
 }
 
@@ -54,69 +54,69 @@ function isValidOption(value: unknown): boolean {
   return typeof value !== "number" || isTime(value);
 }
 
-export function isValidRecord({ sequence, item }: QueueRecord): boolean {
-  return isCounter(Number(sequence)) && (item === undefined || isValidItem(item));
+export function isValidRecord({ sequence, job }: QueueRecord): boolean {
+  return isCounter(Number(sequence)) && (job === undefined || isValidJob(job));
 }
 
 /**
- * Whether the item can be sent on to other pods and to workers. There, an oversized message would
+ * Whether the job can be sent on to other pods and to workers. There, an oversized message would
  * close the connection, and an invalid ticket the channel.
  */
-function canBeForwarded(item: Item): boolean {
-  const { ticket, state, digest, producerId, worker, schedule, batch, options } = item;
+function canBeForwarded(job: Job): boolean {
+  const { ticket, state, digest, producerId, worker, schedule, batch, options } = job;
   const strings = [state, digest, producerId, worker, schedule];
-  const { kind } = item.outcome ?? {};
+  const { kind } = job.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
     isTicket(ticket) &&
-    (item.receiptFor === "" || isTicket(item.receiptFor)) &&
+    (job.receiptFor === "" || isTicket(job.receiptFor)) &&
     strings.every((text = "") => text.length <= maxTextLength) &&
     isValidOption(batch) &&
     (options === undefined || Object.values(options).every(isValidOption)) &&
-    countErrorChars(item) <= maxErrorChars &&
-    (item.batchState?.cursor?.length ?? 0) <= batchLimits.cursorLength &&
-    Math.max(item.request.length + (item.checkpoint?.data.length ?? 0), resultBytes) <=
+    countErrorChars(job) <= maxErrorChars &&
+    (job.batchState?.cursor?.length ?? 0) <= batchLimits.cursorLength &&
+    Math.max(job.request.length + (job.checkpoint?.data.length ?? 0), resultBytes) <=
       largestPayloadBytes
   );
 }
 
 /** The engine needs times that can be reached and counters that can grow. */
-function isValidItem(item: Item): boolean {
-  const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = item;
+function isValidJob(job: Job): boolean {
+  const { createdMsAgo, readyInMs, readyMsAgo, deadlineInMs = 0, lifetimeMs = 0 } = job;
   const times = [createdMsAgo, readyInMs, readyMsAgo, deadlineInMs, lifetimeMs];
-  const counts = [item.delivery, item.acquired, item.failed, item.interrupted, item.run];
+  const counts = [job.delivery, job.acquired, job.failed, job.interrupted, job.run];
   const areNumbersValid =
     times.every(isTime) &&
-    hasValidTimes(item) &&
-    item.errors.every(hasValidTimes) &&
+    hasValidTimes(job) &&
+    job.errors.every(hasValidTimes) &&
     counts.every((it) => it < maxCount) &&
-    (item.holds ?? 0) < maxCount &&
-    isTime(item.createdEpochMs ?? 0) &&
-    isTime(item.scheduleEpochMs ?? 0) &&
-    isTime(item.rewoundFromEpochMs ?? 0) &&
-    (item.debounce === undefined || isValidDebounce(item.debounce)) &&
-    isTime(item.endedMsAgo ?? 0) &&
-    isTime(item.checkpoint?.savedMsAgo ?? 0) &&
-    isCounter(item.outcomeNumber ?? 0) &&
-    (item.lease === undefined || isValidLease(item.lease)) &&
-    Number.isSafeInteger(item.skippedTimes ?? 0) &&
-    Number.isSafeInteger(item.addedTimes ?? 0) &&
-    Number.isSafeInteger(item.position) &&
-    Number.isSafeInteger(item.addNumber);
-  return areNumbersValid && canBeForwarded(item);
+    (job.holds ?? 0) < maxCount &&
+    isTime(job.createdEpochMs ?? 0) &&
+    isTime(job.scheduleEpochMs ?? 0) &&
+    isTime(job.rewoundFromEpochMs ?? 0) &&
+    (job.debounce === undefined || isValidDebounce(job.debounce)) &&
+    isTime(job.endedMsAgo ?? 0) &&
+    isTime(job.checkpoint?.savedMsAgo ?? 0) &&
+    isCounter(job.outcomeNumber ?? 0) &&
+    (job.lease === undefined || isValidLease(job.lease)) &&
+    Number.isSafeInteger(job.skippedTimes ?? 0) &&
+    Number.isSafeInteger(job.addedTimes ?? 0) &&
+    Number.isSafeInteger(job.position) &&
+    Number.isSafeInteger(job.addNumber);
+  return areNumbersValid && canBeForwarded(job);
 }
 
-const noErrors: Item["errors"] = [];
+const noErrors: Job["errors"] = [];
 
 /** The API needs valid dates, and errors of a bounded size. */
-export function isValidInfo(item: ItemInfo): boolean {
-  const { progress, details, outcome } = item;
+export function isValidInfo(job: JobInfo): boolean {
+  const { progress, details, outcome } = job;
   const errors = details?.errors ?? noErrors;
   return (
-    isTicket(item.ticket) &&
-    isTime(item.createdMsAgo) &&
-    isTime(item.createdEpochMs ?? 0) &&
-    isCounter(item.sequence ?? 0) &&
+    isTicket(job.ticket) &&
+    isTime(job.createdMsAgo) &&
+    isTime(job.createdEpochMs ?? 0) &&
+    isCounter(job.sequence ?? 0) &&
     isTime(progress?.reportedMsAgo ?? 0) &&
     countErrorChars({ errors, outcome }) <= maxErrorChars &&
     (details === undefined ||

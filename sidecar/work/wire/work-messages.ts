@@ -12,7 +12,7 @@ import { maxHeldLeases } from "../core/credit-limits.ts";
 export const workMessageLimits = {
   /** Leases in one Renew, Renewed, Started or Settled. */
   leases: 1_000,
-  /** Items in one Deliver. */
+  /** Jobs in one Deliver. */
   deliveries: 1_000,
   /** Characters in a name, code or ticket. */
   nameLength: 512,
@@ -125,9 +125,9 @@ function validateToProvider(message: ToProvider): string | undefined {
   switch (kind.case) {
     case "deliver":
       return (
-        tooMany("items", kind.value.items.length, workMessageLimits.deliveries) ??
-        kind.value.items
-          .map((item) => tooLong("ticket", item.ticket, workMessageLimits.nameLength))
+        tooMany("jobs", kind.value.jobs.length, workMessageLimits.deliveries) ??
+        kind.value.jobs
+          .map((job) => tooLong("ticket", job.ticket, workMessageLimits.nameLength))
           .find((violation) => violation !== undefined)
       );
     case "admit":

@@ -1,6 +1,6 @@
 /**
  * What an open console costs a busy sidecar. A producer and a worker use the SDK and real sidecars,
- * with 64 items in flight. The real `spillway console` is polled as each of its pages does it.
+ * with 64 jobs in flight. The real `spillway console` is polled as each of its pages does it.
  *
  * The cases take turns, and each is compared with the closed console of its own round. The console
  * runs on the same cores, so the rate includes its cost too. The sidecar's CPU time does not. The
@@ -32,9 +32,9 @@ interface Case {
 const closed: Case = { name: "closed" };
 const pages: readonly Case[] = [
   { name: "Demand page", poll: { path: "demand?name=work", periodMs: 2_000 } },
-  { name: "Items page", poll: { path: "items", periodMs: 5_000 } },
-  // The sidecar looks at every item that it retains.
-  { name: "search without a match", poll: { path: "items?search=nothing", periodMs: 5_000 } },
+  { name: "Jobs page", poll: { path: "jobs", periodMs: 5_000 } },
+  // The sidecar looks at every job that it retains.
+  { name: "search without a match", poll: { path: "jobs?search=nothing", periodMs: 5_000 } },
 ];
 
 type Run = RunAnswer & { readonly cpuEachUs: number };
@@ -68,7 +68,7 @@ export const runBench: BenchRun = async (size, progress) => {
   }
 };
 
-/** @returns the producer, once the worker has done an item. */
+/** @returns the producer, once the worker has done a job. */
 async function startPrograms(setup: string, children: ChildProcess[]): Promise<ChildProcess> {
   const start = async (role: string): Promise<ChildProcess> => {
     const args = [script, "spillway, SDK", role, setup, "{}"];
@@ -120,11 +120,11 @@ async function whilePolling<T>(
 function outcomeOf(runs: ReadonlyMap<Case, readonly Run[]>): BenchOutcome {
   const rows = [...runs].flatMap(([{ name: system }, results]) => [
     summarise(
-      { case: "64 in flight", system, unit: "items/s" },
+      { case: "64 in flight", system, unit: "jobs/s" },
       results.map(({ perSecond }) => perSecond),
     ),
     summarise(
-      { case: "CPU of the producer's sidecar", system, unit: "µs/item" },
+      { case: "CPU of the producer's sidecar", system, unit: "µs/job" },
       results.map(({ cpuEachUs }) => cpuEachUs),
     ),
   ]);
@@ -137,7 +137,7 @@ function outcomeOf(runs: ReadonlyMap<Case, readonly Run[]>): BenchOutcome {
     };
     return [
       ratio(`rate, ${page.name} / closed`, relative("perSecond"), ">= 0.95"),
-      ratio(`CPU per item, ${page.name} / closed`, relative("cpuEachUs"), "<= 1.05"),
+      ratio(`CPU per job, ${page.name} / closed`, relative("cpuEachUs"), "<= 1.05"),
     ];
   });
   return { rows, ratios };

@@ -1,6 +1,6 @@
 /**
  * An installation on real pods: what injection adds to a pod's creation, what a sidecar and an
- * operator cost in their pods, how long an item takes between pods, and how soon after `helm
+ * operator cost in their pods, how long a job takes between pods, and how soon after `helm
  * install` the first thumbnail is there. The cluster is found or brought up as by `npm run
  * test:pods`; on one machine, API server and all nodes share its cores.
  * Not measured: pulling images.
@@ -21,7 +21,7 @@ import {
 } from "../report.ts";
 import { type AdmissionFigures, measureAdmission } from "./admission.ts";
 import { measureFirstThumbnail } from "./first-thumbnail.ts";
-import { measureItems, type Places } from "./items.ts";
+import { measureJobs, type Places } from "./jobs.ts";
 import { processFigures } from "./process-figures.ts";
 import { quantile } from "../quantile.ts";
 import { measureSidecars } from "./sidecars.ts";
@@ -30,15 +30,15 @@ import { measureSmallestSetup } from "./smallest-setup.ts";
 interface Amounts {
   readonly installs: number;
   readonly sidecars: number;
-  readonly items: number;
+  readonly jobs: number;
   readonly creations: number;
   /** For how long pods are left alone before their memory counts as idle. */
   readonly restMs: number;
 }
 
 const amountsOf: Readonly<Record<BenchSize, Amounts>> = {
-  small: { installs: 1, sidecars: 2, items: 200, creations: 100, restMs: 3_000 },
-  real: { installs: 3, sidecars: 7, items: 2_000, creations: 1_000, restMs: 60_000 },
+  small: { installs: 1, sidecars: 2, jobs: 200, creations: 100, restMs: 3_000 },
+  real: { installs: 3, sidecars: 7, jobs: 2_000, creations: 1_000, restMs: 60_000 },
 };
 
 const names = {
@@ -69,7 +69,7 @@ export async function runBench(
 }
 
 async function measureAll(
-  { installs, sidecars, items, creations, restMs }: Amounts,
+  { installs, sidecars, jobs, creations, restMs }: Amounts,
   progress: (line: string) => void,
 ): Promise<Found[]> {
   const found: Found[] = [];
@@ -83,8 +83,8 @@ async function measureAll(
   progress("sidecars, one after another");
   found.push(await sidecarFound(sidecars, restMs));
   for (const places of ["one node", "two nodes"] as const) {
-    progress(`items, pods on ${places}`);
-    found.push(await itemsFound(places, items));
+    progress(`jobs, pods on ${places}`);
+    found.push(await jobsFound(places, jobs));
   }
   for (const mode of servesPolicies() ? (["policy", "webhook"] as const) : (["webhook"] as const)) {
     progress(`creation of pods, injection by ${mode}`);
@@ -167,10 +167,10 @@ async function sidecarFound(count: number, restMs: number): Promise<Found> {
   };
 }
 
-async function itemsFound(places: Places, count: number): Promise<Found> {
-  const times = await measureItems(names.injected, places, count);
+async function jobsFound(places: Places, count: number): Promise<Found> {
+  const times = await measureJobs(names.injected, places, count);
   const row = (name: string, values: readonly number[]): BenchRow =>
-    summarise({ case: `item end to end, ${places}, ${name}`, system: "pods", unit: "ms" }, values);
+    summarise({ case: `job end to end, ${places}, ${name}`, system: "pods", unit: "ms" }, values);
   return {
     rows: [row("p50", [quantile(times, 0.5)]), row("p99", [quantile(times, 0.99)])],
     ratios: [],

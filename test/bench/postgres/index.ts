@@ -1,7 +1,7 @@
 /**
  * Question: does a backlog of ten million rows slow a queue in PostgreSQL down? ../workloads
  * compares it with its rivals.
- * Method: one server with its default settings, so that commits are flushed. Items have 128 bytes,
+ * Method: one server with its default settings, so that commits are flushed. Jobs have 128 bytes,
  * and one worker process has 64 slots. Spillway has the SDK, two sidecars of the Demand and the
  * worker's. `idle` compares sidecars that have no such Demand with those of the last commit without
  * this feature.
@@ -56,7 +56,7 @@ type Rig = Awaited<ReturnType<typeof start>>;
 /** Inserts the rows that `spillway.add` would write. That would take minutes for ten million. */
 async function fill({ pool }: Rig, count: number): Promise<void> {
   await pool.query(
-    `insert into spillway.items
+    `insert into spillway.jobs
       (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, request)
     select nextval('spillway.ids'), (select id from spillway.demands), int8send(n), 'ready', 4,
       'large', clock_timestamp(), clock_timestamp(), convert_to($1, 'UTF8')
@@ -82,15 +82,15 @@ async function workUntil(worker: ChildProcess, count: number, forMs: number): Pr
   }
 }
 
-/** Measures the next `items`, for at most some time. */
+/** Measures the next `jobs`, for at most some time. */
 async function measure(
   { server }: Rig,
   worker: ChildProcess,
-  run: { readonly items: number; readonly forMs: number },
+  run: { readonly jobs: number; readonly forMs: number },
 ) {
   const { count: from } = await ask(worker);
   const [startMs, databaseMs] = [performance.now(), server.cpuMs()];
-  const count = await workUntil(worker, from + run.items, run.forMs);
+  const count = await workUntil(worker, from + run.jobs, run.forMs);
   const databaseUs = ((server.cpuMs() - databaseMs) * 1_000) / (count - from);
   return {
     perSecond: ((count - from) * 1_000) / (performance.now() - startMs),
@@ -110,9 +110,9 @@ async function backlog(plan: Plan, figures: Figures, progress: (line: string) =>
     await pool.query("checkpoint");
     using worker = await startWorker(nodes.socketOf("worker"));
     await workUntil(worker, plan.rows / 10, 60_000);
-    const measured = await measure(rig, worker, { items: 0.85 * plan.rows, forMs: 60_000 });
-    figures.add(name, "spillway", "items/s", measured.perSecond);
-    figures.add(`${name}, CPU in the database`, "spillway", "µs/item", measured.databaseUs);
+    const measured = await measure(rig, worker, { jobs: 0.85 * plan.rows, forMs: 60_000 });
+    figures.add(name, "spillway", "jobs/s", measured.perSecond);
+    figures.add(`${name}, CPU in the database`, "spillway", "µs/job", measured.databaseUs);
     return measured;
   };
   const total = plan.backlog.toLocaleString("en");
@@ -122,13 +122,13 @@ async function backlog(plan: Plan, figures: Figures, progress: (line: string) =>
   const snapshot = await pool.connect();
   await snapshot.query("begin isolation level repeatable read; select 1");
   await pool.query(
-    `delete from spillway.items where id in (
-      select id from spillway.items where state = 'ready' order by id offset 5000 limit $1)`,
+    `delete from spillway.jobs where id in (
+      select id from spillway.jobs where state = 'ready' order by id offset 5000 limit $1)`,
     [plan.dead],
   );
   const pinned = await run(`${plan.dead.toLocaleString("en")} dead rows under a snapshot`, 0);
   snapshot.release(true);
-  await pool.query("vacuum spillway.items");
+  await pool.query("vacuum spillway.jobs");
   const status = readFileSync(`/proc/${nodes.pidOf(await nodes.primaryOf("work"))}/status`, "utf8");
   const peakMiB = Number(/^VmHWM:\s+(\d+)/m.exec(status)?.[1]) / 1_024;
   return [

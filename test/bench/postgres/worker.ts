@@ -1,12 +1,12 @@
-/** `worker.ts SOCKET`: a worker that does nothing, and counts its items. */
+/** `worker.ts SOCKET`: a worker that does nothing, and counts its jobs. */
 import { Capability, CML } from "../../../clients/typescript/index.ts";
 
 /** What the worker has seen. Each question resets all but `count`. */
 export interface Seen {
   count: number;
-  /** The longest time in which no item started. */
+  /** The longest time in which no job started. */
   longestGapMs: number;
-  /** When each item with `isMarked` started, in Unix ms. */
+  /** When each job with `isMarked` started, in Unix ms. */
   markedAtMs: number[];
 }
 

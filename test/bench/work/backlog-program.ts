@@ -8,9 +8,9 @@ import { payloadBytes, type Setup } from "./system.ts";
 import { backlogSystems } from "./systems.ts";
 
 export type Command =
-  /** Adds items with one call for each `pageSize`. It responds with the time of all calls. */
+  /** Adds jobs with one call for each `pageSize`. It responds with the time of all calls. */
   | { readonly type: "bulk"; readonly count: number }
-  /** Adds items one at a time, and responds with the median time of one. */
+  /** Adds jobs one at a time, and responds with the median time of one. */
   | { readonly type: "single"; readonly count: number }
   /** Starts a worker. It responds with the time from the first start to the last end. */
   | {

@@ -24,8 +24,8 @@ import { backlogSystems, defaultQueue, safeBull } from "./systems.ts";
 import { prepareReplicated } from "./through-sidecars.ts";
 
 const plans = {
-  small: { warmRounds: 0, rounds: 1, items: 1_000, restMs: 0 },
-  real: { warmRounds: 3, rounds: 5, items: 20_000, restMs: 120_000 },
+  small: { warmRounds: 0, rounds: 1, jobs: 1_000, restMs: 0 },
+  real: { warmRounds: 3, rounds: 5, jobs: 20_000, restMs: 120_000 },
 } as const;
 
 /** The last commit whose sidecars shrank their heap after 5 s of rest. */
@@ -72,14 +72,14 @@ async function ask({ name, producer, worker, pids }: Running, command: Command) 
   }));
 }
 
-async function runRound(system: Running, items: number, figures: Figures): Promise<void> {
+async function runRound(system: Running, jobs: number, figures: Figures): Promise<void> {
   const measureRate = async (name: string, command: Command): Promise<void> => {
     const { count, timeMs, cpuEachUs } = await ask(system, command);
-    figures.add(name, system.name, "items/s", (1_000 * count) / timeMs);
-    figures.add(`${name}, CPU`, system.name, "µs/item", cpuEachUs);
+    figures.add(name, system.name, "jobs/s", (1_000 * count) / timeMs);
+    figures.add(`${name}, CPU`, system.name, "µs/job", cpuEachUs);
   };
   for (const [index, { name, slots, jobMs, share }] of drains.entries()) {
-    const count = Math.ceil(share * items);
+    const count = Math.ceil(share * jobs);
     if (index === 0) await measureRate("bulk add", { type: "bulk", count });
     else if (index > 1) await ask(system, { type: "bulk", count });
     else {
@@ -91,7 +91,7 @@ async function runRound(system: Running, items: number, figures: Figures): Promi
 }
 
 export async function measureBacklog(size: BenchSize, progress: Progress): Promise<BenchOutcome> {
-  const [{ warmRounds, rounds, items }, figures] = [plans[size], new Figures()];
+  const [{ warmRounds, rounds, jobs }, figures] = [plans[size], new Figures()];
   await using stack = new AsyncDisposableStack();
   const all: Running[] = [];
   for (const [name, system] of Object.entries(backlogSystems)) {
@@ -101,7 +101,7 @@ export async function measureBacklog(size: BenchSize, progress: Progress): Promi
   }
   for (let round = 1 - warmRounds; round <= rounds; round += 1) {
     progress(`adds and drains: round ${round} of ${rounds}`);
-    for (const system of all) await runRound(system, items, round > 0 ? figures : new Figures());
+    for (const system of all) await runRound(system, jobs, round > 0 ? figures : new Figures());
   }
   const goals = [
     ["bulk add", ">= 1.3"],
@@ -116,7 +116,7 @@ export async function measureBacklog(size: BenchSize, progress: Progress): Promi
 }
 
 export async function measureRest(size: BenchSize, progress: Progress): Promise<BenchOutcome> {
-  const [{ warmRounds, items, restMs }, figures] = [plans[size], new Figures()];
+  const [{ warmRounds, jobs, restMs }, figures] = [plans[size], new Figures()];
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), "spillway-before-")));
   const checkouts = { baseline: buildRevision(baseline, folder.path), [defaultQueue]: repository };
@@ -127,8 +127,8 @@ export async function measureRest(size: BenchSize, progress: Progress): Promise<
   progress("a burst, and a rest");
   for (let round = 0; round <= warmRounds; round += 1) {
     for (const system of all.values()) {
-      await ask(system, { type: "bulk", count: items });
-      await ask(system, { type: "drain", count: items, slots: 64, jobMs: 0 });
+      await ask(system, { type: "bulk", count: jobs });
+      await ask(system, { type: "drain", count: jobs, slots: 64, jobMs: 0 });
     }
   }
   await delay(restMs);

@@ -12,10 +12,10 @@ export type Command =
   | { readonly type: "children" | "parents" }
   /** Responds with the time from the add of the parent to its result, in ms. */
   | { readonly type: "batch" | "flow"; readonly count: number }
-  /** Adds an item every 20 ms. `rest` responds with the longest time until `until`, in ms. */
+  /** Adds a job every 20 ms. `rest` responds with the longest time until `until`, in ms. */
   | { readonly type: "trickle"; readonly until: "added" | "done" }
   | { readonly type: "rest" }
-  /** Adds items that do not start. `cancel` responds with the time that it takes, in ms. */
+  /** Adds jobs that do not start. `cancel` responds with the time that it takes, in ms. */
   | { readonly type: "fill" | "cancel"; readonly count: number };
 
 const [socketPath = "", port = ""] = process.argv.slice(2);
@@ -74,7 +74,7 @@ async function timeOf(act: () => Promise<unknown>): Promise<number> {
 }
 
 function expectCount(count: number, wanted: number): void {
-  if (count !== wanted) throw new Error(`it were ${count} items, and not ${wanted}`);
+  if (count !== wanted) throw new Error(`it were ${count} jobs, and not ${wanted}`);
 }
 
 async function run(command: Command): Promise<number> {

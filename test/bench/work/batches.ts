@@ -1,12 +1,12 @@
 /**
  * Question: how fast is a batch with its parent, beside a flow of BullMQ? Does a large one slow
- * down, fill the parent, or keep an urgent item out? How long does a bulk cancel take? And what
- * does all that cost an item that uses none of it?
+ * down, fill the parent, or keep an urgent job out? How long does a bulk cancel take? And what
+ * does all that cost a job that uses none of it?
  * Method: three programs with the SDK and real sidecars under `spillway up`: one adds, one runs the
  * parent, and one the children, which do nothing, 256 at once. The queue is `Replicated`, with the
  * default limits. BullMQ has the same programs, and one Redis without a replica. The time is from
  * the add of the parent to its result. For the cancel, the queue may hold a tenth more than the
- * items that are cancelled, so that other adds have room. Plain items are added and drained by the
+ * jobs that are cancelled, so that other adds have room. Plain jobs are added and drained by the
  * programs and sidecars of this checkout and of an earlier one, in turn.
  * Not asked: PostgreSQL, and children that work.
  */
@@ -51,7 +51,7 @@ export async function measureBatches(size: BenchSize, progress: Progress): Promi
   const ratios = [
     ...(await measureFanOut(plan, figures, progress)),
     ...(await measureCancel(plan, figures)),
-    ...(await measurePlainItems(plan, figures, progress)),
+    ...(await measurePlainJobs(plan, figures, progress)),
   ];
   return { rows: figures.rows, ratios };
 }
@@ -100,8 +100,8 @@ async function measureFanOut({ rounds, batch, large }: Plan, figures: Figures, p
       tookMs: await ask(web, { type, count }),
     }));
     const [name, of] = [`a batch of ${named(count)}`, type === "flow" ? "bullmq, flow" : system];
-    if (isCounted) figures.add(name, of, "items/s", (1_000 * count) / tookMs);
-    if (isCounted) figures.add(`${name}, CPU`, of, "µs/item", cpuEachUs);
+    if (isCounted) figures.add(name, of, "jobs/s", (1_000 * count) / tookMs);
+    if (isCounted) figures.add(`${name}, CPU`, of, "µs/job", cpuEachUs);
   };
   // The first two rounds warm the processes up.
   for (let round = -1; round <= rounds; round += 1) {
@@ -126,8 +126,8 @@ async function measureFanOut({ rounds, batch, large }: Plan, figures: Figures, p
 
 async function measureCancel({ rounds, cancelled: count }: Plan, figures: Figures) {
   await using stack = new AsyncDisposableStack();
-  const { web, other } = await startPrograms(stack, { maxItems: Math.ceil(1.1 * count) });
-  const [cancel, add] = [`cancel ${named(count)} items`, "longest other add meanwhile"];
+  const { web, other } = await startPrograms(stack, { maxJobs: Math.ceil(1.1 * count) });
+  const [cancel, add] = [`cancel ${named(count)} jobs`, "longest other add meanwhile"];
   for (let round = 0; round < Math.min(rounds, 3); round += 1) {
     await ask(web, { type: "fill", count });
     await ask(other, { type: "trickle", until: "added" });
@@ -140,14 +140,14 @@ async function measureCancel({ rounds, cancelled: count }: Plan, figures: Figure
   ];
 }
 
-async function measurePlainItems({ rounds, batch }: Plan, figures: Figures, progress: Progress) {
+async function measurePlainJobs({ rounds, batch }: Plan, figures: Figures, progress: Progress) {
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), "spillway-before-")));
   const checkouts = { before: buildRevision(baseline, folder.path), [system]: repository };
-  const [cpu, memory] = ["a plain item, CPU", "a plain item that waits, memory"];
+  const [cpu, memory] = ["a plain job, CPU", "a plain job that waits, memory"];
   const runs = new Map<string, () => Promise<number>>();
   for (const [name, checkout] of Object.entries(checkouts)) {
-    const script = join(import.meta.dirname, "item-heap.ts");
+    const script = join(import.meta.dirname, "job-heap.ts");
     const bytes = execFileSync(process.execPath, ["--expose-gc", script, checkout]);
     figures.add(memory, name, "bytes", Number(bytes));
     const sidecars = await startReplicatedSidecars(quiet, 1, checkout);
@@ -170,10 +170,10 @@ async function measurePlainItems({ rounds, batch }: Plan, figures: Figures, prog
     runs.set(name, async () => (await withCpuTime(pids, load)).cpuEachUs);
   }
   for (let round = -1; round <= 2 * rounds; round += 1) {
-    progress(`plain items: round ${round} of ${2 * rounds}`);
+    progress(`plain jobs: round ${round} of ${2 * rounds}`);
     for (const [name, run] of runs) {
       const us = await run();
-      if (round > 0) figures.add(cpu, name, "µs/item", us);
+      if (round > 0) figures.add(cpu, name, "µs/job", us);
     }
   }
   const share = (name: string) => figures.median(name, system) / figures.median(name, "before");

@@ -93,8 +93,8 @@ function adder(setup: Setup): (requests: readonly Uint8Array[]) => Promise<void>
     await connection.wait(1, 0);
   };
   return async (requests) => {
-    const jobs = requests.map((it) => ({ name: "item", data: textOf(it) }));
-    await (jobs.length === 1 ? queue.add("item", jobs[0]?.data) : queue.addBulk(jobs));
+    const jobs = requests.map((it) => ({ name: "job", data: textOf(it) }));
+    await (jobs.length === 1 ? queue.add("job", jobs[0]?.data) : queue.addBulk(jobs));
     if (setup.detail === "WAIT") await (shared ??= wait());
   };
 }

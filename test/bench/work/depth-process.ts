@@ -1,14 +1,14 @@
 /**
- * What a queue costs with 100,000 waiting items, beside one with 1,000, in a process of its own:
+ * What a queue costs with 100,000 waiting jobs, beside one with 1,000, in a process of its own:
  * its memory is measured too. Prints `DepthFigures` as JSON.
  */
 import { DemandRig } from "../../support/demand-rig.ts";
 
 /** What it prints. */
 export interface DepthFigures {
-  /** Memory of the process with the items, bytes. */
+  /** Memory of the process with the jobs, bytes. */
   readonly residentBytes: number;
-  /** Time of an add ÷ that with 1,000 items, and the same of a grant with its result. */
+  /** Time of an add ÷ that with 1,000 jobs, and the same of a grant with its result. */
   readonly addRatios: readonly number[];
   readonly grantRatios: readonly number[];
 }
@@ -16,11 +16,11 @@ export interface DepthFigures {
 const depths = { deep: 100_000, shallow: 1_000 } as const;
 const requestBytes = 1_024;
 const rounds = 15;
-const itemsOfRound = 1_000;
+const jobsOfRound = 1_000;
 
-/** A queue with so many items, and a provider. */
+/** A queue with so many jobs, and a provider. */
 function filled(depth: number) {
-  const rig = new DemandRig({ queue: { maxItems: 200_000 } });
+  const rig = new DemandRig({ queue: { maxJobs: 200_000 } });
   const add = (): void => {
     rig.add({}, new Uint8Array(requestBytes));
     rig.effects.length = 0;
@@ -37,7 +37,7 @@ function filled(depth: number) {
 
 function timeOf(act: () => void): number {
   const beginMs = performance.now();
-  for (let count = 0; count < itemsOfRound; count += 1) act();
+  for (let count = 0; count < jobsOfRound; count += 1) act();
   return performance.now() - beginMs;
 }
 

@@ -62,8 +62,8 @@ export const embeddedSystem = (durability: Durability): WorkSystem => ({
     const { work } = node.service;
     let onResult: (sizeBytes: number) => void = () => undefined;
     valueOf(
-      work.subscribeOutcomes(name, {}, ({ item: { outcome } }) => {
-        if (outcome?.kind !== "result") throw new Error(`an item came to ${outcome?.kind ?? ""}`);
+      work.subscribeOutcomes(name, {}, ({ job: { outcome } }) => {
+        if (outcome?.kind !== "result") throw new Error(`a job came to ${outcome?.kind ?? ""}`);
         onResult(outcome.result.length);
       }),
     );

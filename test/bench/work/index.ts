@@ -1,20 +1,20 @@
 /**
- * Question: how many items per second go the whole way (added, pulled by another process, result
+ * Question: how many jobs per second go the whole way (added, pulled by another process, result
  * recorded and back at the producer), and how long does one take, beside the queues that people use
  * for it: NATS JetStream with memory storage, BullMQ over Redis, and Celery over Redis?
  * Method: a producer's and a worker's process for each system, 128-byte requests and results, 1 and
- * 64 items in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
- * with real sidecars, as in a pod. In the row "HTTP" the producer makes one request for each item,
- * and the worker completes its items with its next pull. The rows "Python" have real sidecars too.
- * In "Python threads" and "celery", one thread adds one item at a time. In "Python add_many" and
- * "celery, group", it adds all items in flight with one call, and waits for all their results.
+ * 64 jobs in flight, up to 256 at once at the worker. The rows "SDK" and "HTTP" are programs
+ * with real sidecars, as in a pod. In the row "HTTP" the producer makes one request for each job,
+ * and the worker completes its jobs with its next pull. The rows "Python" have real sidecars too.
+ * In "Python threads" and "celery", one thread adds one job at a time. In "Python add_many" and
+ * "celery, group", it adds all jobs in flight with one call, and waits for all their results.
  * The rows "embedded" are the engine alone. Every system is warmed up in each case. Rounds visit
  * the systems in turn, so that a slow moment meets all of them, and the medians are reported. CPU
  * time is that of all processes of a system: programs, and sidecars or the server.
- * Then: how fast are 1 MiB payloads, and items on a disk beside JetStream with files? In the real
- * size also: what do 100,000 waiting items cost?
+ * Then: how fast are 1 MiB payloads, and jobs on a disk beside JetStream with files? In the real
+ * size also: what do 100,000 waiting jobs cost?
  * The part `replicated` compares the default, `Replicated`, on three pods with JetStream on three
- * servers, and with BullMQ on one Redis and with a replica. It also adds 50 items a second, where
+ * servers, and with BullMQ on one Redis and with a replica. It also adds 50 jobs a second, where
  * the CPU time includes what the processes need when idle. A round is sustained: the same load runs
  * just before it. Only the case that says so begins after a rest. The parts `backlog` and `rest`
  * are in backlog.ts, `faults` and `many` in replicated.ts, and `batches` in batches.ts. The part
@@ -153,18 +153,18 @@ async function runGeneral(
     ["embedded, Disk", `${jetStream}, file`, durable.name, ">= 2"],
   ]);
   if (size === "small") return { rows, ratios };
-  progress("100,000 waiting items");
+  progress("100,000 waiting jobs");
   return { rows, ratios: [...ratios, ...depthRatios()] };
 }
 
-/** What 100,000 waiting items cost. */
+/** What 100,000 waiting jobs cost. */
 function depthRatios() {
   const told = execFileSync(process.execPath, [depthScript], { encoding: "utf8" });
   const { residentBytes, addRatios, grantRatios } = JSON.parse(told) as DepthFigures;
   const median = (values: readonly number[]): number =>
     summarise({ case: "", system: "", unit: "" }, values).median;
   return [
-    ratio("memory with 100,000 items of 1 KiB, MiB", residentBytes / 1_048_576, "<= 512"),
+    ratio("memory with 100,000 jobs of 1 KiB, MiB", residentBytes / 1_048_576, "<= 512"),
     ratio("an add with 100,000 waiting ÷ with 1,000", median(addRatios), "<= 2"),
     ratio("a grant with 100,000 waiting ÷ with 1,000", median(grantRatios), "<= 2"),
   ];
@@ -224,8 +224,8 @@ class Rows {
   >();
 
   add(benchCase: string, system: string, answer: RunAnswer & { readonly cpuEachUs: number }): void {
-    this.#add({ case: benchCase, system, unit: "items/s" }, answer.perSecond);
-    this.#add({ case: `${benchCase}, CPU`, system, unit: "µs/item" }, answer.cpuEachUs);
+    this.#add({ case: benchCase, system, unit: "jobs/s" }, answer.perSecond);
+    this.#add({ case: `${benchCase}, CPU`, system, unit: "µs/job" }, answer.cpuEachUs);
     if (answer.trip === undefined) return;
     this.#add({ case: `${benchCase}, p50`, system, unit: "ms" }, answer.trip.medianMs);
     this.#add({ case: `${benchCase}, p99`, system, unit: "ms" }, answer.trip.p99Ms);

@@ -20,7 +20,7 @@ const clusterSize = 3;
 /**
  * JetStream with its storage in memory, or in files, which it syncs every two minutes: a work-queue
  * stream, each add confirmed by the server, a pull
- * consumer with explicit acknowledgements, the result published to the producer before the item is
+ * consumer with explicit acknowledgements, the result published to the producer before the job is
  * acknowledged. Its best case: no TLS, no schema, the result itself is stored nowhere.
  */
 export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
@@ -60,9 +60,9 @@ export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
     const consumer = await jetstream(connection).consumers.get(stream, "provider");
     await consumer.consume({
       max_messages: concurrency,
-      callback: (item) => {
-        connection.publish(`result.${item.subject.slice("work.".length)}`, result);
-        item.ack();
+      callback: (job) => {
+        connection.publish(`result.${job.subject.slice("work.".length)}`, result);
+        job.ack();
       },
     });
   },
@@ -120,7 +120,7 @@ async function addStream(connection: NatsConnection, storage: "Memory" | "File",
   });
 }
 
-/** Publishes items under numbers that their results come back under. */
+/** Publishes jobs under numbers that their results come back under. */
 function publisher(connection: NatsConnection): { publish: (request: Uint8Array) => void } {
   const js = jetstream(connection);
   let last = 0;
@@ -128,7 +128,7 @@ function publisher(connection: NatsConnection): { publish: (request: Uint8Array)
     publish: (request) => {
       last += 1;
       js.publish(`work.${String(last)}`, request).catch((error: unknown) => {
-        // An unhandled rejection ends the process: a refused item must not be taken for a slow one.
+        // An unhandled rejection ends the process: a refused job must not be taken for a slow one.
         throw error;
       });
     },

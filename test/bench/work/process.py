@@ -25,7 +25,7 @@ def send(message):
 
 
 def run_plain(add, in_flight, until):
-    """One thread adds an item whenever the oldest has its result. Returns each item's seconds.
+    """One thread adds a job whenever the oldest has its result. Returns each job's seconds.
 
     `add` returns a function that waits for the result.
     """
@@ -41,7 +41,7 @@ def run_plain(add, in_flight, until):
 
 
 def run_batches(call_all, in_flight, until):
-    """One thread adds `in_flight` items with one call, waits for all their results, and repeats."""
+    """One thread adds `in_flight` jobs with one call, waits for all their results, and repeats."""
     trips, payloads = [], [PAYLOAD] * in_flight
     while (added_at := time.perf_counter()) < until:
         assert call_all(payloads) == payloads

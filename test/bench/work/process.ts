@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { payloadBytes as usualBytes, type Producer, type Setup } from "./system.ts";
 import { durableSystems, replicatedSystems, systems } from "./systems.ts";
 
-/** The producer keeps this many items on their way, or adds them at this rate. */
+/** The producer keeps this many jobs on their way, or adds them at this rate. */
 export type Load = { readonly inFlight: number } | { readonly perSecond: number };
 
 /** What the parent asks of the producer's process. */
@@ -15,10 +15,10 @@ export type RunRequest = Load & { readonly durationMs: number };
 
 /** What it gets. */
 export interface RunAnswer {
-  /** Items whose results came. */
+  /** Jobs whose results came. */
   readonly count: number;
   readonly perSecond: number;
-  /** From add to result, of the items of a run with one in flight. */
+  /** From add to result, of the jobs of a run with one in flight. */
   readonly trip?: { readonly medianMs: number; readonly p99Ms: number };
 }
 

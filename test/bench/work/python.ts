@@ -25,7 +25,7 @@ const celerySystem: ForeignSystem = {
  * By the name in the table. "threads" is a plain function, and a producer with one thread as for
  * Celery. That thread waits for the ticket of each add, so its adds are never batched.
  * "add_many" and "group" differ from these two only in the producer's call. Celery's `chunks` is
- * left out, because it makes one task of many items, which then have no retries of their own.
+ * left out, because it makes one task of many jobs, which then have no retries of their own.
  */
 export const foreignSystems: Readonly<Record<string, ForeignSystem>> = {
   "spillway, Python asyncio": pythonSystem,

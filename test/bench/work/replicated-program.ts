@@ -8,18 +8,18 @@ import { concurrency, payloadBytes } from "./system.ts";
 import { contract } from "./through-sidecars.ts";
 
 export type Command =
-  /** Adds items with this many fairness keys, and awaits their tickets. */
+  /** Adds jobs with this many fairness keys, and awaits their tickets. */
   | { readonly type: "fill"; readonly count: number; readonly keys: number }
   | { readonly type: "addSmall" }
-  /** Adds an item every 10 ms, until `rest` responds with the longest wait for a ticket, in ms. */
+  /** Adds a job every 10 ms, until `rest` responds with the longest wait for a ticket, in ms. */
   | { readonly type: "trickle" }
   | { readonly type: "rest" }
-  /** Does `count` items. Responds with the time from the first grant to the last, in ms. */
+  /** Does `count` jobs. Responds with the time from the first grant to the last, in ms. */
   | { readonly type: "drain"; readonly count: number }
-  /** Takes one item and holds it. `release` responds with the grants up to the small tenant's. */
+  /** Takes one job and holds it. `release` responds with the grants up to the small tenant's. */
   | { readonly type: "hold" }
   | { readonly type: "release" }
-  /** Does all items from now on. */
+  /** Does all jobs from now on. */
   | { readonly type: "work" };
 
 const periodMs = 10;

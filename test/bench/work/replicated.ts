@@ -2,10 +2,10 @@
  * Question: how long do adds wait when the primary of a replicated queue changes, and is the queue
  * fair and as fast with many fairness keys?
  * Method: three producer pods and a worker under `spillway up`, all with the SDK. Each producer
- * adds an item every 10 ms, except while its own sidecar is down, as its program would be. A
+ * adds a job every 10 ms, except while its own sidecar is down, as its program would be. A
  * rollout sends SIGTERM to each sidecar in turn, and waits until the queue is redundant again. `up`
  * learns of a SIGKILL at once, so the primary is also frozen, which is what a lost node looks like.
- * For fairness, a forwarder adds the items while no worker runs.
+ * For fairness, a forwarder adds the jobs while no worker runs.
  * With 50 Demands the same adds go to each in turn. The idle CPU time is that of the busiest
  * producer's sidecar, beside a second set of pods with one Demand, after the queues have spread.
  * Not asked: the operator and the API server, which add their delays to each change of the term.
@@ -26,11 +26,11 @@ import {
 } from "./through-sidecars.ts";
 
 const plans = {
-  small: { rounds: 1, faultRounds: 1, items: 1_000, demands: 5, spreadMs: 0, idleMs: 3_000 },
+  small: { rounds: 1, faultRounds: 1, jobs: 1_000, demands: 5, spreadMs: 0, idleMs: 3_000 },
   real: {
     rounds: 5,
     faultRounds: 2,
-    items: 10_000,
+    jobs: 10_000,
     demands: 50,
     spreadMs: 180_000,
     idleMs: 20_000,
@@ -132,23 +132,23 @@ export async function measureReplicated(
   size: BenchSize,
   progress: (line: string) => void,
 ): Promise<BenchOutcome> {
-  const { rounds, faultRounds, items } = plans[size];
+  const { rounds, faultRounds, jobs } = plans[size];
   const figures = new Figures();
-  const count = items.toLocaleString("en");
-  const behind = `wait of a small tenant's item behind ${count} of another`;
+  const count = jobs.toLocaleString("en");
+  const behind = `wait of a small tenant's job behind ${count} of another`;
   await withPods(1, async (pods) => {
     // Round 0 warms the sidecars up.
     for (let round = 0; round <= rounds; round += 1) {
       progress(`fairness keys: round ${round} of ${rounds}`);
-      for (const keys of [1, items]) {
-        const { eachUs, cpuEachUs } = await grantTime(pods, items, keys);
+      for (const keys of [1, jobs]) {
+        const { eachUs, cpuEachUs } = await grantTime(pods, jobs, keys);
         const name =
           keys === 1 ? "a grant with one fairness key" : `a grant with ${count} fairness keys`;
         if (round > 0) figures.add(name, system, "µs", eachUs);
         if (round > 0) figures.add(`${name}, CPU`, system, "µs", cpuEachUs);
       }
     }
-    figures.add(behind, system, "grants", await smallTenantsWait(pods, items));
+    figures.add(behind, system, "grants", await smallTenantsWait(pods, jobs));
     await ask(pods.worker, { type: "work" });
     for (let round = 1; round <= faultRounds; round += 1) {
       progress(`faults: round ${round} of ${faultRounds}`);

@@ -21,11 +21,11 @@ export interface Prepared {
   close(): void | Promise<void>;
 }
 
-/** The side that adds items and gets results. */
+/** The side that adds jobs and gets results. */
 export interface Producer {
   /** Given to the provider's process. */
   readonly address: Setup;
-  /** Adds one item; it counts once its result is at `onResult`. */
+  /** Adds one job; it counts once its result is at `onResult`. */
   add(request: Uint8Array): void;
   /** Sets the one receiver of results. @param listener gets the size of each. */
   onResult(listener: (sizeBytes: number) => void): void;
@@ -42,14 +42,14 @@ export interface WorkSystem {
   /** Runs in the producer's process. */
   produce(setup: Setup): Promise<Producer>;
   /**
-   * Runs in the provider's process: answers each item with `result` as long as the process lives.
+   * Runs in the provider's process: answers each job with `result` as long as the process lives.
    */
   provide(setup: Setup, address: Setup, result: Uint8Array): Promise<void>;
 }
 
 /** A system in which adding and working can be measured apart. */
 export interface BacklogSystem extends WorkSystem {
-  /** @returns a function that adds items with one call, and waits for their acknowledgement. */
+  /** @returns a function that adds jobs with one call, and waits for their acknowledgement. */
   readonly adder: (setup: Setup) => (requests: readonly Uint8Array[]) => Promise<unknown>;
   /** Starts a worker, whose jobs have no result. */
   readonly work: (
@@ -68,5 +68,5 @@ export interface ForeignSystem extends Pick<WorkSystem, "missing" | "prepare"> {
 /** Bytes of a request and of a result. */
 export const payloadBytes = 128;
 
-/** Items that a provider works on at once, in every system. */
+/** Jobs that a provider works on at once, in every system. */
 export const concurrency = 256;

@@ -13,7 +13,7 @@ export const systems: Readonly<Record<string, WorkSystem>> = {
   "spillway, embedded": embeddedSystem("Memory"),
 };
 
-/** Those whose items outlive a process. */
+/** Those whose jobs outlive a process. */
 export const durableSystems: Readonly<Record<string, WorkSystem>> = {
   "spillway, embedded, Disk": embeddedSystem("Disk"),
   "nats jetstream, file": natsSystem("File"),

@@ -112,12 +112,12 @@ function socketsOf({ detail = "" }: Setup): { producer: string; worker: string }
   return { producer, worker };
 }
 
-/** @param call adds an item and resolves to the size of its result, bytes. */
+/** @param call adds a job and resolves to the size of its result, bytes. */
 function producerOf(call: (request: Uint8Array) => Promise<number>): Producer {
   let onResult: (sizeBytes: number) => void = () => undefined;
   return {
     address: {},
-    // An unhandled rejection ends the process: a refused item must not be taken for a slow one.
+    // An unhandled rejection ends the process: a refused job must not be taken for a slow one.
     add: (request) => void call(request).then(onResult),
     onResult: (listener) => {
       onResult = listener;
@@ -191,17 +191,17 @@ function jsonClient(socketPath: string, moreHeaders: Readonly<Record<string, str
 }
 
 /**
- * Programs that use HTTP with JSON. The producer makes one request for each item, which adds it and
- * waits for its outcome, on as many connections as it has items in flight. The worker has `loops`
- * loops. Each of their requests completes the items of the one before, and pulls the next ones.
+ * Programs that use HTTP with JSON. The producer makes one request for each job, which adds it and
+ * waits for its outcome, on as many connections as it has jobs in flight. The worker has `loops`
+ * loops. Each of their requests completes the jobs of the one before, and pulls the next ones.
  */
 export const httpSystem: WorkSystem = {
   ...sidecars,
   produce(setup) {
     const post = jsonClient(socketsOf(setup).producer, { prefer: "wait=60" });
     const producer = producerOf(async (request) => {
-      const item = await post(`/v1/demands/${name}/items`, Buffer.from(request).toString("base64"));
-      return Buffer.from(String(item.outcome.result), "base64").length;
+      const job = await post(`/v1/demands/${name}/jobs`, Buffer.from(request).toString("base64"));
+      return Buffer.from(String(job.outcome.result), "base64").length;
     });
     return Promise.resolve(producer);
   },
@@ -212,13 +212,13 @@ export const httpSystem: WorkSystem = {
       const path = `/v1/capabilities/${name}/pull`;
       let settle: Json[] = [];
       for (;;) {
-        const { items, settled } = await post(path, {
+        const { jobs, settled } = await post(path, {
           max: concurrency / loops,
           settle,
         });
         const refused = settled.find((it: Json) => it.problem !== undefined);
         if (refused !== undefined) throw new Error(JSON.stringify(refused));
-        settle = items.map(({ lease }: Json) => ({ lease, complete: response }));
+        settle = jobs.map(({ lease }: Json) => ({ lease, complete: response }));
       }
     };
     for (let loop = 0; loop < loops; loop += 1) void work();

@@ -3,14 +3,14 @@ rule_files:
   - ../../../helm/spillway/files/alerts.yaml
 evaluation_interval: 1m
 tests:
-  - name: SpillwayNoProviders fires when items wait and no queue has a provider
+  - name: SpillwayNoProviders fires when jobs wait and no queue has a provider
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
         values: 5x30
-      - series: spillway_demand_items{namespace="shop",pod="web-1",demand="thumbnails",state="ready"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-1",demand="thumbnails",state="ready"}
         values: 0x30
       - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x30
@@ -31,11 +31,11 @@ tests:
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items{namespace="shop",pod="web-0",demand="idle",state="ready"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="idle",state="ready"}
         values: 0x30
       - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="idle"}
         values: 0x30
-      - series: spillway_demand_items{namespace="shop",pod="web-0",demand="held",state="ready"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="held",state="ready"}
         values: 5x30
       - series: spillway_demand_paused{namespace="shop",pod="web-0",demand="held"}
         values: 1x30
@@ -45,12 +45,12 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 25m
 
-  - name: SpillwayProviderDeficit fires when items wait and one provider of three is there
+  - name: SpillwayProviderDeficit fires when jobs wait and one provider of three is there
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
         values: 5x30
       - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 1x30
@@ -69,7 +69,7 @@ tests:
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
         values: 0x30
       - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x30
@@ -79,7 +79,7 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 20m
 
-  - name: SpillwayItemsWaitTooLong fires when the oldest item has waited for more than 5 minutes
+  - name: SpillwayJobsWaitTooLong fires when the oldest job has waited for more than 5 minutes
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
@@ -93,10 +93,10 @@ tests:
         eval_time: 15m
         exp_samples:
           - labels: >-
-              ALERTS{alertname="SpillwayItemsWaitTooLong",alertstate="firing",severity="warning",
+              ALERTS{alertname="SpillwayJobsWaitTooLong",alertstate="firing",severity="warning",
               namespace="shop",demand="thumbnails"}
             value: 1
-  - name: SpillwayItemsWaitTooLong is silent for a paused Demand, and at a wait of 4 minutes
+  - name: SpillwayJobsWaitTooLong is silent for a paused Demand, and at a wait of 4 minutes
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
@@ -116,13 +116,13 @@ tests:
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_pending_items{namespace="shop",pod="web-0",demand="many"}
+      - series: spillway_demand_pending_jobs{namespace="shop",pod="web-0",demand="many"}
         values: 8500x30
-      - series: spillway_demand_max_pending_items{namespace="shop",pod="web-0",demand="many"}
+      - series: spillway_demand_max_pending_jobs{namespace="shop",pod="web-0",demand="many"}
         values: 10000x30
-      - series: spillway_demand_pending_items{namespace="shop",pod="web-0",demand="large"}
+      - series: spillway_demand_pending_jobs{namespace="shop",pod="web-0",demand="large"}
         values: 20x30
-      - series: spillway_demand_max_pending_items{namespace="shop",pod="web-0",demand="large"}
+      - series: spillway_demand_max_pending_jobs{namespace="shop",pod="web-0",demand="large"}
         values: 10000x30
       - series: spillway_demand_pending_bytes{namespace="shop",pod="web-0",demand="large"}
         values: 230000000x30
@@ -145,20 +145,20 @@ tests:
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_pending_items{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_pending_jobs{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 9500x8 100x20
-      - series: spillway_demand_max_pending_items{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_max_pending_jobs{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 10000x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
 
-  - name: SpillwayQueueRefusing fires when a full queue has refused items for 5 minutes
+  - name: SpillwayQueueRefusing fires when a full queue has refused jobs for 5 minutes
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items_refused_full_total{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_jobs_refused_full_total{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x5 0+10x25
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
@@ -173,9 +173,9 @@ tests:
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items_refused_total{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_jobs_refused_total{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0+10x30
-      - series: spillway_demand_items_refused_full_total{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_jobs_refused_full_total{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x5 50x25
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
@@ -207,12 +207,12 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
 
-  - name: SpillwayDeadLetters fires when an item dies
+  - name: SpillwayDeadLetters fires when a job dies
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items_dead_total{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_jobs_dead_total{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x10 1x20
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
@@ -222,14 +222,14 @@ tests:
               ALERTS{alertname="SpillwayDeadLetters",alertstate="firing",severity="warning",
               namespace="shop",demand="thumbnails"}
             value: 1
-  - name: SpillwayDeadLetters is silent while dead items are only kept
+  - name: SpillwayDeadLetters is silent while dead jobs are only kept
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
-      - series: spillway_demand_items_dead_total{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_jobs_dead_total{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 40x30
-      - series: spillway_demand_items{namespace="shop",pod="web-0",demand="thumbnails",state="dead"}
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="thumbnails",state="dead"}
         values: 40x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
@@ -434,27 +434,27 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 2m
 
-  - name: SpillwayItemsLost fires for the first loss of a Demand
+  - name: SpillwayJobsLost fires for the first loss of a Demand
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x90
-      - series: spillway_operator_items_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
+      - series: spillway_operator_jobs_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
         values: _x5 1400x20
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 8m
         exp_samples:
           - labels: >-
-              ALERTS{alertname="SpillwayItemsLost",alertstate="firing",severity="critical",
+              ALERTS{alertname="SpillwayJobsLost",alertstate="firing",severity="critical",
               namespace="shop",demand="thumbnails"}
             value: 1
-  - name: SpillwayItemsLost is silent once an unreachable pod is back
+  - name: SpillwayJobsLost is silent once an unreachable pod is back
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x90
-      - series: spillway_operator_items_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
+      - series: spillway_operator_jobs_lost{namespace="shop",demand="thumbnails",job="o",instance="a"}
         values: _x5 1400x2 stale
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}

@@ -82,7 +82,7 @@ function demand(spec: object = {}): object {
 /** What the API server says of `limited` where the definition has no such field. */
 const unknownField = ".spec.retention.keys: field not declared in schema";
 
-const limited = { retention: { keys: { maxItems: 5 } } };
+const limited = { retention: { keys: { maxJobs: 5 } } };
 
 async function applied(manifest: object) {
   const how = ["apply", "--server-side", "--validate=strict", "-n", "shop", "-f", "-"];

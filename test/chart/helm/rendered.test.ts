@@ -237,7 +237,7 @@ test("the contract of helm test resolves and accepts the message that the test s
   const result = resolveContract(names, Buffer.from(schema.descriptorSet, "base64"));
   if (!result.ok) throw new Error(result.failure.message);
   for (const message of [result.contract.request, result.contract.response]) {
-    expect(message.encodeJsonText(Buffer.from('{"text":"item"}'))).toMatchObject({ ok: true });
+    expect(message.encodeJsonText(Buffer.from('{"text":"job"}'))).toMatchObject({ ok: true });
   }
   const capability = await object("plain", "Capability spillway-helm-test/spillway-helm-test");
   expect(capability.spec.contract).toEqual(spec.contract);

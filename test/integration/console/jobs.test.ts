@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 
 const batchOf = async (batch: string) =>
-  (await office.client.read("items", { demand, batch })).batch;
+  (await office.client.read("jobs", { demand, batch })).batch;
 
 test("a parent shows its steps and its batch of another Demand, but results only on request", async () => {
   const { ticket, batch, detail } = await office.send({
@@ -29,8 +29,8 @@ test("a parent shows its steps and its batch of another Demand, but results only
     cursor: expect.stringContaining("secret-reader"),
     steps: [{ name: "render", result: expect.stringContaining("secret-issue") }],
   });
-  const { items } = await office.client.read("items", { demand, batch, kind: "bounce" });
-  expect(items).toMatchObject([{ state: "dead", kind: "bounce", batch }]);
+  const { jobs } = await office.client.read("jobs", { demand, batch, kind: "bounce" });
+  expect(jobs).toMatchObject([{ state: "dead", kind: "bounce", batch }]);
   const explained = runCli(["explain", office.folder, ticket]).stdout;
   expect(explained).toMatch(
     /steps\n {2}render .*\n {2}send .*\n.* 6 added, 2 open, 3 done, 1 dead/,
@@ -42,7 +42,7 @@ test("a parent is cancelled together with its own batch, and with no other", asy
   const { ticket, batch } = await office.send({ mails: { digest: 1, reminder: 2 } });
   const cancel = () => office.client.change("cancel-parent", { ticket });
   expect(await cancel()).toEqual({ changed: 3, problems: [] });
-  expect((await office.client.read("item", { ticket })).state).toBe("cancelled");
+  expect((await office.client.read("job", { ticket })).state).toBe("cancelled");
   expect(await batchOf(batch)).toMatchObject({ state: "cancelled", counts: { cancelled: 2 } });
   expect(await batchOf(other.batch)).toMatchObject({ state: "running", counts: { open: 1 } });
   expect((await cancel()).changed).toBe(0);

@@ -16,26 +16,26 @@ import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 let up: ConsoleFolder;
 let client: ConsoleClient;
-/** A ready item that no attack may cancel. */
+/** A ready job that no attack may cancel. */
 let ticket: string;
 
 beforeAll(async () => {
   up = await startConsoleFolder();
   client = up.client;
-  ({ ticket } = await up.call("web-0", "/v1/demands/thumbnails/items", { width: 1 }));
+  ({ ticket } = await up.call("web-0", "/v1/demands/thumbnails/jobs", { width: 1 }));
 });
 afterAll(() => up.remove());
 
 const reads = (): ConsoleCall[] =>
   [
-    ...["target", "overview", "demand?name=thumbnails", "items", "search?text=a", "workers"],
+    ...["target", "overview", "demand?name=thumbnails", "jobs", "search?text=a", "workers"],
     "counts?demand=thumbnails",
-    ...["tiers", "sessions?tier=carts&tag=a", `item?ticket=${ticket}`, `payloads?ticket=${ticket}`],
+    ...["tiers", "sessions?tier=carts&tag=a", `job?ticket=${ticket}`, `payloads?ticket=${ticket}`],
   ].map((name) => ({ path: `/api/${name}` }));
 
 const changes = (): ConsoleCall[] =>
   Object.entries({
-    "change-items": { action: "cancel", tickets: [ticket] },
+    "change-jobs": { action: "cancel", tickets: [ticket] },
     "cancel-parent": { ticket },
     "change-matching": { action: "redrive", demand: "thumbnails", code: "BAD", limit: 1 },
     "set-paused": { demand: "thumbnails", isPaused: false },
@@ -51,7 +51,7 @@ async function expectRefused(calls: readonly ConsoleCall[], status: number, by =
     expect(response.status, JSON.stringify(call)).toBe(status);
     expect(Object.keys(JSON.parse(response.text))).toEqual(["kind", "message"]);
   }
-  expect(await up.call("web-0", `/v1/items/${ticket}`)).toMatchObject({ state: "ready" });
+  expect(await up.call("web-0", `/v1/jobs/${ticket}`)).toMatchObject({ state: "ready" });
 }
 
 const withHeaders = (calls: readonly ConsoleCall[], ...variants: ConsoleCall["headers"][]) =>
@@ -105,10 +105,10 @@ test("a change with a query is refused", async () => {
 test("bad input is refused, and the console keeps running", async () => {
   const tooMany = JSON.stringify({ action: "cancel", tickets: Array(101).fill(ticket) });
   const bodies = ["{", "null", '{"__proto__":{}}', tooMany];
-  const paths = ["items?state=x", "items?cursor=x", "item?ticket=../x", "sessions?tier=carts"];
+  const paths = ["jobs?state=x", "jobs?cursor=x", "job?ticket=../x", "sessions?tier=carts"];
   await expectRefused(
     [
-      ...bodies.map((body) => ({ method: "POST", path: "/api/change-items", body })),
+      ...bodies.map((body) => ({ method: "POST", path: "/api/change-jobs", body })),
       ...paths.map((path) => ({ path: `/api/${path}` })),
     ],
     400,
@@ -118,9 +118,9 @@ test("bad input is refused, and the console keeps running", async () => {
 test("every response has the content security policy, and no CORS headers or cookies", async () => {
   const preflight = { origin: "http://127.0.0.1:8080", "access-control-request-method": "POST" };
   for (const call of [
-    ...["/", "/page.js", "/nowhere", "/items/%", "/api/overview"].map((path) => ({ path })),
+    ...["/", "/page.js", "/nowhere", "/jobs/%", "/api/overview"].map((path) => ({ path })),
     { path: "/api/overview", headers: { authorization: undefined } },
-    { path: "/api/change-items", method: "OPTIONS", headers: preflight },
+    { path: "/api/change-jobs", method: "OPTIONS", headers: preflight },
   ]) {
     const { headers } = await client.call(call);
     expect(headers, call.path).toMatchObject({
@@ -135,14 +135,14 @@ test("every response has the content security policy, and no CORS headers or coo
 
 test("the page's own paths need no token, and no other path is served or forwarded", async () => {
   const index = readFileSync(join(repository, "dist/console/index.html"), "utf8");
-  const views = ["/", "/demands/a.b", "/items?state=dead", "/workers", "/sessions"];
-  for (const path of [...views, `/items/${"A".repeat(256)}`, "/items/..%2F..%2Fpackage.json"]) {
+  const views = ["/", "/demands/a.b", "/jobs?state=dead", "/workers", "/sessions"];
+  for (const path of [...views, `/jobs/${"A".repeat(256)}`, "/jobs/..%2F..%2Fpackage.json"]) {
     const response = await client.call({ path, headers: { authorization: undefined } });
     expect(response, path).toMatchObject({ status: 200, text: index });
   }
   const paths = [
     ...["/index.html", "/../../package.json", "/..%2Fcli%2Fmain.js", "/page.js/../../cli/main.js"],
-    ...["//etc/passwd", "/items/%", "/v1/demands", "/api/v1/demands", "/api/constructor"],
+    ...["//etc/passwd", "/jobs/%", "/v1/demands", "/api/v1/demands", "/api/constructor"],
   ];
   await expectRefused(
     paths.map((path) => ({ path })),

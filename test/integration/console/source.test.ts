@@ -226,8 +226,8 @@ test("a node of `spillway run` is read while it runs, and is an error while it d
   await nodes.start(["r1"]);
   await soon(async () => expect(await rowsOf(source)).toEqual(["thumbnails live 0"]));
   const [node] = (await source.endpoints("thumbnails")).endpoints;
-  const call = { method: "GET", path: "/v1/queues/items", timeoutMs: 5_000 } as const;
-  expect(await node?.request({ ...call, needsToken: true })).toMatchObject({ body: { items: [] } });
+  const call = { method: "GET", path: "/v1/queues/jobs", timeoutMs: 5_000 } as const;
+  expect(await node?.request({ ...call, needsToken: true })).toMatchObject({ body: { jobs: [] } });
   await nodes.stop(["r1"]);
   await soon(() => expect(source.status()).rejects.toMatchObject({ code: "NOT_RUNNING" }));
 });

@@ -49,11 +49,11 @@ async function works({ producer, provider }: Pair): Promise<void> {
 }
 
 /**
- * Bytes that the session with the other node has carried, after some items: a new session begins
- * at 0, and one item more would not make up for them.
+ * Bytes that the session with the other node has carried, after some jobs: a new session begins
+ * at 0, and one job more would not make up for them.
  */
 async function carried(pods: Pair): Promise<number> {
-  for (let item = 0; item < 5; item++) await works(pods);
+  for (let job = 0; job < 5; job++) await works(pods);
   return sentBytes(pods.provider);
 }
 
@@ -112,7 +112,7 @@ describe("sidecars that discover each other only through the operator", () => {
     await works(pods);
   });
 
-  it("stop taking items on a quiesce request, confirm it, and resume afterwards", async () => {
+  it("stop taking jobs on a quiesce request, confirm it, and resume afterwards", async () => {
     const pods = await pair();
     const stream = await eventually(() => pods.operator.stream("provider"));
     const quiesce = (sequence: bigint, capabilityUids: string[]) => {
@@ -133,7 +133,7 @@ describe("sidecars that discover each other only through the operator", () => {
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ max: 1, wait: "300ms" }),
     });
-    expect(JSON.parse(pulled.text)).toMatchObject({ items: [] });
+    expect(JSON.parse(pulled.text)).toMatchObject({ jobs: [] });
     quiesce(2n, []);
     await pods.provider.work();
     await expect(pods.producer.result(ticket)).resolves.toMatchObject({ size: 10 });

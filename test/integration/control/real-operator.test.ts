@@ -145,7 +145,7 @@ async function works(producer: ControlledPod, provider: ControlledPod): Promise<
 }
 
 describe("sidecars of a real operator", () => {
-  it("receive their resources and peers, exchange items and report them", async () => {
+  it("receive their resources and peers, exchange jobs and report them", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
     const provider = await startPod(operator, { capability: true });
@@ -155,7 +155,7 @@ describe("sidecars of a real operator", () => {
         const known = operator.plane.sidecar(producer.nodeId);
         return known?.report?.demands[0]?.counts?.done === 1 && known;
       },
-      { what: "a report of the item" },
+      { what: "a report of the job" },
     );
     expect(state.acknowledged?.get("demand-uid")?.applied).toBe(Applied.ACTIVE);
     expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
@@ -225,7 +225,7 @@ describe("sidecars of a real operator", () => {
     expect(refused?.message).toMatch(/needs [\d.]+ MiB .* [\d.]+ MiB are free/);
   });
 
-  it("confirm a QUIESCE, and take items again when it is over", async () => {
+  it("confirm a QUIESCE, and take jobs again when it is over", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
     const provider = await startPod(operator, { capability: true });
@@ -257,7 +257,7 @@ describe("sidecars of a real operator", () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
     const provider = await startPod(operator, { capability: true });
-    for (let item = 0; item < 5; item++) await works(producer, provider);
+    for (let job = 0; job < 5; job++) await works(producer, provider);
     const before = await sentBytes(provider);
     const { signerPem } = operator.authority;
     await operator.plane.rotate();

@@ -34,7 +34,7 @@ async function works(pod: ControlledPod): Promise<void> {
 }
 
 describe("a sidecar configured by an operator", () => {
-  it("returns NOT_CONFIGURED until it is configured, then processes and reports items", async () => {
+  it("returns NOT_CONFIGURED until it is configured, then processes and reports jobs", async () => {
     const operator = await startOperator();
     const pod = new ControlledPod("pod-a", operator);
     await pod.start();
@@ -80,7 +80,7 @@ describe("a sidecar configured by an operator", () => {
     await works(pod);
   });
 
-  it("refuses a Capability that delivers items to its ops port", async () => {
+  it("refuses a Capability that delivers jobs to its ops port", async () => {
     const operator = await startOperator();
     const { resources: [{ descriptorSet } = expect.fail("none")] = [], ...others } =
       echoConfig(both);

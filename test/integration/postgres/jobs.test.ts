@@ -34,7 +34,7 @@ async function sql(text: string, ...values: unknown[]): Promise<Json[]> {
   return (await server.poolOf("shop").query(text, values)).rows;
 }
 
-/** @param more further arguments, which may use the number `n` of the item, from 1. */
+/** @param more further arguments, which may use the number `n` of the job, from 1. */
 async function add(demand: Name, count = 1, more = ""): Promise<string[]> {
   const call = `spillway.add($1, '{}' ${more && `, ${more}`})`;
   const rows = await sql(`select ${call} as id from generate_series(1, $2) n`, demand, count);
@@ -58,13 +58,13 @@ function producer(demand: Name, node = "a") {
     stream,
     call,
     /** Without `next`, the page seals its batch. */
-    page: (id: string, number: number, items: Json[], next?: string) =>
+    page: (id: string, number: number, jobs: Json[], next?: string) =>
       call("batch", {
         id,
-        page: { number, next, items: items.map((options) => ({ request, options })) },
+        page: { number, next, jobs: jobs.map((options) => ({ request, options })) },
       }),
-    list: async (filter: Json) => (await call("list", { filter, limit: 100 })).items,
-    /** @returns the number of items in all slices. */
+    list: async (filter: Json) => (await call("list", { filter, limit: 100 })).jobs,
+    /** @returns the number of jobs in all slices. */
     bulk: async (action: string, filter: Json, more: Json = {}): Promise<number> => {
       let [total, cursor] = [0, undefined];
       do {
@@ -83,7 +83,7 @@ function worker(capability: Name) {
   let taken = 0;
   return {
     stream,
-    next: () => stream.send({ case: "credit", value: 1 }).nth("item", taken++),
+    next: () => stream.send({ case: "credit", value: 1 }).nth("job", taken++),
     settle: ({ delivery }: Json, kind: Json) =>
       stream.send({ case: "settle", value: { delivery, kind } }),
   };
@@ -118,7 +118,7 @@ function expectSoon(read: () => Promise<Json>, expected: Json): Promise<unknown>
   });
 }
 
-const ticketsOf = (items: Json[]): string[] => items.map(({ ticket }) => ticket);
+const ticketsOf = (jobs: Json[]): string[] => jobs.map(({ ticket }) => ticket);
 
 skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   beforeAll(async () => {
@@ -142,12 +142,12 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
       case: "add",
       value: { number: 1n, request, options: { kind: "crop", maxAttempts: 1 } },
     });
-    const items = [await next(), await next()];
-    expect(items).toMatchObject(["resize", "crop"].map((kind) => ({ kind, isLastAttempt: true })));
-    settle(items[0], completion);
-    settle(items[1], rejection);
+    const jobs = [await next(), await next()];
+    expect(jobs).toMatchObject(["resize", "crop"].map((kind) => ({ kind, isLastAttempt: true })));
+    settle(jobs[0], completion);
+    settle(jobs[1], rejection);
     const kinds = [
-      { name: "resize", counts: { done: 1 }, doneItems: 1 },
+      { name: "resize", counts: { done: 1 }, doneJobs: 1 },
       { name: "crop", counts: { dead: 1 }, failedAttempts: 1 },
     ];
     await expectSoon(() => reportOf("kinds"), { kinds });
@@ -164,7 +164,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   test("slices cover the rows that existed at the first, however far apart they are", async () => {
     const { call, bulk, list } = producer("backlog");
     await add("backlog", 1_100, "fairness_key => 'wrong'");
-    await sql(`insert into spillway.items
+    await sql(`insert into spillway.jobs
         (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, state_at,
           request)
       select nextval('spillway.ids'), id, int8send(n), 'delayed', 4, '', now(), now(),
@@ -200,8 +200,8 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     await failOver("steps");
     const [other, woken] = [await next(), await next()];
     expect([other.ticket, woken]).toMatchObject([earlier, { ticket, checkpoint, attempt: 1 }]);
-    const redrive = async (item: Json, restart: boolean) => {
-      settle(item, rejection);
+    const redrive = async (job: Json, restart: boolean) => {
+      settle(job, rejection);
       await eventually(async () => (await bulk("redrive", { state: "dead" }, { restart })) > 0);
       return next();
     };
@@ -231,7 +231,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     await failOver("family");
     const batches = [{ name: "all", demand: "family", id: `1.${id}.0.all` }];
     expect((await family.lookup(id))?.batches).toEqual(batches);
-    expect((await nodes.call("b", `GET /v1/items/${id}`)).batches).toEqual(batches);
+    expect((await nodes.call("b", `GET /v1/jobs/${id}`)).batches).toEqual(batches);
   });
 
   test("a page is added once, whole or not at all, also by senders that race", async () => {

@@ -19,7 +19,7 @@ const states = "ready delayed blocked leased done dead cancelled expired merged 
 
 /** Fills all tables for a Demand. The first ten rows of each state are old. */
 function fill(demand: number, perState: number): string {
-  return `insert into spillway.items (id, position, demand, state, priority, secret, fairness_key,
+  return `insert into spillway.jobs (id, position, demand, state, priority, secret, fairness_key,
       ready_at, recorded_at, added_at, state_at, deadline_at, merged_into, kind, batch,
       ordering_key, unique_key, idempotency_key, receipt, code, is_retry, request)
     select id, id, ${demand}, state::spillway.state, 4, '', 'f' || n % 5, at, at, at, at, at, 1,
@@ -42,14 +42,14 @@ function fill(demand: number, perState: number): string {
 }
 
 /** A search changes its method when this many rows have a state. */
-const backlog = `insert into spillway.items
+const backlog = `insert into spillway.jobs
     (id, demand, state, priority, secret, fairness_key, ready_at, recorded_at)
   select 20000 + n, 1, 'ready', 0, '', '', now(), now() from generate_series(1, 10000) n`;
 
 const empty =
-  "delete from spillway.items; delete from spillway.batches; delete from spillway.records";
+  "delete from spillway.jobs; delete from spillway.batches; delete from spillway.records";
 const tables =
-  "spillway.items, spillway.batches, spillway.records, spillway.terms, spillway.demands";
+  "spillway.jobs, spillway.batches, spillway.records, spillway.terms, spillway.demands";
 const [analyze, vacuum] = [`analyze ${tables}`, `vacuum analyze ${tables}`];
 const own = `${fill(1, 300)}; ${backlog}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
@@ -57,7 +57,7 @@ const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 const rare = JSON.stringify({
   added: [{ id: 999, secret: "", priority: 4, request: "" }],
   deleted: [8, 9, 5008],
-  merges: [{ itemId: 6, addIds: [10_006], requestId: 10_006 }],
+  merges: [{ jobId: 6, addIds: [10_006], requestId: 10_006 }],
   states: [1, 2].map((sequence) => ({ sequence, record: "" })),
 });
 
@@ -150,7 +150,7 @@ skipUnless(hasPostgres(), needsPostgres)("the statements of the schema", () => {
   });
 
   test("a load and a write look a busy ordering key up at most twice", async () => {
-    const oneKey = "update spillway.items set ordering_key = 'busy', unique_key = null";
+    const oneKey = "update spillway.jobs set ordering_key = 'busy', unique_key = null";
     const seen = await measure(
       [fill(1, 300), oneKey],
       calls.filter((it) => /^(load|write)/.test(it)),

@@ -46,20 +46,20 @@ async function add(demand: Name, count = 1, more = ""): Promise<string[]> {
 }
 
 async function pull(demand: Name, max = 1, wait = "30s"): Promise<Json[]> {
-  return (await nodes.call("worker", `POST /v1/capabilities/${demand}/pull`, { max, wait })).items;
+  return (await nodes.call("worker", `POST /v1/capabilities/${demand}/pull`, { max, wait })).jobs;
 }
 
 function settle({ lease }: Json, verb = "complete", body: Json = {}): Promise<Json> {
   return nodes.call("worker", `POST /v1/leases/${lease}/${verb}`, body);
 }
 
-/** Settles this many items, one after the other. @returns their tickets. */
+/** Settles this many jobs, one after the other. @returns their tickets. */
 async function work(demand: Name, count: number, verb?: string, body?: Json): Promise<string[]> {
   const tickets: string[] = [];
   while (tickets.length < count) {
-    const [item] = await pull(demand);
-    expect(await settle(item, verb, body)).toHaveProperty("state");
-    tickets.push(item.ticket);
+    const [job] = await pull(demand);
+    expect(await settle(job, verb, body)).toHaveProperty("state");
+    tickets.push(job.ticket);
   }
   return tickets;
 }
@@ -102,12 +102,12 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     };
     const [undone, kept] = [await addAnd("rollback"), await addAnd("commit")];
     client.release();
-    const outcome = ask("commits", `GET /v1/items/${kept}?wait=30s`);
-    const items = await pull("commits", 8);
-    expect(items).toMatchObject([{ ticket: kept, request: { to: "commit" } }]);
-    await settle(items[0], "complete", { sent: true });
+    const outcome = ask("commits", `GET /v1/jobs/${kept}?wait=30s`);
+    const jobs = await pull("commits", 8);
+    expect(jobs).toMatchObject([{ ticket: kept, request: { to: "commit" } }]);
+    await settle(jobs[0], "complete", { sent: true });
     expect(await outcome).toMatchObject({ state: "done", outcome: { result: { sent: true } } });
-    expect(await ask("commits", `GET /v1/items/${undone}`)).toMatchObject({
+    expect(await ask("commits", `GET /v1/jobs/${undone}`)).toMatchObject({
       code: "UNKNOWN_TICKET",
     });
   });
@@ -129,23 +129,23 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
       requests,
     );
     expect(await pull("typed", 8)).toMatchObject([{ ticket: right.id, request: { width: 7 } }]);
-    const { state, outcome, request } = await ask("typed", `GET /v1/items/${wrong.id}`);
+    const { state, outcome, request } = await ask("typed", `GET /v1/jobs/${wrong.id}`);
     expect(request).not.toEqual({});
     expect([state, outcome.system.code]).toEqual(["dead", "INVALID_PAYLOAD"]);
     expect(outcome.system.message).toContain("width");
     expect(JSON.stringify(outcome) + nodes.log).not.toContain("secret");
   });
 
-  test("a wrong row that replaces the request of an item makes that dead", async () => {
+  test("a wrong row that replaces the request of a job makes that dead", async () => {
     const [right] = await sql(
       `select spillway.add('typed', request, unique_key => 'key', delay => '1 hour') as id
         from unnest(array['{"width": 7}', '{"width": "wide"}']::jsonb[]) request`,
     );
-    const { outcome } = await ask("typed", `GET /v1/items/${right.id}`);
+    const { outcome } = await ask("typed", `GET /v1/jobs/${right.id}`);
     expect(outcome.system.code).toBe("INVALID_PAYLOAD");
   });
 
-  test("an urgent item and a small tenant pass a backlog that exceeds the window", async () => {
+  test("an urgent job and a small tenant pass a backlog that exceeds the window", async () => {
     await add("fair", 15_000, "fairness_key => 'large'");
     await work("fair", 1);
     const [small] = await add("fair", 1, "fairness_key => 'small'");
@@ -157,13 +157,13 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     await expectCounts("fair", { done });
   });
 
-  test("the items of an ordering key run one at a time, in the order of their commits", async () => {
+  test("the jobs of an ordering key run one at a time, in the order of their commits", async () => {
     const tickets = await add("ordered", 20, "ordering_key => 'account', priority => n % 10");
     const [first, ...others] = await pull("ordered", 8);
     expect(others).toEqual([]);
-    const { reasons } = await ask("ordered", `GET /v1/items/${tickets[1]}/explain`);
+    const { reasons } = await ask("ordered", `GET /v1/jobs/${tickets[1]}/explain`);
     expect(JSON.stringify(reasons)).toContain(tickets[0]);
-    await ask("ordered", `DELETE /v1/items/${tickets[1]}`);
+    await ask("ordered", `DELETE /v1/jobs/${tickets[1]}`);
     await settle(first);
     expect([first.ticket, ...(await work("ordered", 18))]).toEqual(tickets.toSpliced(1, 1));
   });
@@ -172,7 +172,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     await add("overdue", 2_500, "deadline_at => clock_timestamp() + interval '2 s'");
     await expectCounts("overdue", { ready: 0, expired: 2_500 });
     const due = await add("overdue", 1, "run_at => now() + interval '1.5 s'");
-    expect(await ask("overdue", `GET /v1/items/${due[0]}`)).toMatchObject({ state: "delayed" });
+    expect(await ask("overdue", `GET /v1/jobs/${due[0]}`)).toMatchObject({ state: "delayed" });
     expect(await work("overdue", 1)).toEqual(due);
   });
 
@@ -180,18 +180,18 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const tickets = await add("dead", 5);
     await work("dead", 3, "reject", { error: { code: "BOUNCED", message: "no such user" } });
     await work("dead", 2, "reject", { error: { code: "SPAM", message: "refused" } });
-    const page = await ask("dead", "GET ~/items?state=dead&limit=3");
-    const rest = await ask("dead", `GET ~/items?state=dead&cursor=${page.next}`);
-    expect([...page.items, ...rest.items].map((it) => it.ticket)).toEqual(tickets);
+    const page = await ask("dead", "GET ~/jobs?state=dead&limit=3");
+    const rest = await ask("dead", `GET ~/jobs?state=dead&cursor=${page.next}`);
+    expect([...page.jobs, ...rest.jobs].map((it) => it.ticket)).toEqual(tickets);
     const redriven = await ask("dead", "POST ~/redrive", { code: "BOUNCED", limit: 2 });
     expect(redriven).toMatchObject({ changed: 2 });
-    expect(await ask("dead", `POST /v1/items/${tickets[2]}/redrive`, {})).toHaveProperty("state");
+    expect(await ask("dead", `POST /v1/jobs/${tickets[2]}/redrive`, {})).toHaveProperty("state");
     expect(await work("dead", 3)).toEqual(tickets.slice(0, 3));
     expect(await ask("dead", "POST ~/discard", { code: "SPAM" })).toMatchObject({ changed: 2 });
     await expectCounts("dead", { dead: 0, done: 3 });
   });
 
-  test("items that are larger than a load all run", async () => {
+  test("jobs that are larger than a load all run", async () => {
     const rows = await sql(
       "select spillway.add('large', to_jsonb(repeat('x', 9000000))) as id from generate_series(1, 3)",
     );
@@ -205,14 +205,14 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const primary = await nodes.primaryOf("paused");
     const { token } = await nodes.call(primary, "POST /v1/ops-tokens");
     const list = async (query: string): Promise<Json> => {
-      const path = `/v1/queues/items?demand=paused&${query}`;
+      const path = `/v1/queues/jobs?demand=paused&${query}`;
       const call = { path, headers: { authorization: `Bearer ${token}` } };
       return JSON.parse((await socketCall(join(nodes.folder, primary, "ops.sock"), call)).text);
     };
     const page = await list("limit=2");
     const rest = await list(`limit=2&cursor=${page.next.cursor}`);
-    expect([...page.items, ...rest.items].map((it) => it.ticket)).toEqual(tickets.toReversed());
-    expect((await list("key=k0")).items).toMatchObject([{ ticket: tickets[1] }]);
+    expect([...page.jobs, ...rest.jobs].map((it) => it.ticket)).toEqual(tickets.toReversed());
+    expect((await list("key=k0")).jobs).toMatchObject([{ ticket: tickets[1] }]);
   });
 
   test("the console changes the rows that a person has picked, and no others", async () => {
@@ -232,7 +232,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
       expect(await change(action, ticket, planned)).toMatchObject({ changed: [ticket], refused });
     }
     await change("cancel", planned);
-    expect((await ask("picked", "GET ~/items")).items).toMatchObject([
+    expect((await ask("picked", "GET ~/jobs")).jobs).toMatchObject([
       { ticket: kept, state: "dead" },
       { ticket: redriven, state: "ready" },
       { ticket: planned, state: "cancelled" },
@@ -245,8 +245,8 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const { rows } = await client.query(
       "select spillway.add('locked', '1', idempotency_key => 'k')",
     );
-    const items = [{ request: 1, options: { idempotencyKey: "k" } }, { request: 2 }];
-    const addBoth = async () => (await ask("locked", "POST ~/items/bulk", { items })).items;
+    const jobs = [{ request: 1, options: { idempotencyKey: "k" } }, { request: 2 }];
+    const addBoth = async () => (await ask("locked", "POST ~/jobs/bulk", { jobs })).jobs;
     expect(await addBoth()).toMatchObject([
       { problem: { code: "QUEUE_AWAY" } },
       { state: "ready" },
@@ -260,13 +260,11 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     await sql(`select spillway.add('changed', '{"width": 7}')`);
     const [running] = await pull("changed");
     // This stands for a new contract, and then the term ends.
-    await sql(
-      `update spillway.items set request = '{"renamed": 7}' where request = '{"width": 7}'`,
-    );
+    await sql(`update spillway.jobs set request = '{"renamed": 7}' where request = '{"width": 7}'`);
     await sql(`update spillway.terms set term = term + 1, expires_at = now()
       where demand = (select id from spillway.demands where name = 'changed')`);
     expect(await settle(running, "release")).toHaveProperty("state");
-    const { outcome } = await ask("changed", `GET /v1/items/${running.ticket}?wait=30s`);
+    const { outcome } = await ask("changed", `GET /v1/jobs/${running.ticket}?wait=30s`);
     expect(outcome).toMatchObject({ system: { code: "INVALID_PAYLOAD" } });
   });
 
@@ -275,22 +273,22 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const tickets = [...(await add("swept")), ...(await addKeyed())];
     await work("swept", 2);
     for (const ticket of tickets) {
-      const isGone = async () => (await ask("swept", `GET /v1/items/${ticket}`)).code;
+      const isGone = async () => (await ask("swept", `GET /v1/jobs/${ticket}`)).code;
       expect(await eventually(isGone, { intervalMs: 200 })).toBe("UNKNOWN_TICKET");
     }
     expect(await addKeyed()).toEqual(tickets.slice(1));
   });
 
   test.each(["SIGTERM", "SIGKILL"] as const)(
-    "after %s of the primary, its running item goes on and the next ones follow",
+    "after %s of the primary, its running job goes on and the next ones follow",
     async (signal) => {
       const tickets = await add("failover", 2, "ordering_key => 'account'");
       const [running] = await pull("failover");
       const [primary, other] = [await nodes.primaryOf("failover"), await forwarderOf("failover")];
-      const outcome = nodes.call(other, `GET /v1/items/${tickets[1]}?wait=60s`);
+      const outcome = nodes.call(other, `GET /v1/jobs/${tickets[1]}?wait=60s`);
       const stopped = nodes.stop(primary, signal);
       const headers = { "spillway-ordering-key": "account" };
-      const added = await nodes.call(other, "POST /v1/demands/failover/items", {}, headers);
+      const added = await nodes.call(other, "POST /v1/demands/failover/jobs", {}, headers);
       await stopped;
       expect(await settle(running)).toMatchObject({ state: "done" });
       expect(await work("failover", 2)).toEqual([tickets[1], added.ticket]);
@@ -302,10 +300,10 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   test("a schedule has added one row for each of its times, across those failovers", async () => {
     const [{ ticket, scheduledAt }] = await pull("nightly", 1, "60s");
     const rows = await sql(
-      `select run_at, kind from spillway.items i join spillway.demands d on d.id = i.demand
+      `select run_at, kind from spillway.jobs i join spillway.demands d on d.id = i.demand
         where d.name = 'nightly'`,
     );
     expect(rows).toEqual([{ run_at: new Date(scheduledAt), kind: "tidy" }]);
-    expect(await ask("nightly", `GET /v1/items/${ticket}`)).toMatchObject({ state: "leased" });
+    expect(await ask("nightly", `GET /v1/jobs/${ticket}`)).toMatchObject({ state: "leased" });
   });
 });

@@ -130,7 +130,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
   test("whose sequence is behind its rows is refused until the remedy has run", async () => {
     const name = await server.createDatabase();
     await register(server.uriOf(name));
-    const reset = "setval(pg_get_serial_sequence('spillway.items', 'id'), 1, false)";
+    const reset = "setval(pg_get_serial_sequence('spillway.jobs', 'id'), 1, false)";
     await server.run(name, `select spillway.add('mails', '{}'); select ${reset}`);
     const [, remedy = ""] = (await register(server.uriOf(name))).split("`");
     expect(remedy).toContain("setval");
@@ -198,7 +198,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     await server.poolOf(name).query("select spillway.add('mails', '{}')");
     expect(await register(server.uriOf(name), { owner: "staging" })).toContain("of shop");
     await server.poolOf(name).query(dropSql("mails"));
-    expect((await server.poolOf(name).query("select from spillway.items")).rowCount).toBe(0);
+    expect((await server.poolOf(name).query("select from spillway.jobs")).rowCount).toBe(0);
     expect(await register(server.uriOf(name), { owner: "staging" })).toBe("ok");
   });
 
@@ -206,9 +206,9 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     const add = "select spillway.add('mails', '{}')";
     expect(await queryAs("app", add)).toBe("ok");
     expect(await queryAs("stranger", add)).toMatch(/^42501/);
-    const others = ["select from spillway.items", "select spillway.fetch(1, '{1}', '{}', '{}', 9)"];
+    const others = ["select from spillway.jobs", "select spillway.fetch(1, '{1}', '{}', '{}', 9)"];
     for (const text of others) expect(await queryAs("app", text)).toMatch(/^42501/);
-    expect(await queryAs("sidecars", "select from spillway.items")).toMatch(/^42501/);
+    expect(await queryAs("sidecars", "select from spillway.jobs")).toMatch(/^42501/);
   });
 
   test("tells the sidecars' role how old the transaction of another role is", async () => {
@@ -241,14 +241,14 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     onTestFinished(() => nodes.remove());
     await nodes.primaryOf("mails");
     nodes.writeFile("a.uri", server.uriOf(next));
-    const add = () => nodes.call("a", "POST /v1/demands/mails/items", {});
+    const add = () => nodes.call("a", "POST /v1/demands/mails/jobs", {});
     expect(await add()).toHaveProperty("ticket");
-    const names = "select name from spillway.items i join spillway.demands d on d.id = i.demand";
+    const names = "select name from spillway.jobs i join spillway.demands d on d.id = i.demand";
     expect((await server.poolOf(next).query(names)).rows).toEqual([{ name: "mails" }]);
 
     await server.poolOf(next).query(`
       create function no_space() returns trigger language plpgsql as 'begin raise disk_full; end';
-      create trigger no_space before insert on spillway.items execute function no_space()`);
+      create trigger no_space before insert on spillway.jobs execute function no_space()`);
     expect(await add()).toMatchObject({ code: "STORAGE_FULL" });
   });
 
@@ -272,8 +272,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     onTestFinished(() => client.release());
     await client.query(`select spillway.register('mails', 'shop', null);
       select spillway.add('mails', '{}', ordering_key => n::text) from generate_series(1, 6000) n;
-      update spillway.items set state = 'done', state_at = now() where id % 2 = 0;
-      update spillway.items set batch = 'b' || id % 3 where id > 1000;
+      update spillway.jobs set state = 'done', state_at = now() where id % 2 = 0;
+      update spillway.jobs set batch = 'b' || id % 3 where id > 1000;
       insert into spillway.batches select id, 'b1' from spillway.demands;
       select spillway.claim(id, 'a', 1, 0, true) from spillway.demands`);
     const [{ demand, term }] = (await client.query("select * from spillway.terms")).rows;
@@ -293,7 +293,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     ];
     const count = `select sum(pg_stat_get_xact_tuples_returned(oid))::int from pg_class
       where relnamespace = 'spillway'::regnamespace`;
-    await client.query("vacuum spillway.items");
+    await client.query("vacuum spillway.jobs");
     await client.query("begin");
     for (const statement of statements) {
       const before = (await client.query(count)).rows[0].sum;
@@ -317,7 +317,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
         return expect(stdout).toContain(words) ?? true;
       });
     await expectProblem("DATABASE_AWAY", "refuses the password");
-    const refused = await nodes.call("a", "POST /v1/demands/mails/items", {});
+    const refused = await nodes.call("a", "POST /v1/demands/mails/jobs", {});
     expect(refused).toMatchObject({ code: "QUEUE_AWAY" });
 
     // These two stand for a million dead rows, and for the transaction that pins them.

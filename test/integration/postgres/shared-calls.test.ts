@@ -1,7 +1,7 @@
 /** The Demands of one pod share statements on a real server. */
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
-import { blankRecord } from "../../../sidecar/work/items/state-records.ts";
+import { blankRecord } from "../../../sidecar/work/jobs/state-records.ts";
 import { Adds, Database, DemandTable } from "../../../sidecar/work/postgres/index.ts";
 import type { RowChange } from "../../../sidecar/work/window/index.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -34,7 +34,7 @@ async function newPrimary(database: Database) {
   };
   const add = (text = table.name, options = {}) =>
     adds.add({ request: Buffer.from(text), options, contractTag: 0 }, undefined);
-  /** Ends the item of a row. @returns whether the write was committed. */
+  /** Ends the job of a row. @returns whether the write was committed. */
   const write = async (id: number, record = blankRecord("", "done")) => {
     const rows = [{ id, sequence: 1, record } as RowChange];
     const ended = await table.run({ name: "write", term, rows, merges: [], states: [] });
@@ -52,7 +52,7 @@ async function newPod() {
   const all = await Promise.all([start(), start(), start()]);
   await Promise.all(all.map((it) => it.add()));
   const ids = await Promise.all(all.map(async (it) => (await it.load())[0]?.id ?? 0));
-  const writers = "select distinct xmin::text from spillway.items where id = any ($1)";
+  const writers = "select distinct xmin::text from spillway.jobs where id = any ($1)";
   return {
     all,
     ids,
@@ -82,7 +82,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     expect(await transactions()).toBe(1);
     const loaded = await Promise.all(all.map((it) => it.load()));
     expect(statements).toHaveLength(1);
-    const texts = loaded.flat().map(({ item }) => new TextDecoder().decode(item?.record.request));
+    const texts = loaded.flat().map(({ job }) => new TextDecoder().decode(job?.record.request));
     expect(texts).toEqual(all.map(({ table }) => table.name));
     expect(await Promise.all(writeAll())).toEqual([true, true, true]);
     expect(await transactions()).toBe(1);
@@ -93,7 +93,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     await Promise.all(all.map((it) => it.load(10_000_000)));
     expect(statements).toHaveLength(3);
     const loaded = await Promise.all(all.map((it) => it.load(1)));
-    expect(loaded.flat().filter(({ item }) => item !== undefined)).toHaveLength(3);
+    expect(loaded.flat().filter(({ job }) => job !== undefined)).toHaveLength(3);
     expect(statements).toHaveLength(3 + 1 + 3);
     await Promise.all(writeAll({ ...blankRecord("", "done"), batch: "x".repeat(600_000) }));
     expect(await transactions()).toBe(3);
@@ -108,8 +108,8 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
 
   test.each([
     ["has lost its term", "update spillway.terms set term = 1 where demand = ID"],
-    ["has lost its row", "delete from spillway.items where demand = ID"],
-    ["meets an error", "alter table spillway.items add check (demand <> ID) not valid"],
+    ["has lost its row", "delete from spillway.jobs where demand = ID"],
+    ["meets an error", "alter table spillway.jobs add check (demand <> ID) not valid"],
   ])("a write that %s fails alone", async (_, fault) => {
     const { all, writeAll } = await newPod();
     await sql(fault.replace("ID", String(all[1].id)));
@@ -118,7 +118,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
 
   test("a write that meets a locked row lets the others pass, and is committed later", async () => {
     const { ids, writeAll } = await newPod();
-    const lock = `select from spillway.items where id = ${ids[0]} for update`;
+    const lock = `select from spillway.jobs where id = ${ids[0]} for update`;
     const session = await inOpenTransaction(lock);
     const [locked, ...others] = writeAll();
     expect(await Promise.all(others)).toEqual([true, true]);

@@ -20,7 +20,7 @@ let server: PostgresServer;
 /** Takes the committed rows out of the table. */
 async function takeRows(): Promise<Json[]> {
   const { rows } = await server.poolOf("shop").query(
-    `with gone as (delete from spillway.items returning *)
+    `with gone as (delete from spillway.jobs returning *)
     select spillway.ticket('mails', id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
       options -> 'maxAttempts' as max_attempts,
       kind, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,

@@ -44,7 +44,7 @@ function clientAt<T extends { close(): Promise<void> }>(node: string, make: () =
   return client;
 }
 
-/** The producer is not at the primary. An item's result is its request. */
+/** The producer is not at the primary. A job's result is its request. */
 async function open(name: Name) {
   const started: unknown[] = [];
   const work = async (request: Json, context: WorkContext) => {
@@ -62,8 +62,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
     server = await PostgresServer.start();
     const uri = server.uriOf(await server.createDatabase("shop"));
     // These are the statistics of a table that retention has emptied.
-    await sql("alter table spillway.items set (autovacuum_enabled = off)");
-    await sql("vacuum analyze spillway.items");
+    await sql("alter table spillway.jobs set (autovacuum_enabled = off)");
+    await sql("vacuum analyze spillway.jobs");
     const plan = { nodes: { a: uri, b: uri, worker: undefined }, demands, concurrency: 4 };
     nodes = await PostgresNodes.start(plan);
   });
@@ -103,12 +103,12 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
     const sleeper = await demand.add("sleeper", key);
     await eventually(async () => (await demand.lookup(sleeper.id))?.state === "delayed");
     await client.query("commit");
-    const explained = await nodes.call(node, `GET /v1/items/${late.id}/explain`);
+    const explained = await nodes.call(node, `GET /v1/jobs/${late.id}/explain`);
     expect(JSON.stringify(explained)).toContain("UNIQUE_KEY_BLOCKED");
     await demand.addAndWait("other");
     expect(started).toEqual(["sleeper", "other"]);
     // A row that stayed ready would be loaded again and again.
-    expect(await sql("select from spillway.items where state = 'blocked'")).toHaveLength(1);
+    expect(await sql("select from spillway.jobs where state = 'blocked'")).toHaveLength(1);
     await sleeper.cancel();
     expect(await late.result()).toBe("late");
   });
@@ -122,7 +122,7 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
     );
     const results = [0, 5_000, 9_999].map((at) => demand.result(added[at].id));
     expect(await demand.counts()).toMatchObject({ ready: 0, delayed: 1, cancelled: 0 });
-    await nodes.call("a", `POST /v1/items/${added[7].id}/redrive`);
+    await nodes.call("a", `POST /v1/jobs/${added[7].id}/redrive`);
     expect(await Promise.all(results)).toEqual([10_000, 10_000, 10_000]);
     expect(started).toEqual([10_000]);
   });
@@ -157,7 +157,7 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
     await eventually(async () => (await demand.counts()).delayed === 2_000);
     const [{ id }] = await sql("select id from spillway.demands where name = 'indexed'");
     const count = `select seq_tup_read + idx_tup_fetch as rows from pg_stat_xact_user_tables
-      where relname = 'items'`;
+      where relname = 'jobs'`;
     const readRows = async () => Number((await client.query(count)).rows[0].rows);
     for (const name of ["idempotencyKey", "orderingKey", "uniqueKey"]) {
       const before = await readRows();

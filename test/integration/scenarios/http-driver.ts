@@ -28,30 +28,30 @@ function producerMethods(demand: string, socket: string) {
       const options = renamed(given);
       // No header has `runAt`, or a line break.
       if (options.runAt === undefined && !Object.values(options).join().includes("\n")) {
-        return (await send(post(`${demand}/items`, request, headersOf(options)))).ticket;
+        return (await send(post(`${demand}/jobs`, request, headersOf(options)))).ticket;
       }
-      const { items } = await send(post(`${demand}/items/bulk`, { items: [{ request, options }] }));
-      return unlessRefused(items[0].problem ?? items[0]).ticket;
+      const { jobs } = await send(post(`${demand}/jobs/bulk`, { jobs: [{ request, options }] }));
+      return unlessRefused(jobs[0].problem ?? jobs[0]).ticket;
     },
     async result(id: string): Promise<Ending> {
-      const item = await call(socket, { path: `/v1/items/${id}?wait=60s` });
-      const { result, error, system } = item.outcome ?? { system: item };
+      const job = await call(socket, { path: `/v1/jobs/${id}?wait=60s` });
+      const { result, error, system } = job.outcome ?? { system: job };
       if (system !== undefined) return { system: system.code };
       return error === undefined ? { result } : { error };
     },
     async lookup(id: string) {
-      const item = await call(socket, { path: `/v1/items/${id}` });
-      const isGone = ["UNKNOWN_TICKET", "OUTCOME_DROPPED"].includes(item.code);
-      return isGone ? undefined : statusOf(unlessRefused(item));
+      const job = await call(socket, { path: `/v1/jobs/${id}` });
+      const isGone = ["UNKNOWN_TICKET", "OUTCOME_DROPPED"].includes(job.code);
+      return isGone ? undefined : statusOf(unlessRefused(job));
     },
     async cancel(id: string) {
-      const item = await call(socket, { method: "DELETE", path: `/v1/items/${id}` });
-      const hasEnded = ["ALREADY_ENDED", "OUTCOME_DROPPED"].includes(item.code);
-      return !hasEnded && unlessRefused(item).state === "cancelled";
+      const job = await call(socket, { method: "DELETE", path: `/v1/jobs/${id}` });
+      const hasEnded = ["ALREADY_ENDED", "OUTCOME_DROPPED"].includes(job.code);
+      return !hasEnded && unlessRefused(job).state === "cancelled";
     },
     async list(...fields: object[]) {
-      const { items, next } = await get(`${demand}/items`, ...fields);
-      return { items: items.map(statusOf), next };
+      const { jobs, next } = await get(`${demand}/jobs`, ...fields);
+      return { jobs: jobs.map(statusOf), next };
     },
     counts: async (filter: object) => (await get(`${demand}/counts`, filter)).counts,
     cancelMany: change("cancel"),
@@ -77,10 +77,10 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
   });
   const headers = { "spillway-presence": await presence.promise };
   const leases = new Map<string, string>();
-  const work = async (item: Json): Promise<Settlement> => {
-    const { ticket, lease, attempt, request: task } = item;
+  const work = async (job: Json): Promise<Settlement> => {
+    const { ticket, lease, attempt, request: task } = job;
     leases.set(ticket, lease);
-    report({ holds: 0, ...item, type: "started", name: task.name });
+    report({ holds: 0, ...job, type: "started", name: task.name });
     const isCancelled = task.hang && (await hangOf(lease).promise) === "cancelled";
     if (!isCancelled) return settlementOf(task, attempt);
     report({ type: "cancelled", ticket });
@@ -89,11 +89,11 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
   const pull = post(`/v1/capabilities/${name}/pull`, { wait: "60s" }, headers);
   let isClosed = false;
   const runSlot = async (): Promise<void> => {
-    const { items } = await call(socket, pull);
+    const { jobs } = await call(socket, pull);
     if (isClosed) return;
-    for (const item of items) {
-      const [verb, body] = await work(item);
-      await call(socket, post(`/v1/leases/${item.lease}/${verb}`, body));
+    for (const job of jobs) {
+      const [verb, body] = await work(job);
+      await call(socket, post(`/v1/leases/${job.lease}/${verb}`, body));
     }
     return runSlot();
   };
@@ -141,8 +141,8 @@ function headersOf(options: object): Record<string, string> {
   return Object.fromEntries(headers);
 }
 
-function statusOf({ ticket: id, attempts, ...item }: Json): Json {
-  return { ...item, id, attempts: attempts.acquired, failedAttempts: attempts.failed };
+function statusOf({ ticket: id, attempts, ...job }: Json): Json {
+  return { ...job, id, attempts: attempts.acquired, failedAttempts: attempts.failed };
 }
 
 function unlessRefused(body: Json): Json {

@@ -89,7 +89,7 @@ function testClient(client: Client, store: Store): void {
       // This waits for a primary, which has registered the Demand.
       await driver.call("counts", {});
       const close = async () => {
-        // A sidecar that stops would wait for open items.
+        // A sidecar that stops would wait for open jobs.
         await driver.call("cancelMany", { all: true }).finally(() => driver.close());
       };
       return { driver, nowEpochMs: Date.now, wait, sql, close };

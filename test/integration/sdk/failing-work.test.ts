@@ -9,7 +9,7 @@ import { top } from "../../tidy/tree.ts";
 const program = join(top, "test/support/failing-work.ts");
 
 test.each(["dies", "blocks"])(
-  "an item whose embedded worker %s each time is dead after its attempts",
+  "a job whose embedded worker %s each time is dead after its attempts",
   async (how) => {
     const args = [program, how, String(await reservePort())];
     const { stdout } = await promisify(execFile)(process.execPath, args);

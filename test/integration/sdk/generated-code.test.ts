@@ -79,7 +79,7 @@ function producer<W>({ messages }: ReturnType<typeof version<W>>) {
   return { host, demand };
 }
 
-test("a worker with mismatched code takes no items, and names the field that differs", async () => {
+test("a worker with mismatched code takes no jobs, and names the field that differs", async () => {
   const { host, seen } = worker(texts);
   await eventually(() => expect(host.warnings).toMatchObject([differs]));
   const { demand } = producer(numbers);
@@ -93,7 +93,7 @@ test("a worker with mismatched code takes no items, and names the field that dif
   expect(seen).toHaveLength(1);
 });
 
-test("a worker releases an item whose contract no longer matches its code", async () => {
+test("a worker releases a job whose contract no longer matches its code", async () => {
   const { host, seen } = worker(numbers);
   await eventually(() => expect(node.waitingPulls).toBe(1));
   node.changeContract(texts.descriptorSet);

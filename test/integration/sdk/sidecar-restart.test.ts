@@ -42,7 +42,7 @@ function capability(work: CapabilityFunction<StringValue, StringValue>) {
 }
 
 describe("a Demand", () => {
-  test("waits for its sidecar, then sends the items that were added meanwhile", async () => {
+  test("waits for its sidecar, then sends the jobs that were added meanwhile", async () => {
     const node = textNode();
     const queue = demand();
     const ticket = queue.addWorkItem({ value: "early" });
@@ -67,30 +67,30 @@ describe("a Demand", () => {
     await lost.id;
     await sidecar.stop();
     const next = textNode();
-    vi.spyOn(next, "item").mockResolvedValueOnce({ ok: false, refusal: { code, detail: "" } });
+    vi.spyOn(next, "job").mockResolvedValueOnce({ ok: false, refusal: { code, detail: "" } });
     await sidecar.start(next);
     expect(await lost.outcome).toMatchObject({ kind: "system", system: { code } });
     expect(await queue.addWorkItem({ value: "b" }).id).toBe("t1");
     expect(host.warnings.map(({ code }) => code)).toContain("SIDECAR_UNREACHABLE");
   });
 
-  test("gets the outcome of an item that is at another pod", async () => {
+  test("gets the outcome of a job that is at another pod", async () => {
     const before = textNode();
     await sidecar.start(before);
     const ticket = demand().addWorkItem({ value: "a" });
     const { outcome } = ticket;
     const id = await ticket.id;
     await sidecar.stop();
-    // The new sidecar finds the item elsewhere, but its stream has only its own outcomes.
+    // The new sidecar finds the job elsewhere, but its stream has only its own outcomes.
     const next = textNode();
-    const item = vi.spyOn(next, "item").mockImplementation((asked) => before.item(asked));
+    const job = vi.spyOn(next, "job").mockImplementation((asked) => before.job(asked));
     await sidecar.start(next);
-    await eventually(() => item.mock.settledResults.length > 0);
+    await eventually(() => job.mock.settledResults.length > 0);
     await before.cancel(id);
     expect(await outcome).toMatchObject({ system: { code: "CANCELLED" } });
   });
 
-  test("retries a cancel while the item's queue is unavailable", async () => {
+  test("retries a cancel while the job's queue is unavailable", async () => {
     const node = textNode();
     await sidecar.start(node);
     const ticket = demand().addWorkItem({ value: "a" });
@@ -184,7 +184,7 @@ describe("an add whose connection is cut", () => {
     return { server, cuts: () => cuts };
   }
 
-  test("after the item was accepted is retried without creating a duplicate", async () => {
+  test("after the job was accepted is retried without creating a duplicate", async () => {
     const node = textNode();
     await sidecar.start(node);
     const path = `${sidecar.socketPath}-proxy`;
@@ -206,13 +206,13 @@ describe("a Capability", () => {
     const first = textNode();
     await sidecar.start(first);
     const aborted = Promise.withResolvers<void>();
-    capability(async (item, { signal }) => {
-      if (item.value === "long") {
+    capability(async (job, { signal }) => {
+      if (job.value === "long") {
         signal.addEventListener("abort", () => aborted.resolve());
         await aborted.promise;
         throw new Error("stopped");
       }
-      return item;
+      return job;
     });
     await first.add("texts", textBytes("long"), {});
     await eventually(() => expect(first.listenedLeases).toBe(1));
@@ -227,15 +227,13 @@ describe("a Capability", () => {
 
   test("warns once if the sidecar does not know its name", async () => {
     await sidecar.start(textNode());
-    const stranger = host.run(
-      () => new Capability({ ...contract, name: "others" }, (item) => item),
-    );
+    const stranger = host.run(() => new Capability({ ...contract, name: "others" }, (job) => job));
     closing.push(() => stranger.close({ graceMs: 0 }));
     await eventually(() => expect(host.warnings).toMatchObject([{ code: "REFUSED" }]));
   });
 
   test("closes at once while the sidecar is down", async () => {
-    const made = capability((item) => item);
+    const made = capability((job) => job);
     await made.close();
   });
 });

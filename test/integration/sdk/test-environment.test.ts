@@ -53,7 +53,7 @@ function recorderOf(json: string): [unknown, number][] {
   return attempts;
 }
 
-describe("items", () => {
+describe("jobs", () => {
   test("are listed as a worker would get them, and wait until the test runs them", async () => {
     const attempts = recorderOf("mail");
     const mails = demandOf("mail");
@@ -126,7 +126,7 @@ describe("items", () => {
 });
 
 describe("the clock", () => {
-  test("starts a delayed item at its time, and no earlier", async () => {
+  test("starts a delayed job at its time, and no earlier", async () => {
     const attempts = recorderOf("mail");
     const mails = demandOf("mail");
     mails.addWorkItem("delay", { delayMs: 30 * dayMs });
@@ -137,7 +137,7 @@ describe("the clock", () => {
     expect(attempts[1]).toEqual(["delay", 30 * dayMs]);
   });
 
-  test("retries after the longest backoff, until the item is dead", async () => {
+  test("retries after the longest backoff, until the job is dead", async () => {
     const times: number[] = [];
     workerOf("mail", () => {
       times.push(elapsedMs());
@@ -193,7 +193,7 @@ describe("the clock", () => {
     expect(times).toEqual([5, 5]);
   });
 
-  test("moves while an attempt waits for the outcome of a delayed item", async () => {
+  test("moves while an attempt waits for the outcome of a delayed job", async () => {
     const [orders, payments] = [demandOf("order"), demandOf("payment")];
     workerOf("payment", () => elapsedMs());
     workerOf("order", async () => {
@@ -314,12 +314,12 @@ describe("settings", () => {
 });
 
 describe("work that does not end fails the test, and not the next one", () => {
-  test.for(["an attempt that hangs", "items that add items"])("%s", async (kind) => {
+  test.for(["an attempt that hangs", "jobs that add jobs"])("%s", async (kind) => {
     await environment.reset({ timeoutMs: 50 });
     const mails = demandOf("mail");
     workerOf("mail", async (request, { signal }) => {
       if (request === "last") throw new RejectError("LAST", "the last one");
-      if (kind === "items that add items") mails.addWorkItem(1);
+      if (kind === "jobs that add jobs") mails.addWorkItem(1);
       else await new Promise((resolve) => signal.addEventListener("abort", resolve));
     });
     mails.addWorkItem(1);
@@ -334,7 +334,7 @@ describe("work that does not end fails the test, and not the next one", () => {
 });
 
 describe("isolation", () => {
-  test("a reset ends the tickets and forgets items and keys, but the objects work on", async () => {
+  test("a reset ends the tickets and forgets jobs and keys, but the objects work on", async () => {
     const attempts = recorderOf("mail");
     const mails = demandOf("mail");
     const old = mails.addWorkItem("old", { idempotencyKey: "a", delayMs: 1 });
@@ -348,7 +348,7 @@ describe("isolation", () => {
     expect(await mails.lookup(await old.id).catch(() => undefined)).toBeUndefined();
   });
 
-  test("two environments never see each other's items", async () => {
+  test("two environments never see each other's jobs", async () => {
     const results = ["a", "b"].map(async (name) => {
       const host = new TestEnvironment();
       await using demand = host.run(() => new Demand({ json: "invoice" }));
@@ -458,11 +458,11 @@ describe("a Demand in PostgreSQL", () => {
     await environment.reset({ demands });
     const rows = demandOf("rows");
     workerOf("rows", (request) => [request]);
-    const item = await rows.addInTransaction(client, "a", { priority: 7 });
+    const job = await rows.addInTransaction(client, "a", { priority: 7 });
     expect(await environment.added(rows)).toMatchObject([
       { request: "a", options: { priority: 7 } },
     ]);
-    expect(await item.result()).toEqual(["a"]);
+    expect(await job.result()).toEqual(["a"]);
   });
 
   test("is the only kind that takes adds in a transaction", async () => {

@@ -30,7 +30,7 @@ function writeManifests(name: string, queue: object, concurrency = 1): void {
 beforeAll(async () => {
   for (const name of ["replicated", "slots", "script", "reload"]) writeManifests(name, {});
   writeManifests("memory", { durability: "Memory" });
-  writeManifests("small", { maxItems: 10 });
+  writeManifests("small", { maxJobs: 10 });
   const apps = [{ name: "web", labels: { app: "web" }, command: ["sleep", "900"], replicas: 2 }];
   writeFileSync(join(folder, "apps.yaml"), JSON.stringify({ apps }));
   const runtimeFolder = join(folder, ".run");
@@ -77,7 +77,7 @@ test.for(["replicated", "memory"])("an id of a %s queue works at another pod", a
   ]);
 });
 
-test("the id of another Demand's item gives no result, and cancels nothing", async () => {
+test("the id of another Demand's job gives no result, and cancels nothing", async () => {
   const [own, other] = [
     atPod("web-0", () => new Demand("slots")),
     atPod("web-0", () => new Demand("script")),
@@ -88,7 +88,7 @@ test("the id of another Demand's item gives no result, and cancels nothing", asy
   expect(await other.lookup(id)).toMatchObject({ state: "delayed" });
 });
 
-test("a worker runs as many items as its manifest says, also after a change", async () => {
+test("a worker runs as many jobs as its manifest says, also after a change", async () => {
   let running = 0;
   atPod("web-0", () => new Capability("slots", () => new Promise(() => (running += 1))));
   await atPod("web-1", () => new Demand("slots")).addMany([1, 2, 3, 4, 5, 6, 7, 8]);
@@ -98,13 +98,13 @@ test("a worker runs as many items as its manifest says, also after a change", as
 });
 
 describe("a script", () => {
-  test("ends by itself, although its item waits for tomorrow", async () => {
+  test("ends by itself, although its job waits for tomorrow", async () => {
     const { stdout, stderr } = await runScript(`
-      const item = await new spillway.Demand("script").add(1, { delayMs: 86_400_000 });
-      console.log(item.id);`);
+      const job = await new spillway.Demand("script").add(1, { delayMs: 86_400_000 });
+      console.log(job.id);`);
     expect(stderr).toBe("");
-    const item = await atPod("web-1", () => new Demand("script")).lookup(stdout.trim());
-    expect(item).toMatchObject({ state: "delayed" });
+    const job = await atPod("web-1", () => new Demand("script")).lookup(stdout.trim());
+    expect(job).toMatchObject({ state: "delayed" });
   });
 
   test("ends without a sidecar if it adds nothing, as a build does", async () => {
@@ -121,15 +121,15 @@ describe("a script", () => {
   test("stays alive for a result that it awaits", async () => {
     atPod("web-1", () => new Capability("script", () => "done"));
     const { stdout } = await runScript(`
-      const item = await new spillway.Demand("script").add(1, { delayMs: 300 });
-      console.log(await item.result());`);
+      const job = await new spillway.Demand("script").add(1, { delayMs: 300 });
+      console.log(await job.result());`);
     expect(stdout).toBe("done\n");
   });
 
   test("that awaits its tickets learns of every refusal before it ends", async () => {
     const { stdout } = await runScript(`
       let count = 0;
-      spillway.CML.Config.onWarning(({ message }) => (count += Number(/(\\d+) item/.exec(message)[1])));
+      spillway.CML.Config.onWarning(({ message }) => (count += Number(/(\\d+) job/.exec(message)[1])));
       process.on("exit", () => console.log(count));
       const demand = new spillway.Demand("small");
       for (let n = 0; n < 150; n++) await demand.addWorkItem(n);`);

@@ -164,7 +164,7 @@ test("each add and watch gets one response and one outcome, for any command sequ
   await checkBystander();
 });
 
-test("no item stays leased after a worker's stream closes, for any command sequence", async () => {
+test("no job stays leased after a worker's stream closes, for any command sequence", async () => {
   const retry = { maxAttempts: 100, backoff: { initialMs: 1, maxMs: 1 } };
   const rig = await streamRig({ concurrency: 6, demand: { retry } });
   const checkBystander = bystander(rig);
@@ -189,7 +189,7 @@ test("no item stays leased after a worker's stream closes, for any command seque
   const property = fc.asyncProperty(sequences, fc.boolean(), async (messages, isKilled) => {
     if ((rig.counts()?.ready ?? 0) < 6) producer.send(...adds(1, 6));
     const worker = rig.worker(6).read();
-    await worker.take("item", 6);
+    await worker.take("job", 6);
     for (const message of messages) worker.send(...message);
     if (isKilled) setImmediate(() => worker.cancel());
     expect(["OK", "INVALID_ARGUMENT", "CANCELLED"]).toContain((await worker.halfClose()).status);
@@ -260,7 +260,7 @@ test("HTTP/1.1 and gRPC share the socket, even if the first bytes arrive one by 
   // `POST` begins as HTTP/2's `PRI` does.
   const http1 = slowSocket();
   http1.write(
-    "POST /v1/demands/jobs/items HTTP/1.1\r\nhost: a\r\nconnection: close\r\n" +
+    "POST /v1/demands/jobs/jobs HTTP/1.1\r\nhost: a\r\nconnection: close\r\n" +
       "content-type: application/json\r\ncontent-length: 1\r\n\r\n1",
   );
   expect(await text(http1)).toMatch(/^HTTP\/1.1 20.*"ticket"/s);

@@ -4,7 +4,7 @@ import { BatchQueue } from "../../../sidecar/http/grpc/batch-queue.ts";
 import { eventually } from "../../support/eventually.ts";
 import { add, adds, jsonOf, streamRig } from "../../support/stream-rig.ts";
 
-const fullAfterOne = { demand: { queue: { maxItems: 1, overflow: "wait" } } };
+const fullAfterOne = { demand: { queue: { maxJobs: 1, overflow: "wait" } } };
 const mib = 1_048_576;
 
 test("a half-closed stream closes with OK after the last outcome", async () => {
@@ -110,13 +110,13 @@ test("a program that adds and never reads loses its stream at the window", async
 
 test("unread large results pause the workers, and none is dropped", async () => {
   // The queue itself retains next to nothing, so only the stream holds the results.
-  const rig = await streamRig({ concurrency: 4, demand: { retention: { maxItems: 1 } } });
+  const rig = await streamRig({ concurrency: 4, demand: { retention: { maxJobs: 1 } } });
   const producer = rig.producer().send(...adds(1, 40));
   const worker = rig.completeAll(jsonOf(mib));
-  await worker.take("item", 16);
+  await worker.take("job", 16);
   let before = 0;
   const stoppedAt = await eventually(
-    () => before === (before = worker.all("item").length) && before,
+    () => before === (before = worker.all("job").length) && before,
     { intervalMs: 300, what: "a pause of the worker" },
   );
   expect(stoppedAt).toBeLessThan(40);

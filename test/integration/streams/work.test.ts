@@ -6,29 +6,29 @@ import { add, adds, complete, jsonOf, streamRig } from "../../support/stream-rig
 
 const mib = 1_048_576;
 
-test("a worker gets one item for each unit of credit", async () => {
+test("a worker gets one job for each unit of credit", async () => {
   const rig = await streamRig();
   rig.producer().send(...adds(1, 5));
   const worker = rig.worker(2).read();
-  await worker.take("item", 2);
-  await worker.send({ case: "credit", value: 1 }).take("item", 3);
+  await worker.take("job", 2);
+  await worker.send({ case: "credit", value: 1 }).take("job", 3);
   await worker.send({ case: "drain", value: {} }).nth("drained");
-  expect(worker.all("item")).toHaveLength(3);
+  expect(worker.all("job")).toHaveLength(3);
 });
 
 test("a worker can tell its last attempt, on a stream and in an HTTP pull", async () => {
   const rig = await streamRig({ demand: { retry: { maxAttempts: 2 } } });
   rig.producer().send(add(1));
   const first = rig.worker(1).read();
-  expect(await first.nth("item")).toMatchObject({ isLastAttempt: false });
+  expect(await first.nth("job")).toMatchObject({ isLastAttempt: false });
   first.cancel();
   const second = rig.worker(1).read();
-  const { delivery, isLastAttempt } = await second.nth("item");
+  const { delivery, isLastAttempt } = await second.nth("job");
   expect(isLastAttempt).toBe(true);
   second.send({ case: "settle", value: { delivery, kind: { case: "release", value: "" } } });
   const pull = { method: "POST", path: "/v1/capabilities/jobs/pull" };
   const { text } = await socketCall(rig.pod.socketPath, pull);
-  expect(JSON.parse(text)).toMatchObject({ items: [{ isLastAttempt: true }] });
+  expect(JSON.parse(text)).toMatchObject({ jobs: [{ isLastAttempt: true }] });
 });
 
 test("a worker that reads and sends nothing keeps its leases", async () => {
@@ -40,18 +40,18 @@ test("a worker that reads and sends nothing keeps its leases", async () => {
   // A later lease that nobody renews shows when the first one would have expired.
   const later = await producer.send(add(2)).nth("added", 1);
   await rig.pod.node.service.work.pull("jobs", { max: 1, waitMs: 60_000 });
-  await eventually(async () => (await rig.item(later.ticket)).failed === 1);
+  await eventually(async () => (await rig.job(later.ticket)).failed === 1);
 
-  blocked.send(complete((await blocked.read().nth("item")).delivery));
+  blocked.send(complete((await blocked.read().nth("job")).delivery));
   expect(await producer.nth("outcome")).toMatchObject({ ticket, kind: { case: "result" } });
-  expect(await rig.item(ticket)).toMatchObject({ acquired: 1, failed: 0 });
+  expect(await rig.job(ticket)).toMatchObject({ acquired: 1, failed: 0 });
 });
 
-test("when a stream closes, a sent item uses an attempt and a queued one does not", async () => {
+test("when a stream closes, a sent job uses an attempt and a queued one does not", async () => {
   const rig = await streamRig();
   const producer = rig.producer().read();
   const worker = rig.worker(2);
-  // It is larger than the client's window, so the next item stays in the sidecar.
+  // It is larger than the client's window, so the next job stays in the sidecar.
   const sent = await producer.send(add(1, { request: jsonOf(mib) })).nth("added");
   await eventually(() => rig.pod.budget.usedBytes > 0);
   const heldBytes = rig.pod.budget.usedBytes;
@@ -60,8 +60,8 @@ test("when a stream closes, a sent item uses an attempt and a queued one does no
   worker.cancel();
   rig.completeAll();
   await producer.take("outcome", 2);
-  expect((await rig.item(sent.ticket)).failed).toBe(1);
-  expect((await rig.item(queued.ticket)).failed).toBe(0);
+  expect((await rig.job(sent.ticket)).failed).toBe(1);
+  expect((await rig.job(queued.ticket)).failed).toBe(0);
   expect(rig.pod.budget.usedBytes).toBe(0);
 });
 
@@ -79,34 +79,34 @@ test("a worker that does not read gets only its stream's budget, and the rest on
   // The outcome shows that the credit has arrived.
   worker.send({ case: "credit", value: 50 }, complete(1n));
   await producer.nth("outcome");
-  expect(await rig.worker(1).read().nth("item")).toMatchObject({ ticket });
-  expect(await worker.read().take("item", 4)).toHaveLength(4);
+  expect(await rig.worker(1).read().nth("job")).toMatchObject({ ticket });
+  expect(await worker.read().take("job", 4)).toHaveLength(4);
 });
 
-test("no item is sent after `drained`, and a half-close gets OK once results are stored", async () => {
+test("no job is sent after `drained`, and a half-close gets OK once results are stored", async () => {
   const rig = await streamRig({ demand: { queue: { durability: "disk" } } });
   const producer = rig.producer().read();
   const worker = rig.worker(10).read();
   producer.send(add(1));
-  const { delivery, ticket } = await worker.nth("item");
+  const { delivery, ticket } = await worker.nth("job");
   await worker.send({ case: "drain", value: {} }).nth("drained");
   await producer.send(add(2)).nth("added", 1);
   worker.send({ case: "credit", value: 1 }, complete(delivery));
   expect(await worker.halfClose()).toMatchObject({ status: "OK" });
-  expect(await rig.item(ticket)).toMatchObject({ state: "done" });
-  expect(worker.events.map((event) => event.case)).toEqual(["opened", "item", "drained"]);
-  expect(await rig.worker(1).read().nth("item")).toMatchObject({ attempt: 1 });
+  expect(await rig.job(ticket)).toMatchObject({ state: "done" });
+  expect(worker.events.map((event) => event.case)).toEqual(["opened", "job", "drained"]);
+  expect(await rig.worker(1).read().nth("job")).toMatchObject({ attempt: 1 });
 });
 
-test("a cancelled item is reported, and its release frees the slot", async () => {
+test("a cancelled job is reported, and its release frees the slot", async () => {
   const rig = await streamRig({ concurrency: 1 });
   const producer = rig.producer().send(add(1), add(2));
   const worker = rig.worker(2).read();
-  const { delivery, ticket } = await worker.nth("item");
+  const { delivery, ticket } = await worker.nth("job");
   producer.send({ case: "cancel", value: ticket });
   expect(await worker.nth("cancellation")).toMatchObject({ delivery });
   worker.send({ case: "settle", value: { delivery, kind: { case: "release", value: "" } } });
-  await worker.nth("item", 1);
+  await worker.nth("job", 1);
   expect(worker.all("refused")).toEqual([]);
 });
 
@@ -114,13 +114,13 @@ test("a second settle closes the stream, and the first one still takes effect", 
   const rig = await streamRig();
   const producer = rig.producer().read().send(add(1));
   const worker = rig.worker(1).read();
-  const { delivery } = await worker.nth("item");
+  const { delivery } = await worker.nth("job");
   const end = await worker.send(complete(delivery), complete(delivery)).ended;
   expect(end).toMatchObject({ status: "INVALID_ARGUMENT" });
   expect(await producer.nth("outcome")).toMatchObject({ kind: { case: "result" } });
 });
 
-test("a settle with values beyond their limits does not leave its item leased", async () => {
+test("a settle with values beyond their limits does not leave its job leased", async () => {
   const rig = await streamRig({ demand: { retry: { maxAttempts: 1 } } });
   const long = "x".repeat(20_000);
   const error = { code: long, message: long, details: long, retryable: true };
@@ -134,7 +134,7 @@ test("a settle with values beyond their limits does not leave its item leased", 
   rig.producer().send(...adds(1, kinds.length));
   const worker = rig.worker(kinds.length).read();
   for (const [index, kind] of kinds.entries()) {
-    const { delivery } = await worker.nth("item", index);
+    const { delivery } = await worker.nth("job", index);
     worker.send({ case: "settle", value: { delivery, kind } });
   }
   await eventually(() => expect(rig.counts()).toMatchObject({ dead: 4, ready: 1 }) ?? true);

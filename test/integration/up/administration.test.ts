@@ -16,10 +16,10 @@ function run(command: string, ...args: readonly string[]): string {
 const json = (command: string, ...args: readonly string[]) =>
   JSON.parse(run(command, ...args, "--json"));
 
-test("items are sent with a kind, and are listed, counted and changed by it", async () => {
+test("jobs are sent with a kind, and are listed, counted and changed by it", async () => {
   const { batch } = await office.send({ mails: { bounce: 3, reminder: 2 } });
   run("send", "archive", "{}", "--kind", "letter");
-  expect(run("items", "--kind", "letter")).toMatch(/^1 item\n.*KIND.*\n.*archive +letter /);
+  expect(run("jobs", "--kind", "letter")).toMatch(/^1 job\n.*KIND.*\n.*archive +letter /);
   const bounces = ["mails", "--kind", "bounce", "--batch", batch];
   expect(json("discard", ...bounces, "--limit", "2")).toEqual({ changed: 2, problems: [] });
   expect(json("redrive", ...bounces, "--dry-run")).toEqual({ matching: 1, problems: [] });
@@ -29,10 +29,10 @@ test.each([
   ["--idempotency-key", "idempotency-key"],
   ["--unique-key", "spillway-unique-key"],
   ["--ordering-key", "spillway-ordering-key"],
-])("%s lists and cancels only the item with that key", async (option, header) => {
+])("%s lists and cancels only the job with that key", async (option, header) => {
   const ticket = await office.add("archive", {}, { [header]: "order-7" });
   await office.add("archive", {}, { [header]: "order-70" });
-  expect(json("items", option, "order-7").items).toMatchObject([{ ticket }]);
+  expect(json("jobs", option, "order-7").jobs).toMatchObject([{ ticket }]);
   expect(runCli(["cancel", office.folder, "archive", option, "", "--all"]).code).toBe(2);
   expect(json("cancel", "archive", option, "order-7").changed).toBe(1);
 });
@@ -52,7 +52,7 @@ test("status shows the pause of a command, which cannot lift that of a manifest"
   expect(runCli(["resume", office.folder, "archive"]).stderr).toContain("spec.paused");
 });
 
-test("a redrive ends a snooze, and reports no success on an item that sleeps on", async () => {
+test("a redrive ends a snooze, and reports no success on a job that sleeps on", async () => {
   expect(json("redrive", await office.place("snoozes"))).toEqual({ changed: 1, problems: [] });
   expect(runCli(["redrive", office.folder, await office.place("sleeps")])).toMatchObject({
     code: 1,
@@ -60,7 +60,7 @@ test("a redrive ends a snooze, and reports no success on an item that sleeps on"
   });
 });
 
-test("a redrive names the step whose saved failure has ended the item", async () => {
+test("a redrive names the step whose saved failure has ended the job", async () => {
   const { changed, warning } = json("redrive", await office.place("dies"));
   expect([changed, warning]).toEqual([1, expect.stringContaining('"charge the card"')]);
 });

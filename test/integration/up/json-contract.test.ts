@@ -98,50 +98,50 @@ const wait = { prefer: "wait=30" };
 test.each([exact, "null", "false", "0", '""', "[]"])(
   "the JSON value %j arrives unchanged",
   async (json) => {
-    const { text } = await post("web", "demands/echo/items", json, wait);
+    const { text } = await post("web", "demands/echo/jobs", json, wait);
     expect(text).toContain(`"result":${json}}`);
   },
 );
 
 test("a bulk add carries scalars and null", async () => {
   const requests = ["7", "null", exact];
-  const body = `{"items":[${requests.map((it) => `{"request":${it}}`).join()}]}`;
-  const { items } = JSON.parse((await post("web", "demands/echo/items/bulk", body)).text);
+  const body = `{"jobs":[${requests.map((it) => `{"request":${it}}`).join()}]}`;
+  const { jobs } = JSON.parse((await post("web", "demands/echo/jobs/bulk", body)).text);
   for (const [index, request] of requests.entries()) {
-    const { text } = await read(`items/${items[index].ticket}?wait=30s`);
+    const { text } = await read(`jobs/${jobs[index].ticket}?wait=30s`);
     expect(text).toContain(`"result":${request}}`);
   }
 });
 
-test("an empty response to a pushed item is the result null", async () => {
-  const { text } = await post("web", "demands/echo/items", '"nothing"', wait);
+test("an empty response to a pushed job is the result null", async () => {
+  const { text } = await post("web", "demands/echo/jobs", '"nothing"', wait);
   expect(JSON.parse(text).outcome.result).toBeNull();
 });
 
 test("an idempotency key treats an equal JSON value as the same request", async () => {
   const add = async (json: string) =>
-    JSON.parse((await post("web", "demands/echo/items", json, { "idempotency-key": "k" })).text);
+    JSON.parse((await post("web", "demands/echo/jobs", json, { "idempotency-key": "k" })).text);
   const { ticket } = await add('{"a":1,"b":2}');
   expect(await add('{ "b": 2.0, "a": 1 }')).toMatchObject({ ticket });
   expect(await add('{"a":1,"b":3}')).toMatchObject({ code: "IDEMPOTENCY_CONFLICT" });
 });
 
 test("a body that is not JSON is refused", async () => {
-  const { text } = await post("web", "demands/echo/items", "{'a':1}");
+  const { text } = await post("web", "demands/echo/jobs", "{'a':1}");
   expect(JSON.parse(text)).toMatchObject({ code: "INVALID_PAYLOAD" });
 });
 
 test("nothing is sent or received as protobuf", async () => {
   const type = "application/x-protobuf";
-  const added = await post("web", "demands/echo/items", "1", { "content-type": type });
+  const added = await post("web", "demands/echo/jobs", "1", { "content-type": type });
   const pulled = await post("worker", "capabilities/puller/pull", "{}", { accept: type });
   expect([added.status, pulled.status]).toEqual([415, 415]);
-  const done = await post("web", "demands/echo/items", "1", { ...wait, accept: type });
+  const done = await post("web", "demands/echo/jobs", "1", { ...wait, accept: type });
   expect(JSON.parse(done.text).outcome.result).toBe(1);
 });
 
 test("workers are matched by contract name, and never to a protobuf contract", async () => {
-  await post("web", "demands/unserved/items", "{}");
+  await post("web", "demands/unserved/jobs", "{}");
   const providersOf = async (demand: string): Promise<number> =>
     JSON.parse((await read(`demands/${demand}`)).text).providers.length;
   await eventually(async () => (await providersOf("pulled")) > 0);
@@ -152,8 +152,8 @@ test("workers are matched by contract name, and never to a protobuf contract", a
   );
 });
 
-test("an item on disk outlives its sidecar, and is pulled and completed unchanged", async () => {
-  const { ticket } = JSON.parse((await post("web", "demands/pulled/items", exact)).text);
+test("a job on disk outlives its sidecar, and is pulled and completed unchanged", async () => {
+  const { ticket } = JSON.parse((await post("web", "demands/pulled/jobs", exact)).text);
   const { pid } = sidecarOf("web");
   if (pid === null) throw new Error("the sidecar does not run");
   process.kill(pid, "SIGKILL");
@@ -162,6 +162,6 @@ test("an item on disk outlives its sidecar, and is pulled and completed unchange
     return text.includes(ticket) && text;
   });
   expect(pulled).toContain(`"request":${exact}`);
-  await post("worker", `leases/${JSON.parse(pulled).items[0].lease}/complete`, exact);
-  expect((await read(`items/${ticket}?wait=30s`)).text).toContain(`"result":${exact}}`);
+  await post("worker", `leases/${JSON.parse(pulled).jobs[0].lease}/complete`, exact);
+  expect((await read(`jobs/${ticket}?wait=30s`)).text).toContain(`"result":${exact}}`);
 });

@@ -16,7 +16,7 @@ createServer((request, response) => response.end()).listen(Number(process.env.PO
 `;
 
 const demand = demandManifest(({ spec }) => {
-  spec.queue = { maxItemsPerKey: 2 };
+  spec.queue = { maxJobsPerKey: 2 };
   spec.maxRunning = { perKey: 1 };
   spec.lease = { duration: "1h" };
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
@@ -46,20 +46,20 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     return JSON.parse((await socketCall(sidecars[at]?.socketPath ?? "", { path, ...post })).text);
   };
   const add = (at: number) =>
-    call(at, "/v1/demands/thumbnails/items", {}, { "spillway-fairness-key": "tenant" });
+    call(at, "/v1/demands/thumbnails/jobs", {}, { "spillway-fairness-key": "tenant" });
   await add(0);
   const { ticket } = await add(1);
   expect(await add(2)).toMatchObject({ code: "QUEUE_FULL" });
   const pulled = await call(3, "/v1/capabilities/thumbnails/pull", { max: 4, wait: "60s" });
-  expect(pulled.items).toHaveLength(1);
+  expect(pulled.jobs).toHaveLength(1);
 
   const next = expect.stringMatching(/-02-29T03:00:00/);
   for (const at of [0, 1, 2]) {
-    const { reasons } = await call(at, `/v1/items/${ticket}/explain`);
+    const { reasons } = await call(at, `/v1/jobs/${ticket}/explain`);
     expect(reasons[0]).toMatchObject({ code: "MAX_RUNNING", facts: { scope: "perKey", limit: 1 } });
     expect(await call(at, "/v1/demands/thumbnails")).toMatchObject({
       maxProviders: 1_000,
-      limited: { items: 1, by: ["maxRunning.perKey"] },
+      limited: { jobs: 1, by: ["maxRunning.perKey"] },
       schedules: [{ name: "leap", timeZone: "Asia/Tokyo", added: 0, skipped: 0, next }],
     });
   }
@@ -71,8 +71,8 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
   expect(status).toMatch(/primary web-\d, backup web-\d {2}1 held back by maxRunning.perKey/);
   const scrapes = sidecars.map(async ({ adminUrl }) => (await fetch(`${adminUrl}/metrics`)).text());
   const metrics = (await Promise.all(scrapes)).join("");
-  expect(metrics.match(/^spillway_(demand_limited_items|schedule_times)\b.*/gm)).toEqual([
-    'spillway_demand_limited_items{demand="thumbnails"} 1',
+  expect(metrics.match(/^spillway_(demand_limited_jobs|schedule_times)\b.*/gm)).toEqual([
+    'spillway_demand_limited_jobs{demand="thumbnails"} 1',
     'spillway_schedule_times{demand="thumbnails",schedule="leap",result="added"} 0',
     'spillway_schedule_times{demand="thumbnails",schedule="leap",result="skipped"} 0',
   ]);
@@ -82,7 +82,7 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
   const refusal = "spec.queue.durability cannot be changed";
   await eventually(() => running.output().includes(refusal), { what: "the refusal" });
 
-  // The next primary knows the running item, and nothing is reported as lost.
+  // The next primary knows the running job, and nothing is reported as lost.
   const primary = Number(/primary web-(\d)/.exec(status)?.[1]);
   process.kill(sidecars[primary]?.pid ?? NaN, "SIGKILL");
   const after = await eventually(() => {

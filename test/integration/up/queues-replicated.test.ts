@@ -41,18 +41,18 @@ async function call({ socketPath }: Sidecar, path: string, body?: Json, more = {
 }
 
 async function add(sidecar: Sidecar, headers = {}): Promise<string> {
-  const added = await call(sidecar, `${demandPath}/items`, {}, headers);
+  const added = await call(sidecar, `${demandPath}/jobs`, {}, headers);
   expect(added).toHaveProperty("ticket");
   return String(added.ticket);
 }
 
 async function pull(wait = "20s"): Promise<Json[]> {
-  return (await call(worker, "/v1/capabilities/thumbnailer/pull", { wait, max: 1 })).items;
+  return (await call(worker, "/v1/capabilities/thumbnailer/pull", { wait, max: 1 })).jobs;
 }
 
-/** Completes the next item. @returns its ticket. */
-async function work(item?: Json): Promise<string> {
-  const { lease, ticket } = item ?? (await pull())[0];
+/** Completes the next job. @returns its ticket. */
+async function work(job?: Json): Promise<string> {
+  const { lease, ticket } = job ?? (await pull())[0];
   expect(await call(worker, `/v1/leases/${lease}/complete`, {})).toMatchObject({ state: "done" });
   return String(ticket);
 }
@@ -108,12 +108,12 @@ test("an idempotency key gives one ticket at every replica, and after the primar
   expect(running.status().demands).toMatchObject([{ counts: { ready: 1 } }]);
   await restart(primary, "SIGKILL");
   expect(await add(primary, key)).toBe(ticket);
-  const waiting = call(primary, `/v1/items/${ticket}?wait=30s`);
+  const waiting = call(primary, `/v1/jobs/${ticket}?wait=30s`);
   expect(await work()).toBe(ticket);
   expect(await waiting).toMatchObject({ state: "done" });
 });
 
-test("an ordering key keeps its order, and its running item, when the primary stops", async () => {
+test("an ordering key keeps its order, and its running job, when the primary stops", async () => {
   const key = { "spillway-ordering-key": "account-7" };
   const tickets = [await add(primary, key), await add(primary, key)];
   const [first] = await pull();
@@ -172,7 +172,7 @@ describe.each(["primary", "backup"])("the %s", (role) => {
         tickets.push(await add(forwarder));
       }
       await recover();
-      await eventually(() => call(victim, `/v1/items/${tickets.at(-1)}`).then((it) => it.ticket));
+      await eventually(() => call(victim, `/v1/jobs/${tickets.at(-1)}`).then((it) => it.ticket));
       for (const ticket of tickets) expect(await work()).toBe(ticket);
       // A forwarder has no counts until it has reached the primary again.
       const counts = await eventually(async () => (await call(victim, demandPath)).counts);
@@ -183,15 +183,15 @@ describe.each(["primary", "backup"])("the %s", (role) => {
 });
 
 test("status shows the loss of primary and backup, and none of the earlier faults", async () => {
-  expect(running.status().problemCodes).not.toContain("ITEMS_LOST");
+  expect(running.status().problemCodes).not.toContain("JOBS_LOST");
   // Frozen, neither can ask for a term between the two kills.
   for (const { pid } of [primary, backup]) process.kill(pid, "SIGSTOP");
   await Promise.all([restart(primary, "SIGKILL"), restart(backup, "SIGKILL")]);
-  await eventually(() => running.status().problemCodes.includes("ITEMS_LOST"));
+  await eventually(() => running.status().problemCodes.includes("JOBS_LOST"));
 });
 
-test("Ctrl-C reports the unfinished items that are lost", async () => {
+test("Ctrl-C reports the unfinished jobs that are lost", async () => {
   await add(forwarder);
   expect(await running.end("SIGINT")).toBe(0);
-  expect(running.output()).toMatch(/unfinished items are lost(?! unless)/);
+  expect(running.output()).toMatch(/unfinished jobs are lost(?! unless)/);
 });

@@ -115,7 +115,7 @@ describe("spillway up", () => {
     expect([status.problemCodes, code]).toEqual([["NOT_SHARED"], 1]);
   });
 
-  test("accepts an item from `send`", async () => {
+  test("accepts a job from `send`", async () => {
     const sent = spillway(["send", up.folder, "thumbnails", "{}", "--wait", "5"], up.runtimeFolder);
     expect([sent.code, JSON.parse(sent.stdout)]).toEqual([
       0,
@@ -133,11 +133,11 @@ describe("spillway up", () => {
     ]);
   });
 
-  test("retries dead items on `redrive`", () => {
+  test("retries dead jobs on `redrive`", () => {
     const args = ["redrive", up.folder, "thumbnails", "--code", "BAD", "--limit", "1000"];
     const redriven = spillway(args, up.runtimeFolder);
     expect(redriven).toMatchObject({ code: 0, stderr: "" });
-    expect(redriven.stdout).toMatch(/^redriven \d+ items of thumbnails\n/);
+    expect(redriven.stdout).toMatch(/^redriven \d+ jobs of thumbnails\n/);
   });
 
   test("refuses to start twice for one folder", async () => {

@@ -31,9 +31,9 @@ skipUnless(hasPython(), needsPython)("spillway up --watch", () => {
   });
   afterAll(() => up.remove());
 
-  test("restarts only the changed program, whose running and waiting items go to the new code", async () => {
+  test("restarts only the changed program, whose running and waiting jobs go to the new code", async () => {
     const before = up.status().programs;
-    // This worker never finishes an item, and has to be killed.
+    // This worker never finishes a job, and has to be killed.
     save(
       "worker.ts",
       `import { Capability, CML } from "spillway";

@@ -86,8 +86,8 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "default deadline",
     file: `${sql}/adds.sql`,
-    from: "item.ready_at + target.default_deadline",
-    to: "item.recorded_at + target.default_deadline",
+    from: "job.ready_at + target.default_deadline",
+    to: "job.recorded_at + target.default_deadline",
   },
   {
     name: "sql-write-is-not-fenced",
@@ -98,7 +98,7 @@ export const mutations: readonly Mutation[] = [
     to: "",
   },
   {
-    name: "full-window-takes-no-urgent-item",
+    name: "full-window-takes-no-urgent-job",
     checker: pgliteTest,
     tests: "a full window",
     file: "sidecar/work/window/lanes.ts",
@@ -118,7 +118,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "has added its next run",
     file: `${sql}/unique-keys.sql`,
-    from: "r.running_id := last_item.id;",
+    from: "r.running_id := last_job.id;",
     to: "null;",
   },
   {
@@ -193,7 +193,7 @@ export const mutations: readonly Mutation[] = [
     to: "return false;",
   },
   {
-    name: "slow-worker-keeps-its-items",
+    name: "slow-worker-keeps-its-jobs",
     checker: "test/unit/sidecar/work/provider/lease-ahead.test.ts",
     file: "sidecar/work/provider/lease-ahead.ts",
     from: "aheadParkMs = 50;",
@@ -281,8 +281,8 @@ export const mutations: readonly Mutation[] = [
     name: "failover-starts-a-delay-again",
     checker: "test/unit/sidecar/work/queue/restore.test.ts",
     file: "sidecar/work/queue/restore.ts",
-    from: "store.add(item, recordedAtMs + Math.min(",
-    to: "store.add(item, nowMs + Math.min(",
+    from: "store.add(job, recordedAtMs + Math.min(",
+    to: "store.add(job, nowMs + Math.min(",
   },
   {
     name: "spread-ignores-hosts",
@@ -300,15 +300,15 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "failover-loses-the-deadline",
-    checker: "test/unit/sidecar/work/queue/item-record.failover.test.ts",
-    file: "sidecar/work/queue/item-record.ts",
+    checker: "test/unit/sidecar/work/queue/job-record.failover.test.ts",
+    file: "sidecar/work/queue/job-record.ts",
     from: "nowMs + clampMs(record.deadlineInMs)",
     to: "Infinity",
   },
   {
     name: "redrive-undoes-a-newer-request",
-    checker: "test/unit/sidecar/work/items/unique-keys.test.ts",
-    file: "sidecar/work/items/unique-keys.ts",
+    checker: "test/unit/sidecar/work/jobs/unique-keys.test.ts",
+    file: "sidecar/work/jobs/unique-keys.ts",
     from: "dead.isSuperseded = true;",
     to: "",
   },

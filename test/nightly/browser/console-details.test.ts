@@ -33,17 +33,17 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     return shop.open({}, origin + path + hash);
   }
 
-  test("three clicks show why an item waits", async () => {
+  test("three clicks show why a job waits", async () => {
     await shop.add("invoices", { order: 1 });
     const page = await shop.open();
     await link(page, /waiting in invoices/).click();
-    await link(rows(page, "Items"), /^…/).click();
+    await link(rows(page, "Jobs"), /^…/).click();
     await expectText(page.locator(".explanation"), /^Waiting[^]*provider/);
   });
 
   test("the search box finds a ticket, a key and an error code", async () => {
     const ticket = await shop.add("order-mails", { to: "x", rejectWith: "UNIQUE" }, "a key/?#&");
-    await shop.item(ticket, "30s");
+    await shop.job(ticket, "30s");
     const page = await shop.open();
     const search = async (text: string): Promise<void> => {
       await link(page, "Overview").click();
@@ -52,8 +52,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     };
     for (const text of ["a key/?#&", "UNIQUE"]) {
       await search(text);
-      expect(await link(rows(page, "Items"), /^…/).getAttribute("title")).toBe(ticket);
-      expect(await rows(page, "Items").count()).toBe(1);
+      expect(await link(rows(page, "Jobs"), /^…/).getAttribute("title")).toBe(ticket);
+      expect(await rows(page, "Jobs").count()).toBe(1);
     }
     await search(ticket);
     await expectText(page.locator(".explanation"), /^Dead/);
@@ -63,38 +63,38 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   test("rows never move by themselves, and a line counts the new ones", async () => {
     await shop.add("invoices", { order: 2 });
-    const page = await openAt("/items?demand=invoices&state=ready");
-    await rows(page, "Items").first().waitFor();
-    const before = await rows(page, "Items").allInnerTexts();
+    const page = await openAt("/jobs?demand=invoices&state=ready");
+    await rows(page, "Jobs").first().waitFor();
+    const before = await rows(page, "Jobs").allInnerTexts();
     for (const order of [3, 4, 5]) await shop.add("invoices", { order });
     await button(page, /^3 new/).waitFor();
-    expect(await rows(page, "Items").allInnerTexts()).toEqual(before);
+    expect(await rows(page, "Jobs").allInnerTexts()).toEqual(before);
     await button(page, /^3 new/).click();
-    await eventually(async () => expect(await rows(page, "Items").count()).toBe(before.length + 3));
+    await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(before.length + 3));
   });
 
-  test("a bulk action shows the item count before it runs, and the result afterwards", async () => {
+  test("a bulk action shows the job count before it runs, and the result afterwards", async () => {
     const kept = await shop.add("invoices", { order: 6 });
     const tickets = [await shop.add("invoices", {}), await shop.add("invoices", {})];
-    const page = await openAt("/items?demand=invoices&state=ready");
+    const page = await openAt("/jobs?demand=invoices&state=ready");
     for (const ticket of tickets) await byKeyboard(page.getByLabel(`Select …${ticket.slice(-10)}`));
-    await byKeyboard(button(page, "Cancel 2 items"));
+    await byKeyboard(button(page, "Cancel 2 jobs"));
     await byKeyboard(button(page, "Go back"));
-    expect((await shop.item(tickets[0] ?? "")).state).toBe("ready");
-    await byKeyboard(button(page, "Cancel 2 items"));
-    await byKeyboard(button(page.getByRole("dialog"), "Cancel 2 items"));
-    await expectText(page.getByRole("status"), "2 of 2 items");
-    for (const ticket of tickets) expect((await shop.item(ticket)).state).toBe("cancelled");
-    expect((await shop.item(kept)).state).toBe("ready");
+    expect((await shop.job(tickets[0] ?? "")).state).toBe("ready");
+    await byKeyboard(button(page, "Cancel 2 jobs"));
+    await byKeyboard(button(page.getByRole("dialog"), "Cancel 2 jobs"));
+    await expectText(page.getByRole("status"), "2 of 2 jobs");
+    for (const ticket of tickets) expect((await shop.job(ticket)).state).toBe("cancelled");
+    expect((await shop.job(kept)).state).toBe("ready");
 
     const dead = await shop.add("order-mails", { to: "x", rejectWith: "SPAM" });
-    await shop.item(dead, "30s");
-    await page.goto(`${shop.origin}/items?code=SPAM`);
-    await page.getByLabel("Select all items").check();
-    await button(page, "Discard 1 item").click();
-    await button(page.getByRole("dialog"), "Discard 1 item").click();
-    await expectText(page.getByRole("status"), "1 of 1 item");
-    expect((await shop.item(dead)).code).toBe("OUTCOME_DROPPED");
+    await shop.job(dead, "30s");
+    await page.goto(`${shop.origin}/jobs?code=SPAM`);
+    await page.getByLabel("Select all jobs").check();
+    await button(page, "Discard 1 job").click();
+    await button(page.getByRole("dialog"), "Discard 1 job").click();
+    await expectText(page.getByRole("status"), "1 of 1 job");
+    expect((await shop.job(dead)).code).toBe("OUTCOME_DROPPED");
   });
 
   test("a pod that does not respond is named, and its numbers are unknown", async () => {
@@ -103,12 +103,12 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     for (const order of [7, 8]) await shop.add("invoices", { order });
     const page = await openAt("/demands/invoices");
     await expectText(rows(page, "Queues").first(), /^web-0\s+\d/);
-    const items = await openAt("/items?demand=invoices");
-    await rows(items, "Items").first().waitFor();
+    const jobs = await openAt("/jobs?demand=invoices");
+    await rows(jobs, "Jobs").first().waitFor();
     process.kill(pid, "SIGSTOP");
     try {
-      await expectText(items.locator(".banner summary"), "web-0");
-      expect(await button(items, /refresh/).count()).toBe(0);
+      await expectText(jobs.locator(".banner summary"), "web-0");
+      expect(await button(jobs, /refresh/).count()).toBe(0);
       await expectText(page.locator(".banner summary"), "web-0");
       const row = rows(page, "Queues").filter({ hasText: "web-0" });
       await expectText(row, /^web-0(\s+unknown)+$/);
@@ -162,12 +162,12 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await shop.add("invoices", {});
     await shop.killMails(3);
     const ticket = await shop.add("order-mails", { to: "ann@full.example" }, key);
-    await shop.item(ticket, "30s");
+    await shop.job(ticket, "30s");
     return {
       overview: "/",
       demand: "/demands/order-mails",
-      items: "/items?demand=order-mails",
-      item: `/items/${ticket}`,
+      jobs: "/jobs?demand=order-mails",
+      job: `/jobs/${ticket}`,
       workers: "/workers",
       sessions: "/sessions?tier=logins&tag=ann",
     };
@@ -175,7 +175,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   async function show(page: Page, path: string): Promise<void> {
     await page.goto(shop.origin + path);
-    if (path.startsWith("/items/")) await button(page, "Show request and result").click();
+    if (path.startsWith("/jobs/")) await button(page, "Show request and result").click();
     await page.locator(".age").waitFor();
     await page.locator(".loading").waitFor({ state: "detached" });
     expect(await page.getByRole("alert").allInnerTexts()).toEqual([]);
@@ -252,13 +252,13 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     const pages = await fillPages("order-4711");
     const page = await shop.open({ deviceScaleFactor: 1.5 });
     for (const [name, path] of Object.entries(pages)) {
-      await page.setViewportSize({ width: 1_280, height: name === "items" ? 720 : 400 });
-      await page.emulateMedia({ colorScheme: name === "item" ? "dark" : "light" });
+      await page.setViewportSize({ width: 1_280, height: name === "jobs" ? 720 : 400 });
+      await page.emulateMedia({ colorScheme: name === "job" ? "dark" : "light" });
       await show(page, path);
       // A stack trace has paths of this machine.
       await page.evaluate(`for (const { firstChild: text } of document.querySelectorAll(".stack pre"))
         text.data = text.data.replaceAll(${JSON.stringify(join(repository, "/"))}, "/app/")`);
-      const png = await page.screenshot({ fullPage: name !== "items" });
+      const png = await page.screenshot({ fullPage: name !== "jobs" });
       const file = join(repository, `docs/images/console/${name}.png`);
       if (isSavingScreenshots) writeFileSync(file, png);
       expect(readFileSync(join(repository, "docs/operations/console.md"), "utf8")).toContain(

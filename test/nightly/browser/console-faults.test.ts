@@ -12,7 +12,7 @@ test("a frozen pod is named, its numbers are unknown, and actions report it as a
   const up = await startConsoleFolder({ demand: { queue: { durability: "Memory" } } });
   onTestFinished(() => up.remove());
   const add = async (pod: string): Promise<string> =>
-    (await up.call(pod, `/v1/demands/${demand}/items`, {})).ticket;
+    (await up.call(pod, `/v1/demands/${demand}/jobs`, {})).ticket;
   const tickets = [await add("web-0"), await add("web-1")];
   for (const pod of ["web-0", "web-1"]) {
     const path = "/v1/tiers/carts/sessions/ann-s-session";
@@ -31,17 +31,17 @@ test("a frozen pod is named, its numbers are unknown, and actions report it as a
     });
     return true;
   });
-  expect(await up.client.read("items", {})).toMatchObject({ silent, items: [{ pod: "web-0" }] });
-  expect(await up.client.change("change-items", { action: "cancel", tickets })).toEqual({
+  expect(await up.client.read("jobs", {})).toMatchObject({ silent, jobs: [{ pod: "web-0" }] });
+  expect(await up.client.change("change-jobs", { action: "cancel", tickets })).toEqual({
     changed: 1,
     problems: [expect.stringMatching(/may or may not .* web-1/)],
   });
-  await expect(up.client.read("item", { ticket: tickets[1] ?? "" })).rejects.toThrow(/^503 /);
+  await expect(up.client.read("job", { ticket: tickets[1] ?? "" })).rejects.toThrow(/^503 /);
   expect(await up.client.change("end-sessions", { tier: "carts", tag: "ann" })).toEqual({
     changed: 1,
     problems: [expect.stringContaining("web-1")],
   });
-  const listed = runCli(["items", up.folder]);
+  const listed = runCli(["jobs", up.folder]);
   expect([listed.code, listed.stdout]).toEqual([1, expect.stringMatching(/\nweb-1: /)]);
 });
 
@@ -57,7 +57,7 @@ test("the console survives a stop of its folder, and recovers when it restarts",
   });
   const again = await startFolder(up.folder, up.port, ["--console", "--json"]);
   onTestFinished(() => again.remove());
-  await eventually(async () => (await client.read("items", { demand })).silent.length === 0);
+  await eventually(async () => (await client.read("jobs", { demand })).silent.length === 0);
   const line = await eventually(() => /^.*"ready":.*$/m.exec(again.output())?.[0]);
   const own = new ConsoleClient(JSON.parse(line).ready.consoleUrl);
   expect(await own.read("target", {})).toMatchObject({ kind: "folder", isReadOnly: false });

@@ -24,28 +24,28 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
 
   const confirm = (page: Page, name: string) => button(page.getByRole("dialog"), name).click();
 
-  test("all items of a kind are cancelled after a question with their count", async () => {
+  test("all jobs of a kind are cancelled after a question with their count", async () => {
     await office.send({ mails: { digest: 2, reminder: 150 } });
     const page = await open("/demands/mails");
     await link(rows(page, "Kinds"), "reminder").click();
     await button(page, "Cancel all open").click();
-    await confirm(page, "Cancel 150 items");
-    await expectText(page.getByRole("status"), "150 of 150 items");
+    await confirm(page, "Cancel 150 jobs");
+    await expectText(page.getByRole("status"), "150 of 150 jobs");
   });
 
   test("a parent and its children link to each other, and are cancelled together", async () => {
     const { ticket } = await office.send({ mails: { digest: 2, bounce: 1, reminder: 4 } });
-    const page = await open(`/items/${ticket}`);
+    const page = await open(`/jobs/${ticket}`);
     await link(page, "Dead 1").click();
-    await link(rows(page, "Items"), /^…/).click();
+    await link(rows(page, "Jobs"), /^…/).click();
     await link(page.locator(".facts"), `…${ticket.slice(-10)}`).click();
     await button(page, "Cancel with its batch").click();
     await confirm(page, "Cancel it and its batch");
-    await expectText(page.getByRole("status"), "5 items");
+    await expectText(page.getByRole("status"), "5 jobs");
   });
 
-  test("an item shows its saved, failed, sleeping and running steps", async () => {
-    const page = await open(`/items/${await office.place("runs")}`);
+  test("a job shows its saved, failed, sleeping and running steps", async () => {
+    const page = await open(`/jobs/${await office.place("runs")}`);
     const steps = page.locator(".timeline").first();
     await expectText(steps.locator(".done").first(), /<b>Müller<\/b>.*\d m?s$/);
     await expectText(steps.locator(".failed"), /charge the card[^]*CARD_REFUSED/);
@@ -53,33 +53,33 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
   });
 
   test("a long sleep has one date, and only a snooze can be cut", async () => {
-    const page = await open(`/items/${await office.place("sleeps")}`);
+    const page = await open(`/jobs/${await office.place("sleeps")}`);
     await expectText(page.locator(".explanation"), /in 1[34] d/);
     expect(await page.locator("main").innerText()).not.toMatch(/in [67] d/);
-    expect(await button(page, "Run 1 item now").count()).toBe(0);
-    await button(await open(`/items/${await office.place("snoozes")}`), "Run 1 item now").waitFor();
+    expect(await button(page, "Run 1 job now").count()).toBe(0);
+    await button(await open(`/jobs/${await office.place("snoozes")}`), "Run 1 job now").waitFor();
   });
 
-  test("a dead item names its failed step, in its attempt and before a redrive", async () => {
-    const page = await open(`/items/${await office.place("dies")}`);
+  test("a dead job names its failed step, in its attempt and before a redrive", async () => {
+    const page = await open(`/jobs/${await office.place("dies")}`);
     await expectText(page.locator(".timeline bdi"), "charge the card");
-    await button(page, "Repeat all steps of 1 item").waitFor();
-    await button(page, "Try 1 item again").click();
+    await button(page, "Repeat all steps of 1 job").waitFor();
+    await button(page, "Try 1 job again").click();
     await expectText(page.getByRole("dialog"), "charge the card");
   });
 
   test("a long change shows its progress, and claims no end that it has not seen", async () => {
     const { batch } = await office.send({ mails: { reminder: 2 } });
-    const page = await open(`/items?demand=mails&batch=${batch}`);
+    const page = await open(`/jobs?demand=mails&batch=${batch}`);
     const json = { changed: 1, problems: [], runningId: "a" };
     const lost = Promise.withResolvers<void>();
     await page.route("**/api/change-matching", (route) => route.fulfill({ json }));
     await page.route("**/api/progress*", (route) => lost.promise.then(() => route.abort()));
     await button(page, "Cancel the batch").click();
-    await confirm(page, "Cancel 2 items");
+    await confirm(page, "Cancel 2 jobs");
     await expectText(page.getByRole("dialog"), "1 so far");
     lost.resolve();
-    await expectText(page.locator(".toast.warn"), /1 item[^]*more may have been changed/);
+    await expectText(page.locator(".toast.warn"), /1 job[^]*more may have been changed/);
   });
 
   test("a Demand is paused and resumed, but its manifest's pause has no button", async () => {
@@ -96,8 +96,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
 
   test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
     const { ticket, batch } = await office.send({ mails: { digest: 5, bounce: 1, reminder: 4 } });
-    const paths = [`/items/${ticket}`, `/items?demand=mails&batch=${batch}`, "/demands/mails"];
-    for (const path of [...paths, "/demands/archive", `/items/${await office.place("runs")}`]) {
+    const paths = [`/jobs/${ticket}`, `/jobs?demand=mails&batch=${batch}`, "/demands/mails"];
+    for (const path of [...paths, "/demands/archive", `/jobs/${await office.place("runs")}`]) {
       const page = await open(path);
       await page.locator(".age").waitFor();
       await page.evaluate(axe.source);

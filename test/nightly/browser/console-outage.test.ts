@@ -74,19 +74,19 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
   });
 
   async function add(to: string, length = 1): Promise<string[]> {
-    const items = Array.from({ length }, () => ({ request: { to }, options: { fairnessKey: to } }));
+    const jobs = Array.from({ length }, () => ({ request: { to }, options: { fairnessKey: to } }));
     const { text } = await socketCall(socketPath, {
       method: "POST",
-      path: "/v1/demands/mails/items/bulk",
+      path: "/v1/demands/mails/jobs/bulk",
       headers: { "content-type": "application/json" },
-      body: JSON.stringify({ items }),
+      body: JSON.stringify({ jobs }),
     });
-    return JSON.parse(text).items.map(({ ticket }: { ticket: string }) => ticket);
+    return JSON.parse(text).jobs.map(({ ticket }: { ticket: string }) => ticket);
   }
 
   async function untilState(state: string, tickets: readonly string[]): Promise<void> {
     for (const ticket of tickets) {
-      const read = () => socketCall(socketPath, { path: `/v1/items/${ticket}` });
+      const read = () => socketCall(socketPath, { path: `/v1/jobs/${ticket}` });
       await eventually(async () => JSON.parse((await read()).text).state === state);
     }
   }
@@ -107,19 +107,19 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
     });
   }
 
-  test("the overview names its cause within a minute, and two clicks run all its items", async () => {
+  test("the overview names its cause within a minute, and two clicks run all its jobs", async () => {
     const page = await open();
     const tickets = await add("ann", 20);
     // This waits for a minute at most.
-    await expectText(page.locator(".problems"), /ECONNREFUSED.* 20 items/);
+    await expectText(page.locator(".problems"), /ECONNREFUSED.* 20 jobs/);
     await startServer();
     await button(page, /^Run these now/).click();
-    await button(page.getByRole("dialog"), /^Run 20 items/).click();
+    await button(page.getByRole("dialog"), /^Run 20 jobs/).click();
     await untilState("done", tickets);
     await expectText(page.locator("main"), "No problems");
   });
 
-  test("its items are grouped, counted, previewed and found, and commands run them", async () => {
+  test("its jobs are grouped, counted, previewed and found, and commands run them", async () => {
     const tickets = await add("bob", 3);
     const [first = ""] = tickets;
     const page = await open();
@@ -127,8 +127,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
     await expectText(rows(page, "Retries"), /^ECONNREFUSED\s+3\s/);
     await expectText(page.locator(".legend").first(), /Delayed\s+3/);
     await link(rows(page, "Retries"), "ECONNREFUSED").click();
-    await expectText(rows(page, "Items").nth(2), '{"to":"bob"}');
-    await link(page, "Items").click();
+    await expectText(rows(page, "Jobs").nth(2), '{"to":"bob"}');
+    await link(page, "Jobs").click();
     await link(page, "Delayed 3").click();
     await page.getByRole("combobox", { name: "Demand" }).selectOption("mails");
     await page.getByRole("combobox", { name: "Worker" }).selectOption("worker-0");
@@ -140,17 +140,17 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
     ] as const) {
       await page.getByRole("searchbox").fill(text);
       await page.keyboard.press("Enter");
-      await eventually(async () => expect(await rows(page, "Items").count()).toBe(count));
+      await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(count));
     }
     await startServer();
     runCli(["redrive", up.folder, first]);
     await untilState("done", [first]);
     runCli(["redrive", up.folder, "mails", "--state", "delayed", "--all"]);
     await untilState("done", tickets);
-    expect(runCli(["items", up.folder, "--search", "bob"]).stdout).toMatch(/done.*"to":"bob"/);
+    expect(runCli(["jobs", up.folder, "--search", "bob"]).stdout).toMatch(/done.*"to":"bob"/);
   });
 
-  test("a hold is lifted by a command, and on the page of its item", async () => {
+  test("a hold is lifted by a command, and on the page of its job", async () => {
     const statuses = [429, 429];
     await startServer(() => statuses.shift() ?? 200);
     const [ticket = ""] = await add("eve");

@@ -27,7 +27,7 @@ export function shopDatabases(): () => Promise<ShopDatabase> {
     await server.run(name, orders);
     const expectOnlyAnn = async () => {
       const all =
-        "select email, convert_from(request, 'UTF8')::json job from orders, spillway.items";
+        "select email, convert_from(request, 'UTF8')::json job from orders, spillway.jobs";
       const { rows } = await server.poolOf(name).query(all);
       expect(rows).toEqual([{ email: "ann", job: { to: "ann" } }]);
     };

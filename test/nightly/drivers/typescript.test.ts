@@ -101,7 +101,7 @@ const program = `
   await rejects(within(async (tx, raw) => {
     await raw(schema);
     const { id } = await mails.addInTransaction(tx, mail, options);
-    await raw(\`select 1 / count(*) from spillway.items where priority = 0 and kind = 'k' and
+    await raw(\`select 1 / count(*) from spillway.jobs where priority = 0 and kind = 'k' and
       spillway.ticket('mails', id, secret) = '\${id}' and spillway.to_us(run_at) = \${+options.runAt}000\`);
     await mails.addInTransaction(tx, { to: "another" }, options);
   }), { code: "IDEMPOTENCY_CONFLICT" });

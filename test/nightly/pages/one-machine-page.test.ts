@@ -32,7 +32,7 @@ async function followPage(machine: SystemdMachine): Promise<void> {
   }
 }
 
-/** Adds items and writes sessions, and records in a file each one that is acknowledged. */
+/** Adds jobs and writes sessions, and records in a file each one that is acknowledged. */
 const load = `
   import { appendFileSync, existsSync } from "node:fs";
   import { setTimeout } from "node:timers/promises";
@@ -73,7 +73,7 @@ async function progress(machine: SystemdMachine, what: string, names: string[]):
 }
 
 skipUnless(canRunSystemd(), needsSystemd)("One machine in production", () => {
-  test("the units are valid, and no restart of a service or of the machine loses an item or a session", async () => {
+  test("the units are valid, and no restart of a service or of the machine loses a job or a session", async () => {
     const machine = new SystemdMachine();
     await machine.boot();
     await followPage(machine);
@@ -94,7 +94,7 @@ skipUnless(canRunSystemd(), needsSystemd)("One machine in production", () => {
       await progress(machine, command, files);
     }
     for (const end of ["shutDown", "kill"] as const) {
-      // Without a worker, items pile up that only the disk can bring back.
+      // Without a worker, jobs pile up that only the disk can bring back.
       await machine.run("systemctl stop shop@worker");
       await progress(machine, "the worker's stop", ["added"]);
       await machine[end]();

@@ -18,7 +18,7 @@ import { stringify } from "yaml";
 import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/state/credentials.ts";
 import { persistentStateFolder, nameFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state/state-folder.ts";
-import { ItemSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { JobSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../runtime/index.ts";
 import { storePathOf } from "../../../sidecar/sessions/relief/store-path.ts";
 import { WriteAheadLog } from "../../../sidecar/work/log/write-ahead-log.ts";
@@ -79,7 +79,7 @@ async function brokenFolder(): Promise<FolderContent> {
     };
   };
   const dropping = unused("dropping", (it) => {
-    it.spec.deadLetter = { maxItems: 1 };
+    it.spec.deadLetter = { maxJobs: 1 };
   });
   const mistyped = unused("mistyped", (it) => {
     it.spec.selector.matchLabels.app = "web";
@@ -212,61 +212,61 @@ function post(path: string, body: object) {
   return socketCall(socketPath, { method: "POST", path, headers, body: JSON.stringify(body) });
 }
 
-/** A worker gives every item back until the queue reports that, which takes a minute. */
+/** A worker gives every job back until the queue reports that, which takes a minute. */
 async function lackKind(): Promise<void> {
   const { socketPath } = up.program("web-0").sidecar;
   const path = "/v1/demands/unknown-kind";
   while (!(await socketCall(socketPath, { path })).text.includes("unknownKinds")) {
     const pulled = await post("/v1/capabilities/unknown-kind/pull", { wait: "2s" });
-    const [item] = (JSON.parse(pulled.text) as { items: { lease: string }[] }).items;
-    if (item === undefined) await post(`${path}/items`, {});
-    else await post(`/v1/leases/${item.lease}/release`, { unknownKind: true });
+    const [job] = (JSON.parse(pulled.text) as { jobs: { lease: string }[] }).jobs;
+    if (job === undefined) await post(`${path}/jobs`, {});
+    else await post(`/v1/leases/${job.lease}/release`, { unknownKind: true });
   }
 }
 
 /** A worker may serve only one of two queues. It empties that, and pulls until `up` ends. */
 async function starve(): Promise<void> {
-  for (const queue of ["a", "b"]) await post(`/v1/demands/stalled-delivery-${queue}/items`, {});
+  for (const queue of ["a", "b"]) await post(`/v1/demands/stalled-delivery-${queue}/jobs`, {});
   for (;;) {
     const pulled = await post("/v1/capabilities/narrow/pull", { wait: "30s" });
-    const { items } = JSON.parse(pulled.text) as { items: { lease: string }[] };
-    for (const { lease } of items) await post(`/v1/leases/${lease}/complete`, {});
+    const { jobs } = JSON.parse(pulled.text) as { jobs: { lease: string }[] };
+    for (const { lease } of jobs) await post(`/v1/leases/${lease}/complete`, {});
   }
 }
 
-/** A worker answers with a wrong type, and gives up more items than are kept. */
+/** A worker answers with a wrong type, and gives up more jobs than are kept. */
 async function mistype(): Promise<void> {
-  for (let item = 0; item < 2; item++) {
-    await post("/v1/demands/dropping/items", {});
+  for (let job = 0; job < 2; job++) {
+    await post("/v1/demands/dropping/jobs", {});
     const pulled = await post("/v1/capabilities/mistyped/pull", { wait: "10s" });
-    const { items } = JSON.parse(pulled.text) as { items: { lease: string }[] };
-    const lease = `/v1/leases/${items[0]?.lease}`;
+    const { jobs } = JSON.parse(pulled.text) as { jobs: { lease: string }[] };
+    const lease = `/v1/leases/${jobs[0]?.lease}`;
     await post(`${lease}/complete`, { image: 5 });
     await post(`${lease}/reject`, {});
   }
 }
 
-/** A Demand's manifest is deleted while an item waits. */
+/** A Demand's manifest is deleted while a job waits. */
 async function vanish(): Promise<void> {
   const { socketPath } = up.program("web-0").sidecar;
   const path = "/v1/demands/vanished";
   const headers = { "content-type": "application/x-protobuf", "spillway-delay": "1h" };
-  await socketCall(socketPath, { method: "POST", path: `${path}/items`, headers, body: "" });
+  await socketCall(socketPath, { method: "POST", path: `${path}/jobs`, headers, body: "" });
   rmSync(join(places.folder, "vanished.yaml"));
   await eventually(async () =>
     (await socketCall(socketPath, { path })).text.includes("droppedInSeconds"),
   );
 }
 
-/** Adds an item to a queue that no worker serves. */
+/** Adds a job to a queue that no worker serves. */
 async function addTo(program: string, demand: string, more: object = {}): Promise<void> {
   const { socketPath } = up.program(program).sidecar;
   const headers = { "content-type": "application/x-protobuf", ...more };
-  const path = `/v1/demands/${demand}/items`;
+  const path = `/v1/demands/${demand}/jobs`;
   await socketCall(socketPath, { method: "POST", path, headers, body: "" });
 }
 
-/** A sidecar is killed while an item waits in its memory. */
+/** A sidecar is killed while a job waits in its memory. */
 async function forget(): Promise<void> {
   await addTo("forgetful-0", "forgetful");
   const [state = ""] = readdirSync(places.runtimeFolder);
@@ -276,7 +276,7 @@ async function forget(): Promise<void> {
   process.kill(up.sidecarPidOf("forgetful-0"), "SIGKILL");
 }
 
-/** An earlier run has left an item on the disk of a replica that apps.yaml no longer has. */
+/** An earlier run has left a job on the disk of a replica that apps.yaml no longer has. */
 async function strand(): Promise<void> {
   const home = join(dirname(places.folder), "state-home");
   vi.stubEnv("XDG_STATE_HOME", home);
@@ -286,8 +286,8 @@ async function strand(): Promise<void> {
   );
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const log = new WriteAheadLog(folder, silentLogger);
-  const bytes = toBinary(ItemSchema, create(ItemSchema, { state: "ready" }));
-  await log.write("stranded/0", { items: [{ key: "1", bytes }], isSnapshot: true }, Date.now());
+  const bytes = toBinary(JobSchema, create(JobSchema, { state: "ready" }));
+  await log.write("stranded/0", { jobs: [{ key: "1", bytes }], isSnapshot: true }, Date.now());
   await log.close();
 }
 

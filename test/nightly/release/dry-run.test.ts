@@ -114,7 +114,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     for (const step of steps) await runIn(user, step);
     const { rows } = await server.poolOf().query(
       `select left(convert_from(request, 'UTF8')::json ->> 'to', 3) as name
-        from spillway.items where state = 'ready' order by name`,
+        from spillway.jobs where state = 'ready' order by name`,
     );
     expect(rows.map(({ name }) => name)).toEqual(["cle", "fay"]);
   });

@@ -1,4 +1,4 @@
-/** Real Python web servers, each with two processes, add items through a real sidecar. */
+/** Real Python web servers, each with two processes, add jobs through a real sidecar. */
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -35,7 +35,7 @@ beforeAll(async () => {
   venv = join(await install(source, pipInstall), ".venv");
 }, 900_000);
 
-test.each(Object.entries(servers))("%s adds items from every process", async (_name, command) => {
+test.each(Object.entries(servers))("%s adds jobs from every process", async (_name, command) => {
   const [folder, port] = [temporaryFolder(), await reservePort()];
   cpSync(join(repository, source), folder, { recursive: true });
   const env = { VENV: venv, PYTHONPATH: join(repository, "clients/python/src") };

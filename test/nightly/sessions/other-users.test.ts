@@ -53,7 +53,7 @@ test("a node's folder and sockets are closed to its group, even in an open folde
 });
 
 skipUnless(isRoot(), "needs root: it acts as another user")("another user", () => {
-  test("gets no items by listening on the port of a program", async () => {
+  test("gets no jobs by listening on the port of a program", async () => {
     const [nodes, port] = [await withSidecar(), await reservePort()];
     const spec = {
       contract: { json: "pay" },

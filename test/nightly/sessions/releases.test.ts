@@ -55,7 +55,7 @@ test("a named project keeps its queues and sessions from one release to the next
   // The link moves while the old release runs. Commands find it, and a second run is refused.
   release("v2");
   const headers = { "content-type": "application/json" };
-  const path = "/v1/demands/thumbnails/items";
+  const path = "/v1/demands/thumbnails/jobs";
   const { ticket } = JSON.parse(
     (await first.call({ method: "POST", path, headers, body: "{}" })).text,
   );
@@ -64,6 +64,6 @@ test("a named project keeps its queues and sessions from one release to the next
   expect(await first.running.end("SIGINT"), first.running.output()).toBe(0);
 
   const second = await start();
-  expect(JSON.parse((await second.call({ path: `/v1/items/${ticket}` })).text).state).toBe("ready");
+  expect(JSON.parse((await second.call({ path: `/v1/jobs/${ticket}` })).text).state).toBe("ready");
   expect((await second.call({ path: session })).text).toBe("signed in");
 });

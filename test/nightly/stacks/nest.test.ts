@@ -50,10 +50,10 @@ test("the test mode", async () => {
   jest.useFakeTimers();
   new Capability("mails", (to: string) => ({ sent: [to] }));
   const mails = new Demand<string>("mails");
-  const item = await mails.add("ann", { delayMs: 1_000 });
+  const job = await mails.add("ann", { delayMs: 1_000 });
   await spillway.runDue();
   await spillway.advance(1_000);
-  expect(await item.result()).toStrictEqual({ sent: ["ann"] });
+  expect(await job.result()).toStrictEqual({ sent: ["ann"] });
   const sessions = new SessionCacheManager({ table: "/logins", create: true });
   await sessions.set("ann", new TextEncoder().encode("signed in"));
   expect(String(await sessions.get("ann"))).toBe("signed in");

@@ -111,7 +111,7 @@ async function restartSidecar(running: StreamsFolder, nodeId: string): Promise<v
 }
 
 /**
- * Waits until each pair is redundant, and new items of each Demand and producer have been done.
+ * Waits until each pair is redundant, and new jobs of each Demand and producer have been done.
  */
 async function awaitHealth(running: StreamsFolder, demands: readonly DemandName[]): Promise<void> {
   const sockets = running.producerSockets();
@@ -133,5 +133,5 @@ async function awaitHealth(running: StreamsFolder, demands: readonly DemandName[
     );
     return new Set(sources).size === sockets.length * demands.length;
   };
-  await eventually(hasProgress, { what: "outcomes of new items", intervalMs: 500 });
+  await eventually(hasProgress, { what: "outcomes of new jobs", intervalMs: 500 });
 }

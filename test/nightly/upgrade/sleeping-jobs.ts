@@ -5,7 +5,7 @@
  */
 import { eventually } from "../../support/eventually.ts";
 import { socketCall } from "../../support/socket-client.ts";
-import { endOfItem, get, type StreamsFolder } from "../../torture/streams-folder.ts";
+import { endOfJob, get, type StreamsFolder } from "../../torture/streams-folder.ts";
 
 interface Sleeper {
   readonly payload: string;
@@ -18,12 +18,12 @@ export async function addSleeper(running: StreamsFolder, demand: string): Promis
   const payload = `${demand}/sleeper`;
   const { text } = await socketCall(socketPath, {
     method: "POST",
-    path: `/v1/demands/${demand}/items`,
+    path: `/v1/demands/${demand}/jobs`,
     headers: { "content-type": "application/json" },
     body: JSON.stringify(payload),
   });
   const { ticket } = JSON.parse(text);
-  const isAsleep = async () => (await get(socketPath, `/v1/items/${ticket}`)).state === "delayed";
+  const isAsleep = async () => (await get(socketPath, `/v1/jobs/${ticket}`)).state === "delayed";
   await eventually(isAsleep, { what: `the sleep of ${payload}`, intervalMs: 100 });
   return { payload, ticket };
 }
@@ -36,6 +36,6 @@ export async function checkSleeper(running: StreamsFolder, sleeper: Sleeper): Pr
     .entries()
     .flatMap((it) => (it.type === "stepped" && it.ticket === ticket ? it.result : []));
   if (results.length !== 1) return [`${payload} ran its step ${results.length} times`];
-  const end = endOfItem(await get(socketPath, `/v1/items/${ticket}`));
+  const end = endOfJob(await get(socketPath, `/v1/jobs/${ticket}`));
   return end === results[0] ? [] : [`${payload} ended with ${end}`];
 }

@@ -19,7 +19,7 @@ beforeAll(() => void buildRevision(baseRevision, base));
 afterAll(() => rmSync(base, { recursive: true }));
 
 describe("an upgrade and a rollback under load", () => {
-  test("lose and double no item, and repeat no step of a sleeping job", async () => {
+  test("lose and double no job, and repeat no step of a sleeping job", async () => {
     const demands = ["disk", "replicated", "dedicated", "postgres"] as const;
     expect(await rollQueues([base, head, base], { demands })).toEqual([]);
   });

@@ -39,10 +39,10 @@ const program = `
   if (role === "producer") {
     const demand = new Demand({ json: "double" });
     let sum = 0;
-    demand.handler((item, outcome) => console.log("sum", (sum += item), outcome.kind));
+    demand.handler((job, outcome) => console.log("sum", (sum += job), outcome.kind));
     demand.announce();
-    for (let item = 1; item <= 111; item += 1) demand.addWorkItem(item);
-  } else new Capability({ json: role === "worker" ? "double" : "other" }, async (item) => 2 * item);
+    for (let job = 1; job <= 111; job += 1) demand.addWorkItem(job);
+  } else new Capability({ json: role === "worker" ? "double" : "other" }, async (job) => 2 * job);
 `;
 
 skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes network namespaces")(
@@ -56,7 +56,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       writeFileSync(join(folder, "program.js"), program);
     });
 
-    test("a worker gets all items of a producer that it knows only by gossip", async () => {
+    test("a worker gets all jobs of a producer that it knows only by gossip", async () => {
       const [a = "", b = "", c = ""] = makeHosts(3);
       const producer = start(a, "program.js", "producer", "my-service", "7001", "10.78.0.2:7700");
       start(c, "program.js", "worker", "my-service", "7003", "10.78.0.2:7700");

@@ -9,7 +9,7 @@ import { open } from "../../support/socket-client.ts";
 import { GrpcCall, grpcClient, produce } from "../../support/grpc-client.ts";
 import { adds } from "../../support/stream-rig.ts";
 
-const path = "/v1/demands/mails/items";
+const path = "/v1/demands/mails/jobs";
 
 skipUnless(hasPostgres(), needsPostgres)("the limit of watches", () => {
   test("counts no request that has timed out or closed, and no stream that has ended", async () => {
@@ -27,7 +27,7 @@ skipUnless(hasPostgres(), needsPostgres)("the limit of watches", () => {
 
     const headers = { "content-type": "application/json", prefer: "wait=300" };
     const waiting = open(nodes.socketOf("web"), { method: "POST", path, headers, body: "{}" });
-    await eventually(async () => (await nodes.call("web", `GET ${path}`)).items?.length === 1);
+    await eventually(async () => (await nodes.call("web", `GET ${path}`)).jobs?.length === 1);
     waiting.abort();
     await expect(waiting.response).rejects.toThrow();
     await addAndWait();

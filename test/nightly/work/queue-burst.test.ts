@@ -48,7 +48,7 @@ async function startQueue() {
 }
 
 skipUnless(isRoot(), "it needs root for cgroups")("at a tenth of a core", () => {
-  test("a burst of 1,500 adds in flight causes no failover, and each item runs once", {
+  test("a burst of 1,500 adds in flight causes no failover, and each job runs once", {
     timeout: 300_000,
   }, async () => {
     const { pids, atPod, replication } = await startQueue();

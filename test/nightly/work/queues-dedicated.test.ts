@@ -39,7 +39,7 @@ test("acknowledged adds outlive a SIGKILL of both dedicated nodes, and a restart
   onTestFinished(() => first.remove());
   let call = clientOf(first);
   const add = async (key: number): Promise<string | undefined> =>
-    (await call(`${demandPath}/items`, {}, { "idempotency-key": `key-${String(key)}` })).ticket;
+    (await call(`${demandPath}/jobs`, {}, { "idempotency-key": `key-${String(key)}` })).ticket;
   const addAll = (count: number) => Promise.all(Array.from({ length: count }, (_, it) => add(it)));
   const holds = (ready: number) =>
     eventually(async () => {
@@ -62,6 +62,6 @@ test("acknowledged adds outlive a SIGKILL of both dedicated nodes, and a restart
   call = clientOf(second);
   await holds(30);
   expect(await addAll(20)).toEqual(tickets);
-  expect(await call(`/v1/items/${String(tickets[0])}`)).toMatchObject({ state: "ready" });
+  expect(await call(`/v1/jobs/${String(tickets[0])}`)).toMatchObject({ state: "ready" });
   expect(first.output() + second.output()).not.toMatch(/\blost\b/);
 }, 180_000);

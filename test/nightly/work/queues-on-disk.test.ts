@@ -31,23 +31,23 @@ function socketOf(running: RunningFolder): string {
 
 function addTen(socketPath: string): Promise<string[]> {
   const headers = { "content-type": "application/json" };
-  const added = { path: "/v1/demands/thumbnails/items", method: "POST", headers, body: "{}" };
+  const added = { path: "/v1/demands/thumbnails/jobs", method: "POST", headers, body: "{}" };
   const add = async () => JSON.parse((await socketCall(socketPath, added)).text).ticket;
   return Promise.all(Array.from({ length: 10 }, add));
 }
 
-/** How many items of these tickets are in which state. */
+/** How many jobs of these tickets are in which state. */
 async function statesOf(socketPath: string, tickets: readonly string[]): Promise<Json> {
   const states: Record<string, number> = {};
   for (const ticket of tickets) {
-    const { text } = await socketCall(socketPath, { path: `/v1/items/${ticket}` });
+    const { text } = await socketCall(socketPath, { path: `/v1/jobs/${ticket}` });
     const { state, code }: Json = JSON.parse(text);
     states[state ?? code] = (states[state ?? code] ?? 0) + 1;
   }
   return states;
 }
 
-test("Disk items survive a killed sidecar and a restart of up", async () => {
+test("Disk jobs survive a killed sidecar and a restart of up", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
   const [webPort, workerPort] = [await reservePort(), await reservePort()];
@@ -70,11 +70,11 @@ test("Disk items survive a killed sidecar and a restart of up", async () => {
       expect(await statesOf(socketPath, tickets)).toEqual({ ready: 10 });
       return true;
     },
-    { intervalMs: 300, what: "the items after the sidecar's restart" },
+    { intervalMs: 300, what: "the jobs after the sidecar's restart" },
   );
 
   expect(await first.end("SIGINT"), first.output()).toBe(0);
-  expect(first.output()).not.toContain("items=10");
+  expect(first.output()).not.toContain("jobs=10");
   writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web, app("worker", workerPort)] }));
   const second = await startFolder(folder, webPort);
   onTestFinished(() => second.remove());
@@ -88,7 +88,7 @@ test("Disk items survive a killed sidecar and a restart of up", async () => {
   );
 });
 
-test("an item that still runs at Ctrl-C loses no attempt", async () => {
+test("a job that still runs at Ctrl-C loses no attempt", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
   const [webPort, workerPort] = [await reservePort(), await reservePort()];
@@ -116,7 +116,7 @@ test("an item that still runs at Ctrl-C loses no attempt", async () => {
   expect(await statesOf(socketOf(second), tickets)).toEqual({ ready: 10 });
 });
 
-test("Disk items of a removed replica are unavailable, and status names their queue", async () => {
+test("Disk jobs of a removed replica are unavailable, and status names their queue", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
   const port = await reservePort();
@@ -138,14 +138,14 @@ test("Disk items of a removed replica are unavailable, and status names their qu
 
   const without = await startAs("shop");
   expect(without.stranded).toEqual([expect.stringMatching(/thumbnails at web-0.*\(10\)/)]);
-  const { text } = await socketCall(without.socketPath, { path: `/v1/items/${tickets[0]}` });
+  const { text } = await socketCall(without.socketPath, { path: `/v1/jobs/${tickets[0]}` });
   expect(JSON.parse(text)).toMatchObject({
     code: "QUEUE_AWAY",
     detail: expect.stringContaining("web-0"),
   });
-  const list = await socketCall(without.socketPath, { path: "/v1/demands/thumbnails/items" });
+  const list = await socketCall(without.socketPath, { path: "/v1/demands/thumbnails/jobs" });
   expect(JSON.parse(list.text)).toEqual({
-    items: [],
+    jobs: [],
     pod: expect.stringContaining("shop-0"),
   });
   await without.running.end("SIGINT");
@@ -155,7 +155,7 @@ test("Disk items of a removed replica are unavailable, and status names their qu
   expect(await statesOf(back.socketPath, tickets)).toEqual({ ready: 10 });
 });
 
-test("items from before a project was named are unavailable, and up explains the recovery", async () => {
+test("jobs from before a project was named are unavailable, and up explains the recovery", async () => {
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -190,7 +190,7 @@ test("items from before a project was named are unavailable, and up explains the
   expect(moved.output()).not.toContain(earlier);
 });
 
-test("with Memory, Ctrl-C reports how many items are lost and how to keep them", async () => {
+test("with Memory, Ctrl-C reports how many jobs are lost and how to keep them", async () => {
   const port = await reservePort();
   const files = { "program.mjs": program };
   const demand = demandManifest((it) => (it.spec.queue = { durability: "Memory" }));
@@ -199,5 +199,5 @@ test("with Memory, Ctrl-C reports how many items are lost and how to keep them",
   onTestFinished(() => running.remove());
   await addTen(socketOf(running));
   await running.end("SIGINT");
-  expect(running.output()).toMatch(/spec\.queue\.durability.*items=10/);
+  expect(running.output()).toMatch(/spec\.queue\.durability.*jobs=10/);
 });

@@ -76,11 +76,11 @@ async function rig() {
   const worker = await startSidecar({ kind: "Capability", names: ["work"], staticPeers: [peer] });
   return {
     call,
-    /** Adds items until one is refused, or `count` are there. @returns their tickets. */
+    /** Adds jobs until one is refused, or `count` are there. @returns their tickets. */
     fill: async (demand: string, request: Uint8Array, count = 1_000) => {
       const tickets: string[] = [];
       while (tickets.length < count) {
-        const { status, text } = await call("POST", `/v1/demands/${demand}/items`, request);
+        const { status, text } = await call("POST", `/v1/demands/${demand}/jobs`, request);
         const answer = JSON.parse(text) as { ticket: string; code: string };
         if (status === 202) tickets.push(answer.ticket);
         else if (answer.code === "QUEUE_FULL") break;
@@ -109,14 +109,14 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
       const tickets: string[] = [];
       for (const demand of demands) tickets.push(...(await fill(demand, request)));
       // The last one stays, at the end of the heap.
-      for (const ticket of tickets.slice(0, -1)) await call("DELETE", `/v1/items/${ticket}`);
+      for (const ticket of tickets.slice(0, -1)) await call("DELETE", `/v1/jobs/${ticket}`);
       let added = 0;
       await eventually(
         async () => (added += (await fill("first", payload(2 * mib), 1)).length) > 20,
       );
     });
 
-    test("and accepts new items when a worker rejects many large ones", async () => {
+    test("and accepts new jobs when a worker rejects many large ones", async () => {
       const { fill, settle } = await rig();
       for (let deadMib = 0; deadMib < 240; ) {
         const { length } = await fill("first", payload(2 * mib), 20);
@@ -130,7 +130,7 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
       for (const demand of demands) await fill(demand, payload(1), 16);
       await settle(16 * demands.length, "complete", payload(4 * mib));
       const [ticket = ""] = await fill("first", payload(1), 1);
-      expect(await call("GET", `/v1/items/${ticket}`)).toMatchObject({ status: 200 });
+      expect(await call("GET", `/v1/jobs/${ticket}`)).toMatchObject({ status: 200 });
     });
   },
 );

@@ -1,4 +1,4 @@
-/** The console and `spillway items` on real pods, with the rights of three users. */
+/** The console and `spillway jobs` on real pods, with the rights of three users. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -116,33 +116,33 @@ async function expectLive(client: ConsoleClient): Promise<void> {
   });
 }
 
-async function expectItems(client: ConsoleClient, expected: readonly string[]): Promise<void> {
-  const { items, silent } = await client.read("items", {});
+async function expectJobs(client: ConsoleClient, expected: readonly string[]): Promise<void> {
+  const { jobs, silent } = await client.read("jobs", {});
   expect(silent).toEqual([]);
-  expect(items.map(({ ticket }) => ticket).toSorted()).toEqual(expected.toSorted());
+  expect(jobs.map(({ ticket }) => ticket).toSorted()).toEqual(expected.toSorted());
 }
 
-test("with pods/exec, a user sees the items of all pods, and the audit log shows one exec for each", async () => {
+test("with pods/exec, a user sees the jobs of all pods, and the audit log shows one exec for each", async () => {
   const client = await consoleOf(as("reader"));
-  await soon(() => expectItems(client, tickets));
-  await expectItems(client, tickets);
+  await soon(() => expectJobs(client, tickets));
+  await expectJobs(client, tickets);
   expect(await client.read("payloads", { ticket: tickets[0] ?? "" })).toHaveProperty("request");
   await soon(async () => expect(auditedExecs("reader").toSorted()).toEqual(pods.toSorted()));
-  const { code, stdout } = runCli(["items", ...as("reader"), "--json"]);
-  expect([code, JSON.parse(stdout).items.length]).toEqual([0, 3]);
+  const { code, stdout } = runCli(["jobs", ...as("reader"), "--json"]);
+  expect([code, JSON.parse(stdout).jobs.length]).toEqual([0, 3]);
 });
 
-test("with port forwards only, a user sees live numbers and a note that items need pods/exec", async () => {
+test("with port forwards only, a user sees live numbers and a note that jobs need pods/exec", async () => {
   const client = await consoleOf(as("forwarder"));
   await soon(() => expectLive(client));
   const { queues } = await client.read("demand", { name: "asks" });
   expect(queues.map(({ waiting }) => waiting)).toEqual([2, 1]);
-  await expect(client.read("items", {})).rejects.toThrow(/"forbidden".*may not get pods\/exec/);
-  expect(await client.read("item", { ticket: tickets[0] ?? "" })).toMatchObject({
+  await expect(client.read("jobs", {})).rejects.toThrow(/"forbidden".*may not get pods\/exec/);
+  expect(await client.read("job", { ticket: tickets[0] ?? "" })).toMatchObject({
     state: "ready",
     withheld: expect.stringContaining("pods/exec"),
   });
-  expect(runCli(["items", ...as("forwarder")])).toMatchObject({
+  expect(runCli(["jobs", ...as("forwarder")])).toMatchObject({
     code: 2,
     stderr: expect.stringContaining("may not get pods/exec"),
   });
@@ -157,7 +157,7 @@ test("with list only, a user sees the operator's numbers and the missing permiss
     expect(problems).toContainEqual({ code: "NOT_LIVE", text });
   });
   expect(await client.read("demand", { name: "asks" })).toMatchObject({ demand: { waiting: 3 } });
-  await expect(client.read("items", {})).rejects.toThrow(/"forbidden".*pods\/portforward/);
+  await expect(client.read("jobs", {})).rejects.toThrow(/"forbidden".*pods\/portforward/);
 });
 
 test("a lost connection to the API server is `unreachable`, and the console recovers", async () => {
@@ -174,12 +174,12 @@ test("a lost connection to the API server is `unreachable`, and the console reco
   );
   proxy.thaw();
   await soon(() => expectLive(client));
-  await expectItems(client, tickets);
+  await expectJobs(client, tickets);
 });
 
 test("a frozen pod is named with unknown numbers, and after its restart a new token is fetched", async () => {
   const client = await consoleOf(as("reader"));
-  await soon(() => expectItems(client, tickets));
+  await soon(() => expectJobs(client, tickets));
   const frozen = { namespace, name: pods[1] ?? "" };
   signalSidecar(frozen, "SIGSTOP");
   try {
@@ -193,5 +193,5 @@ test("a frozen pod is named with unknown numbers, and after its restart a new to
   } finally {
     signalSidecar(frozen, "SIGKILL");
   }
-  await soon(async () => expect((await client.read("items", {})).silent).toEqual([]));
+  await soon(async () => expect((await client.read("jobs", {})).silent).toEqual([]));
 });

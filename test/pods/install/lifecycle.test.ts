@@ -33,7 +33,7 @@ function linesOf(text: string): readonly ProviderLine[] {
   return lines.map((it) => JSON.parse(it) as ProviderLine);
 }
 
-/** Waits until `asks-0` has a provider that would take an item. */
+/** Waits until `asks-0` has a provider that would take a job. */
 async function provided(): Promise<void> {
   await eventually(
     () => {
@@ -157,9 +157,9 @@ test("a killed sidecar restarts with a newer incarnation and the same socket and
   expect(spillway(["send", "-n", namespace, "asks", "{}", "--wait"])).toContain("done");
 });
 
-/** What the application of `asks-0` is told of an item. */
+/** What the application of `asks-0` is told of a job. */
 function answerAbout(ticket: string): unknown {
-  const code = `import("/programs/call.ts").then(({ call }) => call({ path: "/v1/items/${ticket}" }))
+  const code = `import("/programs/call.ts").then(({ call }) => call({ path: "/v1/jobs/${ticket}" }))
     .then(({ body }) => console.log(JSON.stringify(body)))`;
   return JSON.parse(runInside(asks, "app-0", code));
 }

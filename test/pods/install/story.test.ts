@@ -155,7 +155,7 @@ test("spillway status, kubectl describe and spillway explain report a healthy ex
   );
 });
 
-test("an item waits without workers, explain reports why, and it finishes when they return", async () => {
+test("a job waits without workers, explain reports why, and it finishes when they return", async () => {
   kubectl(["-n", namespace, "scale", "deployment/worker", "--replicas=0"]);
   await eventually(
     () => {

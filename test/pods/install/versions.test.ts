@@ -20,7 +20,7 @@ vi.setConfig({ testTimeout: 600_000, hookTimeout: 900_000 });
 
 const before = "before";
 const namespace = "versions";
-const items = 100;
+const jobs = 100;
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const producers = new Producers(namespace);
 
@@ -38,15 +38,15 @@ function install(tag: string): void {
   installChart(tags, tag === before ? context : top);
 }
 
-/** Replaces the producer while items wait. */
+/** Replaces the producer while jobs wait. */
 async function replaceProducer(): Promise<void> {
   const old = producers.pod();
-  const tickets = await producers.add(old, items);
-  expect(tickets).toHaveLength(items);
+  const tickets = await producers.add(old, jobs);
+  expect(tickets).toHaveLength(jobs);
   kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
   rolledOut(namespace, ["asks"]);
   await eventually(() => {
-    expect(producers.look(producers.pod([old]), tickets)).toEqual({ ready: items });
+    expect(producers.look(producers.pod([old]), tickets)).toEqual({ ready: jobs });
     return true;
   }, waiting);
 }
@@ -54,8 +54,8 @@ async function replaceProducer(): Promise<void> {
 /** The producer that is there has its work done by a worker with the sidecar of now. */
 async function expectWork(): Promise<void> {
   apply(namespace, [worker("does", 1)]);
-  const tickets = await producers.add(producers.pod(), items);
-  await eventually(() => producers.look(producers.pod(), tickets)["done"] === items, waiting);
+  const tickets = await producers.add(producers.pod(), jobs);
+  await eventually(() => producers.look(producers.pod(), tickets)["done"] === jobs, waiting);
   kubectl(["-n", namespace, "delete", "pod", "does"]);
 }
 
@@ -75,13 +75,13 @@ afterAll(() => {
   installChart();
 });
 
-test("after an upgrade both versions work together, and a new pod takes over the items", async () => {
+test("after an upgrade both versions work together, and a new pod takes over the jobs", async () => {
   install(version);
   await expectWork();
   await replaceProducer();
 });
 
-test("after a rollback both versions work together, and an old pod takes over the items", async () => {
+test("after a rollback both versions work together, and an old pod takes over the jobs", async () => {
   install(before);
   await expectWork();
   await replaceProducer();

@@ -20,7 +20,7 @@ const namespace = "scaled";
 const maxProviders = 4;
 /**
  * Uploads at once that justify all replicas, and those of a quiet time. Some uploads are always on
- * their way to or from the queue, so the high load is far above the items that the replicas need.
+ * their way to or from the queue, so the high load is far above the jobs that the replicas need.
  */
 const load = { high: 24, low: 1 } as const;
 const stepMs = 90_000;
@@ -36,7 +36,7 @@ beforeAll(async () => {
     targetRef: { kind: "Deployment", name: "worker" },
     minReplicas: 0,
     maxReplicas: 20,
-    itemsPerReplica: 1,
+    jobsPerReplica: 1,
     idleAfter: "5s",
     stabilization: "2s",
   };
@@ -107,7 +107,7 @@ test("workers scale down each time the load drops, and work continues", {
   }
 });
 
-test("workers scale back to zero at the end, and no item has failed", {
+test("workers scale back to zero at the end, and no job has failed", {
   timeout: 2 * stepMs,
 }, async () => {
   const counts = await uploads.stop();

@@ -1,6 +1,6 @@
 /**
  * The CA is replaced by the commands of docs/operations/upgrade.md, while programs write sessions
- * and add items. One namespace has its sessions and its dedicated queue in memory, and the other on
+ * and add jobs. One namespace has its sessions and its dedicated queue in memory, and the other on
  * disks. The tests are one story.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -100,7 +100,7 @@ beforeAll(async () => {
     const tier = tierIn(namespace);
     if (namespace === inMemory) tier.relay = { replicas: 1 };
     tier.apply({ pods, ...(storage && { aging: { storage } }) });
-    // The items on the disks get their worker only at the end.
+    // The jobs on the disks get their worker only at the end.
     const run = namespace === inMemory ? ["steady-producer.ts"] : ["facts.ts", "stay"];
     apply(namespace, [deployment("asks", { run, labels: { tier: "all" } })]);
   }
@@ -162,17 +162,17 @@ test("the page's commands end with everything working", { timeout: 600_000 }, as
     const [tier, web] = [tierIn(namespace), webIn(namespace)];
     const found = await tier.statuses(web, { verb: "read", ...sessions });
     expect(found).toEqual(namespace === onDisks ? { 200: 50 } : { 404: 50 });
-    const finish = `kubectl exec -n ${namespace} ${web} -c app-0 -- node /programs/items.ts finish 3`;
+    const finish = `kubectl exec -n ${namespace} ${web} -c app-0 -- node /programs/jobs.ts finish 3`;
     const isDone = async () => JSON.parse(await shell(finish)).done === 3;
-    await eventually(isDone, { ...waiting, what: `new items in ${namespace}` });
+    await eventually(isDone, { ...waiting, what: `new jobs in ${namespace}` });
     const strategies = "jsonpath={.items[*].spec.updateStrategy.type}";
     expect(kubectl(["get", "sts", "-n", namespace, "-o", strategies])).not.toContain("OnDelete");
   }
 });
 
-test("items on disks are done, and the loss of the queue in memory is reported", async () => {
+test("jobs on disks are done, and the loss of the queue in memory is reported", async () => {
   const look = () => new Producers(onDisks).look(webIn(onDisks), ticketsOnDisks);
-  await eventually(() => look()["done"] === 20, { ...waiting, what: "the items of before" });
+  await eventually(() => look()["done"] === 20, { ...waiting, what: "the jobs of before" });
   expect((await statusOf(onDisks, "demand/asks")).term?.queueId).toBe(queueIdOnDisks);
   expect((await statusOf(inMemory, "demand/asks")).losses).toHaveLength(1);
 });

@@ -10,10 +10,10 @@ import { apply, applyPrograms, podTemplate } from "../program-pods.ts";
 import { applyRoute, ends, send } from "../route.ts";
 
 const waiting = { timeoutMs: 240_000, intervalMs: 1_000 };
-const items = 1_000;
+const jobs = 1_000;
 
 function cronJob(): object {
-  const run = ["items.ts", "add", String(items)];
+  const run = ["jobs.ts", "add", String(jobs)];
   const template = podTemplate({ run, labels: ends.asks, restartPolicy: "Never" });
   const jobTemplate = { spec: { backoffLimit: 0, template } };
   const spec = { schedule: "* * * * *", concurrencyPolicy: "Forbid", jobTemplate };
@@ -71,14 +71,14 @@ describe.each([
 
   afterAll(() => void kubectl(["delete", "namespace", namespace, "--wait=false"]));
 
-  test("a CronJob adds 1,000 items and completes, and its pod never hosts the queue", async () => {
+  test("a CronJob adds 1,000 jobs and completes, and its pod never hosts the queue", async () => {
     apply(namespace, [cronJob()]);
     const firstJob = async () => (await run("get", "jobs", "-o", "name")).split("\n")[0] || false;
     const job = await eventually(firstJob, { ...waiting, what: "a Job" });
     await run("patch", "cronjob", "nightly", "-p", '{"spec":{"suspend":true}}');
     await run("wait", job, "--for=condition=Complete", "--timeout=200s");
     tickets.push(...(await run("logs", job, "-c", "app-0")).trim().split("\n"));
-    expect(new Set(tickets).size).toBe(items);
+    expect(new Set(tickets).size).toBe(jobs);
     await run("delete", "cronjob", "nightly", "--cascade=foreground");
     expect(await readStatus()).toMatchObject({ term });
     // The command needs no producer.
@@ -107,7 +107,7 @@ describe.each([
     );
   });
 
-  test("a rollout leaves them on two nodes, and the loss of one loses no item", async () => {
+  test("a rollout leaves them on two nodes, and the loss of one loses no job", async () => {
     const names = "jsonpath={.items[*].spec.nodeName}";
     const nodes = await run("get", "pods", "-l", "spillway.dev/queue=asks", "-o", names);
     const rig = openedRig();
@@ -135,13 +135,13 @@ describe.each([
     });
   }
 
-  test("all items are done, and the Demand is healthy without any producer", async () => {
+  test("all jobs are done, and the Demand is healthy without any producer", async () => {
     apply(namespace, [worker("does", 0)]);
     const allDone = () => {
       expect(producers.look(producers.pod(), tickets)).toEqual({ done: tickets.length });
       return true;
     };
-    await eventually(allDone, { ...waiting, intervalMs: 5_000, what: "the work on all items" });
+    await eventually(allDone, { ...waiting, intervalMs: 5_000, what: "the work on all jobs" });
     await run("delete", "deployment", "asks", "--cascade=foreground");
     const healthy = { Ready: "True", Redundant: "True", Degraded: "False" };
     await eventually(() => expectConditions(healthy).then(() => true), waiting);

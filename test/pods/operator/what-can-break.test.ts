@@ -9,7 +9,7 @@ import { eventually } from "../../support/eventually.ts";
 import { tierManifest } from "../../support/manifests.ts";
 import { type Reproducer, type Situation, situations } from "../../support/situations/index.ts";
 import {
-  addedItems,
+  addedJobs,
   brokenNamespace as namespace,
   cutOffDemand,
   firstObjects,
@@ -102,22 +102,22 @@ async function storeOutgrown(): Promise<void> {
   }
 }
 
-/** The application of `asks` adds items to its queues. */
-function addItems(): void {
+/** The application of `asks` adds jobs to its queues. */
+function addJobs(): void {
   const code = `import("/programs/call.ts").then(async ({ call }) => {
-    for (const [demand, count] of Object.entries(${JSON.stringify(addedItems)}))
+    for (const [demand, count] of Object.entries(${JSON.stringify(addedJobs)}))
       for (let added = 0; added < count; added += 1)
-        await call({ method: "POST", path: "/v1/demands/" + demand + "/items", body: {} });
+        await call({ method: "POST", path: "/v1/demands/" + demand + "/jobs", body: {} });
   })`;
   runInside(asks, "app-0", code);
 }
 
 /** The pods have a grace period of 1 s, and 15 MB are enough to be named as the cause. */
-function addHeavyItems(): void {
+function addHeavyJobs(): void {
   const code = `import("/programs/call.ts").then(async ({ call }) => {
     const body = { text: "x".repeat(500_000) };
     for (let added = 0; added < 30; added += 1)
-      await call({ method: "POST", path: "/v1/demands/heavy/items", body });
+      await call({ method: "POST", path: "/v1/demands/heavy/jobs", body });
   })`;
   runInside({ namespace, name: "left" }, "app-0", code);
 }
@@ -142,12 +142,12 @@ beforeAll(async () => {
   await reason("tier/grown", "Ready", "Serving");
   await reason("demand/filling", "Ready", "Serving");
   await reason("demand/heavy", "Redundant", "AsExpected");
-  addHeavyItems();
+  addHeavyJobs();
   await inPhase(walled, "Running");
   unblock = blockPeerPort(walled);
   apply(namespace, secondObjects);
   lookAnew();
-  addItems();
+  addJobs();
 }, 300_000);
 
 afterAll(() => {

@@ -18,7 +18,7 @@ import { type Pod, type ProgramLine, Timeline } from "./timeline.ts";
 import type { Deployment } from "./workloads.ts";
 
 const timelinesFolder = join(top, "tmp/ordinary-day");
-const sampleItems = 500;
+const sampleJobs = 500;
 const keptStates = ["ready", "delayed", "leased", "done"];
 
 /** More fields for the specs of the Demand and the Capability. */
@@ -114,7 +114,7 @@ export class Day {
     const refusal = lines.find((it) => it.startsWith("refused: ")) ?? "";
     const tickets = lines.filter((it) => it !== "" && it !== refusal);
     this.#backlog = this.#backlog.concat(tickets);
-    this.timeline.note("TEST", `added ${tickets.length} items of ${bytes} bytes. ${refusal}`);
+    this.timeline.note("TEST", `added ${tickets.length} jobs of ${bytes} bytes. ${refusal}`);
     return { added: tickets.length, refusal };
   }
 
@@ -133,18 +133,18 @@ export class Day {
     });
   }
 
-  /** The items that workers have finished. */
+  /** The jobs that workers have finished. */
   done(): readonly ProgramLine[] {
     return this.timeline.programLines.filter((it) => it.what === "done" && (it.status ?? 0) < 300);
   }
 
-  /** Waits until a worker finishes another item. */
+  /** Waits until a worker finishes another job. */
   async works(): Promise<void> {
     const fromMs = Date.now();
-    await this.until("a finished item", () => this.done().some(({ atMs }) => atMs > fromMs));
+    await this.until("a finished job", () => this.done().some(({ atMs }) => atMs > fromMs));
   }
 
-  /** Waits until an item is finished, and each producer has another add acknowledged. */
+  /** Waits until a job is finished, and each producer has another add acknowledged. */
   async goesOn(): Promise<void> {
     const fromMs = Date.now();
     await this.works();
@@ -155,15 +155,15 @@ export class Day {
   }
 
   /**
-   * Expects every acknowledged item to be in the queue, or done. It looks up each add of the steady
+   * Expects every acknowledged job to be in the queue, or done. It looks up each add of the steady
    * producers, because those were made during the fault, and a sample of the backlog. The queue's
    * counts cover the rest of the backlog.
    */
   async expectNothingLost(): Promise<void> {
     const steady = [...new Set(this.#steadyAdds().flatMap(({ ticket }) => ticket ?? []))];
-    const step = Math.ceil(this.#backlog.length / sampleItems);
+    const step = Math.ceil(this.#backlog.length / sampleJobs);
     const tickets = [...steady, ...this.#backlog.toReversed().filter((_, at) => at % step === 0)];
-    const { states, counts } = await this.until("the states of the items", async () => {
+    const { states, counts } = await this.until("the states of the jobs", async () => {
       const counts = JSON.parse(await this.backlogProgram("count")) as Record<string, number>;
       // A primary that is restoring its queue has no counts yet.
       if (Object.keys(counts).length === 0) return false;

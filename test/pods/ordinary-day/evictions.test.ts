@@ -71,7 +71,7 @@ function preferring(node: string): object {
   };
 }
 
-test("if the node of both producers dies, the queue goes on with all items", async (context) => {
+test("if the node of both producers dies, the queue goes on with all jobs", async (context) => {
   const [rig, node] = [openedRig(), farNode()];
   moveDnsTo(rig.controlNode);
   const day = new Day(context, "dead-node");

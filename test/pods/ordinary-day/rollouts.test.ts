@@ -26,7 +26,7 @@ test("a rollout of producers and workers at once loses nothing", async (context)
   await day.expectNothingLost();
 });
 
-test("a rollout beside busy neighbours loses none of 9,400 items of 5 KB", {
+test("a rollout beside busy neighbours loses none of 9,400 jobs of 5 KB", {
   timeout: 720_000,
 }, async (context) => {
   const day = new Day(context, "busy");

@@ -7,21 +7,21 @@ import { farNode, installOnControlNode, producers, workers } from "./workloads.t
 
 beforeAll(installOnControlNode);
 
-test.concurrent("the items of a Kubernetes Job are done after its end", async (context) => {
+test.concurrent("the jobs of a Kubernetes Job are done after its end", async (context) => {
   const day = new Day(context, "job");
   await day.deploy(workers(1, 200));
   // The work takes 30 s, so the Kubernetes Job's sidecar cannot finish it within its grace period.
-  const [items, graceSeconds] = [150, 15];
-  const program = { run: ["items.ts", "add", String(items)], labels: ends.asks, node: farNode() };
+  const [jobs, graceSeconds] = [150, 15];
+  const program = { run: ["jobs.ts", "add", String(jobs)], labels: ends.asks, node: farNode() };
   const template = podTemplate({ ...program, graceSeconds, restartPolicy: "Never" });
   const job = { apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" } };
   apply(day.namespace, [{ ...job, spec: { backoffLimit: 0, template } }]);
   await day.kubectl("wait", "job/once", "--for=condition=Complete", "--timeout=90s");
   const tickets = (await day.kubectl("logs", "job/once", "-c", "app-0")).trim().split("\n");
   const unfinished = () => tickets.filter((it) => !day.done().some(({ ticket }) => ticket === it));
-  expect(tickets).toHaveLength(items);
-  expect(unfinished().length, "the items that outlive the Kubernetes Job").toBeGreaterThan(0);
-  await day.until("the work on all items", () => unfinished().length === 0);
+  expect(tickets).toHaveLength(jobs);
+  expect(unfinished().length, "the jobs that outlive the Kubernetes Job").toBeGreaterThan(0);
+  await day.until("the work on all jobs", () => unfinished().length === 0);
 });
 
 test.concurrent("a standby scales to zero while a producer runs", async (context) => {
@@ -35,6 +35,6 @@ test.concurrent("a standby scales to zero while a producer runs", async (context
   await day.kubectl("patch", "capability/does", "--type=merge", "-p", toZero);
   await day.until("the end of the worker", () => day.pods("does").length === 0);
   await day.fill(20);
-  await day.until("a new worker that does the new items", () => day.done().length >= 40);
+  await day.until("a new worker that does the new jobs", () => day.done().length >= 40);
   await day.expectNothingLost();
 });

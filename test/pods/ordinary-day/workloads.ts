@@ -62,14 +62,14 @@ export const spreadOverNodes = {
   ],
 };
 
-/** Each producer adds 6 items a second. Without `placement`, all run on the far node. */
+/** Each producer adds 6 jobs a second. Without `placement`, all run on the far node. */
 export function producers(options: Options): Deployment {
   const node = options.placement === undefined && { node: farNode() };
   const program = { run: ["steady-producer.ts"], cpuRequest: "20m", memoryLimit: "512Mi" };
   return deployment("asks", { ...program, ...node, ...options });
 }
 
-/** By default each worker finishes one item a second, so the backlog stays. */
+/** By default each worker finishes one job a second, so the backlog stays. */
 export function workers(replicas = 1, workMs = 1_000): Deployment {
   const program = { run: ["provider.ts"], env: { WORK_MS: String(workMs) }, cpuRequest: "20m" };
   return deployment("does", { ...program, replicas, node: openedRig().controlNode });

@@ -1,8 +1,8 @@
 /**
- * `add BYTES COUNT` adds items of that size in bulk adds, and prints the ticket of each that was
+ * `add BYTES COUNT` adds jobs of that size in bulk adds, and prints the ticket of each that was
  * acknowledged. It stops early if the queue stays full, and its last line is then the refusal.
- * `count` prints how many items are in each state, as a line of JSON.
- * `delay BYTES COUNT` is like `add`, but the items wait for a day.
+ * `count` prints how many jobs are in each state, as a line of JSON.
+ * `delay BYTES COUNT` is like `add`, but the jobs wait for a day.
  * Each may be followed by the names of Demands. The default is `asks`.
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -15,24 +15,24 @@ interface Entry {
 
 const [verb = "", ...names] = process.argv.slice(2);
 const [bytes = "0", count = "0"] = verb === "count" ? [] : names.splice(0, 2);
-const item = {
+const job = {
   request: { name: "x".repeat(Number(bytes)) },
   ...(verb === "delay" && { options: { delay: "24h" } }),
 };
-const itemsPerCall = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
+const jobsPerCall = Math.min(1_000, Math.ceil(1_000_000 / Number(bytes)));
 /** A sidecar may refuse for a moment, until it has collected its garbage. */
 const maxRefusedCalls = 3;
 
 async function addMany(demand: string, length: number): Promise<readonly Entry[]> {
-  const items = Array.from({ length }, () => item);
-  const path = `/v1/demands/${demand}/items/bulk`;
-  const { status, body } = await call({ method: "POST", path, body: { items } });
-  return status === 200 ? body.items : [{ problem: body }];
+  const jobs = Array.from({ length }, () => job);
+  const path = `/v1/demands/${demand}/jobs/bulk`;
+  const { status, body } = await call({ method: "POST", path, body: { jobs } });
+  return status === 200 ? body.jobs : [{ problem: body }];
 }
 
 async function add(demand: string): Promise<void> {
   for (let left = Number(count), refusedCalls = 0; left > 0; ) {
-    const entries = await addMany(demand, Math.min(left, itemsPerCall));
+    const entries = await addMany(demand, Math.min(left, jobsPerCall));
     const tickets = entries.flatMap(({ ticket }) => ticket ?? []);
     process.stdout.write(tickets.map((it) => `${it}\n`).join(""));
     left -= tickets.length;

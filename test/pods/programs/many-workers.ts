@@ -1,6 +1,6 @@
 /**
  * An application with a worker for each of its arguments, `CAPABILITY=HOW`, and a server on port
- * 8090 that knows no path. HOW is what the worker does with each item: `holds`, `late` (finishes it
+ * 8090 that knows no path. HOW is what the worker does with each job: `holds`, `late` (finishes it
  * after 3 s), `fails`, `rejects`, `does`.
  */
 import { createServer } from "node:http";
@@ -14,13 +14,13 @@ async function work(capability: string, how: string): Promise<void> {
   for (;;) {
     const path = `/v1/capabilities/${capability}/pull`;
     const pulled = await call({ method: "POST", path, body: { wait: "10s" } }).catch(() => {});
-    const [item] = (pulled?.body.items ?? []) as { lease: string }[];
-    if (item === undefined) {
+    const [job] = (pulled?.body.jobs ?? []) as { lease: string }[];
+    if (job === undefined) {
       await delay(100);
       continue;
     }
     const settle = (verb: string, body: object): Promise<unknown> =>
-      call({ method: "POST", path: `/v1/leases/${item.lease}/${verb}`, body }).catch(() => {});
+      call({ method: "POST", path: `/v1/leases/${job.lease}/${verb}`, body }).catch(() => {});
     if (how === "holds") return;
     if (how === "late") await delay(lateMs);
     if (how === "fails") await settle("fail", { error });

@@ -1,11 +1,11 @@
 /**
- * An application that adds items one after another and waits for the outcome of each: `producer.ts
+ * An application that adds jobs one after another and waits for the outcome of each: `producer.ts
  * DEMAND COUNT`. Prints one line of JSON with the time that each took, ms.
  */
 import { call } from "./call.ts";
 
 const [demand = "", count = "0"] = process.argv.slice(2);
-/** Items before the first that counts: links are made, code is compiled. */
+/** Jobs before the first that counts: links are made, code is compiled. */
 const warmUp = 20;
 
 const tookMs: number[] = [];
@@ -13,7 +13,7 @@ for (let index = -warmUp; index < Number(count); index += 1) {
   const startMs = performance.now();
   const { status, body } = await call({
     method: "POST",
-    path: `/v1/demands/${demand}/items`,
+    path: `/v1/demands/${demand}/jobs`,
     headers: { prefer: "wait=30" },
     body: {},
   });

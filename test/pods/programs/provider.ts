@@ -1,5 +1,5 @@
 /**
- * An application that takes items one by one and finishes each after `WORK_MS`. After SIGTERM it
+ * An application that takes jobs one by one and finishes each after `WORK_MS`. After SIGTERM it
  * goes on for `END_MS`, as one that has its own end to make. Lines of JSON tell what it did when.
  */
 import { setTimeout as delay } from "node:timers/promises";
@@ -36,12 +36,12 @@ process.once("SIGTERM", () => {
 while (!isOver) {
   const path = `/v1/capabilities/${capability}/pull`;
   const answer = await call({ method: "POST", path, body: { wait: "10s" } }).catch(() => undefined);
-  const [item] = (answer?.body.items ?? []) as { ticket: string; lease: string }[];
-  if (item === undefined) {
+  const [job] = (answer?.body.jobs ?? []) as { ticket: string; lease: string }[];
+  if (job === undefined) {
     await delay(100);
     continue;
   }
-  const { ticket, lease } = item;
+  const { ticket, lease } = job;
   if (workMs > 0) tell({ what: "taken", ticket });
   const beating = setInterval(() => {
     void call({ method: "POST", path: `/v1/leases/${lease}/heartbeat`, body: {} });

@@ -1,5 +1,5 @@
 /**
- * Adds items until SIGTERM, without waiting for earlier adds. All pods share the machine's clock,
+ * Adds jobs until SIGTERM, without waiting for earlier adds. All pods share the machine's clock,
  * so they send the same idempotency keys at the same time, and again 20 s later. Each add, and each
  * reading of the schedule at the primary, is a line of JSON (test/support/queue-history.ts).
  */
@@ -20,7 +20,7 @@ async function add(prefix: string, slot: number, orderingKey = ""): Promise<void
   const atMs = Date.now();
   const response = await call({
     method: "POST",
-    path: "/v1/demands/asks/items",
+    path: "/v1/demands/asks/jobs",
     headers: { "idempotency-key": key, ...ordering },
     body: { name: `${key} ${orderingKey}` },
   }).catch(() => undefined);

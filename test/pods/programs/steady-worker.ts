@@ -1,11 +1,11 @@
 /**
- * Works on `SLOTS` items at a time. One slot takes 8 s for each, so that every fault meets a lease.
+ * Works on `SLOTS` jobs at a time. One slot takes 8 s for each, so that every fault meets a lease.
  * Each lease is a line of JSON (test/support/queue-history.ts).
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { call } from "./call.ts";
 
-interface Item {
+interface Job {
   readonly ticket: string;
   readonly lease: string;
   readonly request: { readonly name?: string };
@@ -14,7 +14,7 @@ interface Item {
 const heartbeatMs = 250;
 let taken = 0;
 
-async function work({ ticket, lease, request }: Item, slot: number): Promise<void> {
+async function work({ ticket, lease, request }: Job, slot: number): Promise<void> {
   const fromMs = Date.now();
   taken += 1;
   const endMs = fromMs + (slot === 0 ? 8_000 : taken % 10 === 0 ? 1_000 : 50);
@@ -48,8 +48,8 @@ async function pullForEver(slot: number): Promise<never> {
   const pull = { method: "POST", path: "/v1/capabilities/does/pull", body: { wait: "10s" } };
   for (;;) {
     const response = await call(pull).catch(() => undefined);
-    const [item] = (response?.body.items ?? []) as Item[];
-    await (item === undefined ? delay(100) : work(item, slot));
+    const [job] = (response?.body.jobs ?? []) as Job[];
+    await (job === undefined ? delay(100) : work(job, slot));
   }
 }
 

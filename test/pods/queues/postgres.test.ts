@@ -50,7 +50,7 @@ function awaitReady(said: string): Promise<Json> {
 }
 
 async function doneRows(): Promise<number> {
-  const text = "select count(*)::int from spillway.items where state = 'done'";
+  const text = "select count(*)::int from spillway.jobs where state = 'done'";
   return (await server.poolOf().query(text)).rows[0].count;
 }
 
@@ -107,7 +107,7 @@ test("100,000 rows start a worker from zero, and are all done after all pods wer
   expect(await doneRows()).toBeLessThan(rows);
   await eventually(async () => (await doneRows()) === rows, waiting);
   await awaitReady("Ready=True");
-  const counts = () => read<Json>(["-n", namespace, "demand", "mails"]).status.items;
+  const counts = () => read<Json>(["-n", namespace, "demand", "mails"]).status.jobs;
   await eventually(() => expect(counts()).toMatchObject({ ready: 0, dead: 0 }) ?? true, waiting);
 });
 

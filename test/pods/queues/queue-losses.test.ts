@@ -14,7 +14,7 @@ import { applyRoute, demandOf, ends } from "../route.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 
-const items = 200;
+const jobs = 200;
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 
 /** One pod on each node, with a claim. */
@@ -54,7 +54,7 @@ function farNode(): string {
   return nodes.find((it) => it !== openedRig().controlNode) ?? "";
 }
 
-/** Adds items to the pods of that node. */
+/** Adds jobs to the pods of that node. */
 async function filled() {
   return Promise.all(
     queues.map(async (queue) => {
@@ -64,8 +64,8 @@ async function filled() {
       const victim = pods.find((it) => readPod(it).spec.nodeName === farNode());
       if (victim === undefined) expect.fail(`no pod is on ${farNode()}`);
       const other = victim.name === "asks-0" ? "asks-1" : "asks-0";
-      const tickets = await producers.add(victim.name, items);
-      expect(tickets).toHaveLength(items);
+      const tickets = await producers.add(victim.name, jobs);
+      expect(tickets).toHaveLength(jobs);
       if (durability !== "Memory") queue.kept.push(...tickets);
       return { ...queue, victim, other, tickets };
     }),
@@ -74,7 +74,7 @@ async function filled() {
 
 type Filled = Awaited<ReturnType<typeof filled>>;
 
-/** Waits until the other pod of each Demand says this of all items. */
+/** Waits until the other pod of each Demand says this of all jobs. */
 async function expectStates(all: Filled, states: Readonly<Record<string, string>>): Promise<void> {
   const seen = new Set<string>();
   await eventually(() => {
@@ -83,10 +83,10 @@ async function expectStates(all: Filled, states: Readonly<Record<string, string>
       if (states[durability] !== lost) for (const it of Object.keys(found)) seen.add(it);
       return found;
     });
-    expect(told).toEqual(all.map(({ durability }) => ({ [states[durability] ?? ""]: items })));
+    expect(told).toEqual(all.map(({ durability }) => ({ [states[durability] ?? ""]: jobs })));
     return true;
   }, waiting);
-  expect(seen, "what was said meanwhile of items that are kept").not.toContain(lost);
+  expect(seen, "what was said meanwhile of jobs that are kept").not.toContain(lost);
 }
 
 const lost = "410 QUEUE_LOST";
@@ -107,7 +107,7 @@ afterAll(() => {
   kubectl(["delete", "namespace", ...queues.map((it) => it.namespace), "--wait=false"]);
 });
 
-describe("Disk keeps its items, and Memory loses them", () => {
+describe("Disk keeps its jobs, and Memory loses them", () => {
   test("when a sidecar is killed", async () => {
     const all = await filled();
     for (const { victim } of all) signalSidecar(victim, "SIGKILL");
@@ -125,8 +125,8 @@ describe("Disk keeps its items, and Memory loses them", () => {
     await expectStates(all, { ...afterLoss, Memory: "503 QUEUE_AWAY" });
     const reasonsIn = (namespace: string) =>
       kubectl(["-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"]);
-    await eventually(() => reasonsIn("losses-memory").includes("ItemsLost"), waiting);
-    expect(reasonsIn("losses-disk")).not.toContain("ItemsLost");
+    await eventually(() => reasonsIn("losses-memory").includes("JobsLost"), waiting);
+    expect(reasonsIn("losses-disk")).not.toContain("JobsLost");
   });
 
   test("when a node is rebooted", async () => {
@@ -136,7 +136,7 @@ describe("Disk keeps its items, and Memory loses them", () => {
   });
 });
 
-test("items of a partitioned pod are unavailable, not lost, and return with it", async () => {
+test("jobs of a partitioned pod are unavailable, not lost, and return with it", async () => {
   const all = await filled();
   const join = cutOff(all.map(({ victim }) => victim));
   for (const { producers, other, tickets, durability } of all) {
@@ -146,7 +146,7 @@ test("items of a partitioned pod are unavailable, not lost, and return with it",
   await expectStates(all, { ...afterLoss, Memory: "ready" });
 });
 
-test("items are unavailable while their node is down, and return with it", async () => {
+test("jobs are unavailable while their node is down, and return with it", async () => {
   const all = await filled();
   openedRig().cutNode(farNode());
   try {
@@ -157,7 +157,7 @@ test("items are unavailable while their node is down, and return with it", async
   await expectStates(all, { ...afterLoss, Memory: "ready" });
 });
 
-test("after all these faults, each surviving item is done once", async () => {
+test("after all these faults, each surviving job is done once", async () => {
   for (const { namespace, producers, kept } of queues.slice(1)) {
     apply(namespace, [worker("does", 1)]);
     await eventually(() => {

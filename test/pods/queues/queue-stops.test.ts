@@ -1,5 +1,5 @@
 /**
- * Planned stops of producers, however they come about: each item that was accepted is there, or has
+ * Planned stops of producers, however they come about: each job that was accepted is there, or has
  * its outcome.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -12,7 +12,7 @@ import { apply, applyPrograms, podTemplate } from "../program-pods.ts";
 import { applyRoute, ends } from "../route.ts";
 
 const namespace = "stops";
-const itemsOfPod = 300;
+const jobsOfPod = 300;
 const waiting = { timeoutMs: 240_000, intervalMs: 1_000 };
 
 const producers = new Producers(namespace);
@@ -48,7 +48,7 @@ afterAll(() => {
 
 const cordoned: string[] = [];
 
-/** So many pods that add items, each with some. @returns the tickets. */
+/** So many pods that add jobs, each with some. @returns the tickets. */
 async function filled(replicas: number): Promise<readonly string[]> {
   apply(namespace, [asksDeployment(replicas)]);
   rolledOut(namespace, ["asks"]);
@@ -57,9 +57,9 @@ async function filled(replicas: number): Promise<readonly string[]> {
     expect(found).toHaveLength(replicas);
     return found;
   }, waiting);
-  const added = await Promise.all(pods.map((it) => producers.add(it, itemsOfPod)));
+  const added = await Promise.all(pods.map((it) => producers.add(it, jobsOfPod)));
   const tickets = added.flat();
-  expect(tickets).toHaveLength(replicas * itemsOfPod);
+  expect(tickets).toHaveLength(replicas * jobsOfPod);
   return tickets;
 }
 
@@ -69,7 +69,7 @@ async function expectStates(tickets: readonly string[], state: string): Promise<
       expect(producers.look(producers.pod(), tickets)).toEqual({ [state]: tickets.length });
       return true;
     },
-    { ...waiting, what: `${String(tickets.length)} items that are ${state}` },
+    { ...waiting, what: `${String(tickets.length)} jobs that are ${state}` },
   );
 }
 
@@ -92,7 +92,7 @@ test("nothing is lost when a machine is drained", { timeout: 600_000 }, async ()
   await expectStates(tickets, "ready");
 });
 
-test("each item has its outcome when every Deployment is rolled out at once", {
+test("each job has its outcome when every Deployment is rolled out at once", {
   timeout: 600_000,
 }, async () => {
   const tickets = await filled(3);

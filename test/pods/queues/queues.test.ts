@@ -1,6 +1,6 @@
 /**
  * Queues outlive their pods: what waits and what runs is there after a rollout of the producers,
- * and no item is worked on twice.
+ * and no job is worked on twice.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
@@ -12,7 +12,7 @@ import { applyRoute, send } from "../route.ts";
 
 const namespace = "queues";
 /** With the one that runs as many as a queue takes. */
-const waitingItems = 9_999;
+const waitingJobs = 9_999;
 const longWorkMs = 60_000;
 
 const producers = new Producers(namespace);
@@ -31,7 +31,7 @@ afterAll(() => {
   kubectl(["delete", "namespace", namespace, "--wait=false"]);
 });
 
-test("a rollout of the producers loses none of 10,000 items, and interrupts no work", {
+test("a rollout of the producers loses none of 10,000 jobs, and interrupts no work", {
   timeout: 400_000,
 }, async () => {
   const before = producers.pod();
@@ -42,20 +42,20 @@ test("a rollout of the producers loses none of 10,000 items, and interrupts no w
       expect(producers.look(before, [long])).toEqual({ leased: 1 });
       return true;
     },
-    { ...waiting, what: "the long item at its worker" },
+    { ...waiting, what: "the long job at its worker" },
   );
-  const tickets = await producers.add(before, waitingItems);
-  expect(new Set(tickets).size).toBe(waitingItems);
+  const tickets = await producers.add(before, waitingJobs);
+  expect(new Set(tickets).size).toBe(waitingJobs);
 
   kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
   rolledOut(namespace, ["asks"]);
   const after = await eventually(() => producers.pod([before]), waiting);
   await eventually(
     () => {
-      expect(producers.look(after, tickets)).toEqual({ ready: waitingItems });
+      expect(producers.look(after, tickets)).toEqual({ ready: waitingJobs });
       return true;
     },
-    { ...waiting, what: "all waiting items in pods that go on" },
+    { ...waiting, what: "all waiting jobs in pods that go on" },
   );
 
   const workers = ["does-1", "does-2", "does-3"];
@@ -65,18 +65,18 @@ test("a rollout of the producers loses none of 10,000 items, and interrupts no w
   );
   await eventually(
     () => {
-      expect(producers.look(after, [...tickets, long])).toEqual({ done: waitingItems + 1 });
+      expect(producers.look(after, [...tickets, long])).toEqual({ done: waitingJobs + 1 });
       return true;
     },
-    { timeoutMs: 300_000, intervalMs: 10_000, what: "an outcome of each item" },
+    { timeoutMs: 300_000, intervalMs: 10_000, what: "an outcome of each job" },
   );
   const lines = Map.groupBy(
     [...workers, "does-long"].flatMap((it) => workerLines(namespace, it)),
     ({ ticket }) => ticket,
   );
-  expect(lines.size, "items that somebody worked on").toBe(waitingItems + 1);
+  expect(lines.size, "jobs that somebody worked on").toBe(waitingJobs + 1);
   const repeated = [...lines.values()].filter(
     (some) => some.filter(({ what }) => what === "taken").length > 1,
   );
-  expect(repeated, "items that were worked on twice").toEqual([]);
+  expect(repeated, "jobs that were worked on twice").toEqual([]);
 });

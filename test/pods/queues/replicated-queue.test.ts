@@ -12,9 +12,9 @@ import {
   type History,
   type HistoryLine,
   historyOf,
-  itemsOutOfOrder,
+  jobsOutOfOrder,
   keysWithTwoTickets,
-  lostItems,
+  lostJobs,
   maxConcurrentLeases,
   overlappingLeases,
   scheduleViolations,
@@ -76,7 +76,7 @@ function startCampaign(): void {
   const demand = {
     // The example's `maxRuntime` would end leases that the default duration keeps.
     lease: {},
-    retention: { maxItems: 100_000, maxAge: "24h" },
+    retention: { maxJobs: 100_000, maxAge: "24h" },
     maxRunning: { demand: maxRunning },
     rateLimit: { demand: rate },
     schedules: [{ name: "minute", cron: "* * * * *", request: '{"name":"schedule"}' }],
@@ -179,7 +179,7 @@ const loseNode: Fault = async ({ term, nodes }, round) => {
       const tickets = await producers.add(survivor, 1);
       return tickets.length === 1 && tickets;
     }, waiting);
-    // The item waits behind the others, so the lost worker's leases have time to end.
+    // The job waits behind the others, so the lost worker's leases have time to end.
     const isDone = () => producers.look(survivor, [ticket])["done"] === 1;
     await eventually(isDone, { ...waiting, intervalMs: 2_000, what: "work without the node" });
     if (isKilled) for (const name of victims) signalSidecar({ namespace, name }, "SIGKILL");
@@ -261,7 +261,7 @@ function printAdds({ adds }: History, periods: readonly Period[]): void {
 /** A limit that was never reached would prove nothing, so that fails too. */
 function expectPromises(history: History): void {
   expect(keysWithTwoTickets(history)).toEqual([]);
-  expect(itemsOutOfOrder(history)).toEqual([]);
+  expect(jobsOutOfOrder(history)).toEqual([]);
   expect(overlappingLeases(history, maxRunning)).toEqual([]);
   expect(maxConcurrentLeases(history.leases), "the most leases at once").toBe(maxRunning);
   const limit = { ...rate, slots: workers.length * slotsPerWorker };
@@ -274,7 +274,7 @@ describe("without standbys", () => {
   const small = "replicated-stops";
   const pods = new Producers(small);
   const run = (...args: string[]) => kubectlAside(["-n", small, ...args], waiting);
-  const items = 300;
+  const jobs = 300;
   let tickets: readonly string[] = [];
 
   /** Prints the time until this many producers are left. */
@@ -287,12 +287,12 @@ describe("without standbys", () => {
     process.stdout.write(`${how}: ${Date.now() - fromMs} ms\n`);
   }
 
-  async function expectItems(state: string): Promise<void> {
+  async function expectJobs(state: string): Promise<void> {
     const probe = () => {
-      expect(pods.look(pods.pod(), tickets)).toEqual({ [state]: items });
+      expect(pods.look(pods.pod(), tickets)).toEqual({ [state]: jobs });
       return true;
     };
-    await eventually(probe, { ...waiting, what: `items that are ${state}` });
+    await eventually(probe, { ...waiting, what: `jobs that are ${state}` });
   }
 
   const warnings = () =>
@@ -318,41 +318,41 @@ describe("without standbys", () => {
     apply(small, [asksDeployment(2)]);
     rolledOut(small, ["asks"]);
     await eventually(async () => (await readStatus(small)).term?.backup !== undefined, waiting);
-    tickets = await pods.add(pods.pod(), items);
+    tickets = await pods.add(pods.pod(), jobs);
   });
 
   afterAll(() => void kubectl(["delete", "namespace", small, "--wait=false"]));
 
   test("a scale-in from two pods to one loses nothing", async () => {
     await stop("a scale-in from two pods to one", 1, "scale", "deployment/asks", "--replicas=1");
-    await expectItems("ready");
+    await expectJobs("ready");
   });
 
   test("a Deployment with one replica survives a rollout, and the deletion of its pod", async () => {
     await run("rollout", "restart", "deployment/asks");
     await stop("a rollout of one replica", 1, "rollout", "status", "deployment/asks");
-    await expectItems("ready");
+    await expectJobs("ready");
     await stop("the deletion of the only pod", 1, "delete", "pod", pods.pod());
-    await expectItems("ready");
+    await expectJobs("ready");
   });
 
   test("a producer that scales to zero with an empty queue causes no warning", async () => {
     apply(small, [worker("does", 1)]);
-    await expectItems("done");
+    await expectJobs("done");
     const warned = await warnings();
     await stop("the end of the last pod", 0, "scale", "deployment/asks", "--replicas=0");
     await expectCleanEnd(warned);
   });
 
-  test("a Kubernetes Job that is the only producer adds 300 items and gets their results", async () => {
+  test("a Kubernetes Job that is the only producer adds 300 jobs and gets their results", async () => {
     const [warned, { term }] = [await warnings(), await readStatus(small)];
-    const program = { run: ["items.ts", "finish", String(items)], labels: ends.asks };
+    const program = { run: ["jobs.ts", "finish", String(jobs)], labels: ends.asks };
     const spec = { backoffLimit: 0, template: podTemplate({ ...program, restartPolicy: "Never" }) };
     const fromMs = Date.now();
     apply(small, [{ apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" }, spec }]);
     await run("wait", "job/once", "--for=condition=Complete", "--timeout=170s");
-    process.stdout.write(`a Kubernetes Job with ${items} items: ${Date.now() - fromMs} ms\n`);
-    expect(JSON.parse(await run("logs", "job/once", "-c", "app-0"))).toEqual({ done: items });
+    process.stdout.write(`a Kubernetes Job with ${jobs} jobs: ${Date.now() - fromMs} ms\n`);
+    expect(JSON.parse(await run("logs", "job/once", "-c", "app-0"))).toEqual({ done: jobs });
     await expectCleanEnd(warned, term?.queueId);
   });
 });
@@ -389,10 +389,10 @@ test("the default queue keeps its promises through rollouts, forced deletions an
   const history = await eventually(
     async () => {
       const read = { ...(await readHistory(pods)), adds };
-      expect([...lostItems(read).slice(0, 10), ...scheduleViolations(read)]).toEqual([]);
+      expect([...lostJobs(read).slice(0, 10), ...scheduleViolations(read)]).toEqual([]);
       return read;
     },
-    { ...waiting, intervalMs: 3_000, what: "the work on all items" },
+    { ...waiting, intervalMs: 3_000, what: "the work on all jobs" },
   );
   printAdds(history, periods);
   const stayed = (await readLog(workers[0] ?? "")).map((it) => JSON.parse(it) as HistoryLine);
@@ -402,7 +402,7 @@ test("the default queue keeps its promises through rollouts, forced deletions an
   const { added, skipped } = history.schedule.at(-1) ?? {};
   const work = `${history.leases.length} leases, at most ${maxConcurrentLeases(history.leases)} at once`;
   process.stdout.write(
-    `${tickets.length} items, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
+    `${tickets.length} jobs, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
   );
   expectPromises(history);
   await eventually(() => {

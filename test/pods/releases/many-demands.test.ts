@@ -12,11 +12,11 @@ import { ends } from "../route.ts";
 import { PeakMemory } from "./peak-memory.ts";
 
 const releases = 3;
-/** Items of `asks` are added and done all the time. Those of these Demands wait for a day. */
+/** Jobs of `asks` are added and done all the time. Those of these Demands wait for a day. */
 const waiting = Array.from({ length: 29 }, (_, index) => `waits-${index}`);
 /** 30 times as many are 90 % of the 290 MiB that the queues of a sidecar may take. */
-const itemsEach = 1_300;
-const itemBytes = 5_000;
+const jobsEach = 1_300;
+const jobBytes = 5_000;
 
 beforeAll(installOnControlNode);
 
@@ -44,11 +44,11 @@ async function allRedundant(day: Day): Promise<void> {
 
 /** A queue that is just moving has no counts, so this asks again. */
 async function expectAllWaiting(day: Day): Promise<void> {
-  await day.until(`${itemsEach} items in each of the other queues`, async () => {
+  await day.until(`${jobsEach} jobs in each of the other queues`, async () => {
     const lines = (await day.backlogProgram("count", ...waiting)).trim().split("\n");
     const delayed = lines.map((it) => (JSON.parse(it) as { delayed?: number }).delayed);
-    day.timeline.note("TEST", `delayed items: ${delayed.join(", ")}`);
-    return delayed.filter((it) => it === itemsEach).length === waiting.length;
+    day.timeline.note("TEST", `delayed jobs: ${delayed.join(", ")}`);
+    return delayed.filter((it) => it === jobsEach).length === waiting.length;
   });
 }
 
@@ -63,15 +63,15 @@ test("three releases with 30 Demands that fill 90 % of a sidecar lose nothing an
     deployment("does", {
       replicas: 2,
       run: ["wide-provider.ts", ...waiting],
-      // A worker that abandoned its item would keep its sidecar waiting for the lease.
+      // A worker that abandoned its job would keep its sidecar waiting for the lease.
       env: { WORK_MS: "1000", END_MS: "5000" },
       cpuRequest: "100m",
     }),
   );
   await day.goesOn();
   await allRedundant(day);
-  expect(await day.fill(itemsEach, itemBytes)).toEqual({ added: itemsEach, refusal: "" });
-  const added = await day.backlogProgram("delay", String(itemBytes), String(itemsEach), ...waiting);
+  expect(await day.fill(jobsEach, jobBytes)).toEqual({ added: jobsEach, refusal: "" });
+  const added = await day.backlogProgram("delay", String(jobBytes), String(jobsEach), ...waiting);
   expect(added.match(/^refused: .*/gm)).toBeNull();
   await expectAllWaiting(day);
   await allRedundant(day);

@@ -1,4 +1,4 @@
-/** A scale-down on busy nodes, with more items than could be copied within the grace period. */
+/** A scale-down on busy nodes, with more jobs than could be copied within the grace period. */
 import { beforeAll, expect, test } from "vitest";
 import { deletionCosts, podDeletionCost } from "../../../operator/manifests/index.ts";
 import { Day } from "../ordinary-day/day.ts";
@@ -33,7 +33,7 @@ async function membersAtRisk(day: Day): Promise<readonly (string | undefined)[]>
   return await day.until("BacklogTooLarge, and the cost of the primary", probe, 180_000);
 }
 
-test("three scale-downs from 6 pods to 2 on busy nodes lose none of 94,000 items", {
+test("three scale-downs from 6 pods to 2 on busy nodes lose none of 94,000 jobs", {
   timeout: 1_200_000,
 }, async (context) => {
   const day = new Day(context, "scale-down");

@@ -49,7 +49,7 @@ export class BareTable {
       `select currval('spillway.ids')::int as id from spillway.add($1, '{}' ${more && `, ${more}`})`,
       this.name,
     );
-    if (columns !== "") await this.update("items", columns, `id = ${id}`);
+    if (columns !== "") await this.update("jobs", columns, `id = ${id}`);
     return id;
   }
 

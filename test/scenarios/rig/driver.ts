@@ -3,14 +3,14 @@
  * It only translates, and does not retry, check or reorder anything. All names and values are those
  * of the TypeScript SDK.
  */
-import type { BatchItemOptions } from "../../../clients/typescript/work/item-options.ts";
+import type { BatchJobOptions } from "../../../clients/typescript/work/job-options.ts";
 import type { Json } from "../../support/manifests.ts";
 
-/** The request of an item. It tells the worker what to do, in the order of these fields. */
+/** The request of a job. It tells the worker what to do, in the order of these fields. */
 export interface Task {
   /** `Queue.started` lists it. */
   readonly name?: string;
-  /** The worker waits until the item is cancelled, or until `Queue.finish` lets it go on. */
+  /** The worker waits until the job is cancelled, or until `Queue.finish` lets it go on. */
   readonly hang?: true;
   /** The worker does these in order. The list of their results is the default of `result`. */
   readonly steps?: readonly TaskStep[];
@@ -22,7 +22,7 @@ export interface Task {
   readonly holdKeyMs?: number;
   /** The worker throws an error of its language, which has this message and no code. */
   readonly throws?: string;
-  /** The worker rejects the item with this error. */
+  /** The worker rejects the job with this error. */
   readonly reject?: { readonly code: string; readonly message: string; readonly details: unknown };
   /** @default null */
   readonly result?: unknown;
@@ -38,7 +38,7 @@ export type TaskStep =
   | {
       readonly batch: string;
       readonly tasks: readonly Task[];
-      readonly options?: BatchItemOptions;
+      readonly options?: BatchJobOptions;
     };
 
 /** Its function fails as a task does, or else returns `{ key, attempt }`. */

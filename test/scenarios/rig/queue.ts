@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import type { Demand, ItemFilter, WorkItemOptions } from "../../../clients/typescript/index.ts";
-import type { ItemState } from "../../../sidecar/work/core/item.ts";
+import type { Demand, JobFilter, JobOptions } from "../../../clients/typescript/index.ts";
+import type { JobState } from "../../../sidecar/work/core/job.ts";
 import type { Json } from "../../support/manifests.ts";
 import type { Difference } from "../differences.ts";
 import type { Driver, DriverEvent, Ending, Task } from "./driver.ts";
@@ -63,46 +63,46 @@ export class Queue {
     return !this.#lacks.includes(feature);
   }
 
-  /** @returns the item's id. */
-  add(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
+  /** @returns the job's id. */
+  add(task: Task = {}, options: JobOptions = {}): Promise<string> {
     return this.#fixture.driver.call("add", task, options);
   }
 
-  /** Adds an item, and waits for its end. @returns its id. */
-  async addEnded(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
+  /** Adds a job, and waits for its end. @returns its id. */
+  async addEnded(task: Task = {}, options: JobOptions = {}): Promise<string> {
     const id = await this.add(task, options);
     await this.result(id);
     return id;
   }
 
   /** Adds through `spillway.add`, and commits. It needs the feature `sql`. */
-  addInSql(task: Task = {}, options: WorkItemOptions = {}): Promise<string> {
+  addInSql(task: Task = {}, options: JobOptions = {}): Promise<string> {
     const query = async (text: string, values: unknown[]) => ({
       rows: await this.sql(text, ...values),
     });
     return this.#fixture.driver.call("addInTransaction", { query }, task, options);
   }
 
-  /** Waits for the end of an item. */
+  /** Waits for the end of a job. */
   result(id: string): Promise<Ending> {
     return this.#fixture.driver.call("result", id);
   }
 
-  /** Waits until an item with `hang` runs, and lets it go on. */
+  /** Waits until a job with `hang` runs, and lets it go on. */
   async finish(id: string): Promise<void> {
     await this.seen("started", id);
     await this.#fixture.driver.call("finish", id);
   }
 
   /** @returns the counts that are not 0. */
-  async counts(filter: ItemFilter = {}): Promise<Partial<Record<ItemState, number>>> {
+  async counts(filter: JobFilter = {}): Promise<Partial<Record<JobState, number>>> {
     const counts: object = await this.#fixture.driver.call("counts", filter);
     return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
   }
 
   /** @returns the ids of the first page of a list. */
-  async ids(filter: ItemFilter = {}): Promise<string[]> {
-    return (await this.list(filter)).items.map(({ id }) => id);
+  async ids(filter: JobFilter = {}): Promise<string[]> {
+    return (await this.list(filter)).jobs.map(({ id }) => id);
   }
 
   /** The name of the task of each attempt so far, in order. Tasks without a name are left out. */
@@ -125,8 +125,8 @@ export class Queue {
     return this.started.slice(0, count);
   }
 
-  /** Waits until an item is in this state. */
-  async reaches(id: string, state: ItemState): Promise<void> {
+  /** Waits until a job is in this state. */
+  async reaches(id: string, state: JobState): Promise<void> {
     await this.until(async () => (await this.lookup(id))?.state === state);
   }
 

@@ -2,7 +2,7 @@
 import {
   Capability,
   Demand,
-  ItemError,
+  JobError,
   RejectError,
   RetryableError,
   StepError,
@@ -99,7 +99,7 @@ function failAsTold(task: Task, attempt: number): void {
 }
 
 function endingOf(error: unknown): Ending {
-  if (!(error instanceof ItemError)) throw error;
+  if (!(error instanceof JobError)) throw error;
   if (!(error instanceof WorkerError)) return { system: error.code };
   const { code, message, retryable, details } = error;
   return { error: { code, message, retryable, details } };

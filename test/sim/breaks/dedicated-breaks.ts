@@ -6,7 +6,7 @@ const folder = "sidecar/work/replication/";
 export const dedicatedBreaks: readonly SourceBreak[] = [
   {
     name: "primary-does-not-wait-for-its-disk",
-    checker: "item-lost",
+    checker: "job-lost",
     firstSeed: 52,
     file: `${folder}primary.ts`,
     from: "(this.#log?.finishedWrite ?? 0)",
@@ -14,7 +14,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   },
   {
     name: "backup-does-not-wait-for-its-disk",
-    checker: "item-lost",
+    checker: "job-lost",
     firstSeed: 12,
     file: `${folder}queue-pod.ts`,
     from: "{ tick: 0, write: this.#log.finishedWrite }",
@@ -22,7 +22,7 @@ export const dedicatedBreaks: readonly SourceBreak[] = [
   },
   {
     name: "every-disk-is-current",
-    checker: "item-lost",
+    checker: "job-lost",
     file: `${folder}replica-log.ts`,
     from: "isSameMember(it, primary) || isSameMember(it, backup)",
     to: "true",

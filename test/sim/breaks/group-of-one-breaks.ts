@@ -6,14 +6,14 @@ const folder = "sidecar/work/replication/";
 export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "not-on-the-disk",
-    checker: "item-lost",
+    checker: "job-lost",
     file: `${folder}primary.ts`,
     from: "queue.trackChanges(!isGroupOfOne || log !== undefined);",
     to: "queue.trackChanges(!isGroupOfOne);",
   },
   {
     name: "said-before-the-disk-has-it",
-    checker: "item-lost",
+    checker: "job-lost",
     firstSeed: 450,
     file: `${folder}primary.ts`,
     from: "this.#isGroupOfOne && this.#log?.hasFailed === true",
@@ -30,9 +30,9 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "ended-is-not-on-the-disk",
     checker: "every-ticket",
-    file: "sidecar/work/items/item-store.ts",
-    from: "    expectState(item, item.outcome === undefined);\n    this.#changed?.add(item.sequence);\n",
-    to: "    expectState(item, item.outcome === undefined);\n",
+    file: "sidecar/work/jobs/job-store.ts",
+    from: "    expectState(job, job.outcome === undefined);\n    this.#changed?.add(job.sequence);\n",
+    to: "    expectState(job, job.outcome === undefined);\n",
   },
   {
     name: "outcomes-stay",
@@ -42,16 +42,16 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     to: "return;",
   },
   {
-    name: "drained-with-open-items",
+    name: "drained-with-open-jobs",
     checker: "every-ticket",
     file: "sidecar/work/queue/demand-queue.ts",
-    from: " && this.openItems === 0",
+    from: " && this.openJobs === 0",
     to: "",
   },
   {
     name: "key-is-not-restored",
     checker: "one-ticket",
-    file: "sidecar/work/queue/item-record.ts",
+    file: "sidecar/work/queue/job-record.ts",
     from: "options: record.options,",
     to: "options: { ...record.options, idempotencyKey: undefined },",
   },
@@ -64,19 +64,19 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     to: "undefined;",
   },
   {
-    name: "delayed-item-leaves-its-key",
+    name: "delayed-job-leaves-its-key",
     checker: "key-order",
     firstSeed: 550,
     file: "sidecar/work/queue/restore.ts",
     from: "  // The waiting time continues from the previous primary.\n",
-    to: '  if (item.state === "delayed") store.ready.remove(item, true);\n',
+    to: '  if (job.state === "delayed") store.ready.remove(job, true);\n',
   },
   {
     name: "position-not-recorded",
     checker: "key-order",
     firstSeed: 150,
-    file: "sidecar/work/queue/item-record.ts",
-    from: "    position: item.position,\n",
+    file: "sidecar/work/queue/job-record.ts",
+    from: "    position: job.position,\n",
     to: "    position: 0,\n",
   },
   {
@@ -89,7 +89,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
   {
     name: "missed-time-is-skipped",
     checker: "schedule",
-    file: "sidecar/work/items/schedules.ts",
+    file: "sidecar/work/jobs/schedules.ts",
     from: "progress.lastEpochMs = scheduleEpochMs;",
     to: "progress.lastEpochMs = this.#calendar.nowEpochMs();",
   },
@@ -97,7 +97,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "interrupted-run-has-the-same-attempt",
     checker: "attempts",
     file: "sidecar/work/queue/restore.ts",
-    from: "    item.interrupted += 1;\n",
+    from: "    job.interrupted += 1;\n",
     to: "",
   },
   {

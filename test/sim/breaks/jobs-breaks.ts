@@ -1,6 +1,6 @@
 import type { SourceBreak } from "./install-break.ts";
 
-const batches = "sidecar/work/items/batches.ts";
+const batches = "sidecar/work/jobs/batches.ts";
 const calls = "sidecar/work/queue/batch-calls.ts";
 
 /** Each takes a rule of checkpoints or batches away, and names the checker that has to notice. */
@@ -23,7 +23,7 @@ export const jobsBreaks: readonly SourceBreak[] = [
     name: "parents-take-all-room",
     checker: "never-stuck",
     file: calls,
-    from: "if (usage.items === 0) {",
+    from: "if (usage.jobs === 0) {",
     to: "if (false) {",
   },
   {
@@ -83,7 +83,7 @@ export const jobsBreaks: readonly SourceBreak[] = [
     name: "saves-are-no-records",
     checker: "checkpoint",
     file: "sidecar/work/queue/demand-protocol.ts",
-    from: "store.markChanged(item);",
+    from: "store.markChanged(job);",
     to: "",
   },
 ];

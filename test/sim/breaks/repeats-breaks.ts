@@ -4,21 +4,21 @@ import type { SourceBreak } from "./install-break.ts";
 export const repeatsBreaks: readonly SourceBreak[] = [
   {
     name: "receipt-not-in-the-record",
-    checker: "one-item",
-    file: "sidecar/work/queue/item-record.ts",
+    checker: "one-job",
+    file: "sidecar/work/queue/job-record.ts",
     from: 'producerId: receipt?.producerId ?? "",',
     to: 'producerId: "",',
   },
   {
     name: "receipt-goes-with-the-outcome",
-    checker: "one-item",
-    file: "sidecar/work/items/receipts.ts",
+    checker: "one-job",
+    file: "sidecar/work/jobs/receipts.ts",
     from: "if (receipt?.isDetached !== true) return undefined;",
     to: "return undefined;",
   },
   {
     name: "full-disk-refuses-a-repeat",
-    checker: "one-item",
+    checker: "one-job",
     file: "sidecar/work/replication/group-of-one.ts",
     from: "caller?.origin?.isRepeat === true",
     to: "false",

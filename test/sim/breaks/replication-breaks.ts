@@ -6,14 +6,14 @@ const folder = "sidecar/work/replication/";
 export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "term-not-compared",
-    checker: "item-lost",
+    checker: "job-lost",
     firstSeed: 659,
     file: "sidecar/terms/queue-term.ts",
     from: "after.number !== current.number || ",
     to: "",
   },
   {
-    name: "item-starts-without-a-slot",
+    name: "job-starts-without-a-slot",
     checker: "slots",
     firstSeed: 31,
     file: "sidecar/work/provider/capability-intake.ts",
@@ -72,7 +72,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "primary-drops-its-backup",
-    checker: "item-lost",
+    checker: "job-lost",
     firstSeed: 576,
     file: `${folder}primary.ts`,
     from: "it.isNeeded || isGood(it)",
@@ -83,7 +83,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "overlap",
     firstSeed: 384,
     file: "sidecar/work/queue/granting.ts",
-    from: "state.store.markChanged(item);",
+    from: "state.store.markChanged(job);",
     to: "",
   },
   {
@@ -92,7 +92,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     firstSeed: 78,
     file: "sidecar/work/queue/restore.ts",
     from: "  const last = record.lease;",
-    to: "  const last = record.lease; item.failed = 0;",
+    to: "  const last = record.lease; job.failed = 0;",
   },
   {
     name: "positions-are-forgotten",
@@ -111,9 +111,9 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "Number(this.components.self.nodeId.slice(1))",
   },
   {
-    name: "one-item-too-many",
+    name: "one-job-too-many",
     checker: "max-running",
-    file: "sidecar/work/items/limiter.ts",
+    file: "sidecar/work/jobs/limiter.ts",
     from: "if (running >= (this.#maxRunning.demand",
     to: "if (running > (this.#maxRunning.demand",
   },
@@ -209,7 +209,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "last-time-is-no-record",
     checker: "time-once",
-    file: "sidecar/work/items/schedules.ts",
+    file: "sidecar/work/jobs/schedules.ts",
     from: "if (name === undefined || scheduleEpochMs === undefined) return;",
     to: "return;",
   },
@@ -217,7 +217,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "last-time-is-forgotten-in-a-rollout",
     checker: "every-time",
     firstSeed: 140,
-    file: "sidecar/work/items/schedules.ts",
+    file: "sidecar/work/jobs/schedules.ts",
     from: "progress.lastEpochMs = scheduleEpochMs;",
     to: "progress.lastEpochMs = Math.max(scheduleEpochMs, this.#calendar.nowEpochMs());",
   },
@@ -270,7 +270,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "const standbyCount = 0;",
   },
   {
-    name: "finished-item-is-restored-as-ready",
+    name: "finished-job-is-restored-as-ready",
     checker: "grant-after-result",
     file: "sidecar/work/queue/restore.ts",
     from: "if (end === undefined || outcome === undefined) return;",
@@ -293,11 +293,11 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "",
   },
   {
-    name: "last-pod-leaves-its-items",
+    name: "last-pod-leaves-its-jobs",
     checker: "silent-loss",
     firstSeed: 7,
     file: `${folder}queue-pod.ts`,
-    from: "this.queue?.openItems === 0 && ",
+    from: "this.queue?.openJobs === 0 && ",
     to: "",
   },
   {
@@ -305,8 +305,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "false-loss",
     firstSeed: 15,
     file: "sidecar/terms/term-authority.ts",
-    from: 'cause: "finished", deadItems',
-    to: 'cause: "abandoned", deadItems',
+    from: 'cause: "finished", deadJobs',
+    to: 'cause: "abandoned", deadJobs',
   },
   {
     name: "crash-is-a-clean-end",

@@ -23,7 +23,7 @@ export const tableBreaks: readonly SourceBreak[] = [
     name: "leases-get-new-sequences",
     checker: "work-goes-on",
     file: `${folder}loaded-rows.ts`,
-    from: "isFree ? item.sequence : paging.nextSequence()",
+    from: "isFree ? job.sequence : paging.nextSequence()",
     to: "paging.nextSequence()",
   },
   {
@@ -41,7 +41,7 @@ export const tableBreaks: readonly SourceBreak[] = [
     to: "",
   },
   {
-    name: "a-keep-finds-an-ended-item",
+    name: "a-keep-finds-an-ended-job",
     checker: "keep",
     file: "sidecar/work/queue/paging.ts",
     from: "return uniqueKeys.last(add)?.sequence;",
@@ -55,9 +55,9 @@ export const tableBreaks: readonly SourceBreak[] = [
     to: "Object.assign(row, { uniqueKey: undefined });",
   },
   {
-    name: "a-grant-supersedes-no-dead-item",
+    name: "a-grant-supersedes-no-dead-job",
     checker: "newest-last",
-    file: "sidecar/work/items/unique-keys.ts",
+    file: "sidecar/work/jobs/unique-keys.ts",
     from: "dead.isSuperseded = true;",
     to: "",
   },

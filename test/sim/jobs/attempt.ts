@@ -13,7 +13,7 @@ import {
 import { ReleaseCause } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type {
   CapabilityReply,
-  PulledItem,
+  PulledJob,
   Settlement,
 } from "../../../sidecar/work/provider/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
@@ -21,7 +21,7 @@ import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { JobWorker } from "../replication/dependencies.ts";
 import { type Families, type Member, requestOf } from "./families.ts";
 
-/** A stall outlasts this, so that the item is granted again meanwhile. */
+/** A stall outlasts this, so that the job is granted again meanwhile. */
 export const maxRuntimeMs = 12_000;
 
 const hourMs = 3_600_000;
@@ -51,7 +51,7 @@ function* waitFor<T>(start: (resume: (value?: T) => void) => void): Steps<T | un
 
 export class Attempt {
   readonly #worker: JobWorker;
-  readonly #item: PulledItem;
+  readonly #job: PulledJob;
   readonly #member: Member;
   readonly #checkpoint: Checkpoint;
   readonly #families: Families;
@@ -61,22 +61,22 @@ export class Attempt {
 
   constructor(
     worker: JobWorker,
-    item: PulledItem,
+    job: PulledJob,
     { families, calls, random }: { families: Families; calls: BatchCalls; random: SeededRandom },
   ) {
     this.#worker = worker;
-    this.#item = item;
+    this.#job = job;
     this.#families = families;
     this.#calls = calls;
     this.#random = random;
-    this.#member = families.memberOf(item);
-    const text = item.checkpoint && Buffer.from(item.checkpoint).toString();
+    this.#member = families.memberOf(job);
+    const text = job.checkpoint && Buffer.from(job.checkpoint).toString();
     this.#checkpoint = text === undefined ? { saves: [] } : (JSON.parse(text) as Checkpoint);
   }
 
   run(): void {
     this.#note(() => `begins with ${JSON.stringify(this.#checkpoint)}`);
-    this.#families.runBegan(this.#member, this.#item, this.#checkpoint.saves);
+    this.#families.runBegan(this.#member, this.#job, this.#checkpoint.saves);
     const steps = this.#program();
     const resume = (value?: unknown): void =>
       this.#worker.run(() => {
@@ -116,7 +116,7 @@ export class Attempt {
   *#batch(): Steps<Settlement | undefined> {
     const [checkpoint, parent] = [this.#checkpoint, this.#member];
     if (checkpoint.hasResult === true) return undefined;
-    const { batch: own = "0", ticket, generation = 0 } = this.#item;
+    const { batch: own = "0", ticket, generation = 0 } = this.#job;
     parent.batchId = `${Number(own[0]) + 1}.${ticket}.${generation}.children`;
     const id = parent.batchId;
     let [size, page] = [
@@ -194,7 +194,7 @@ export class Attempt {
     this.#hasWorked = true;
     const checkpoint = Buffer.from(JSON.stringify(this.#checkpoint));
     const reply = yield* waitFor<CapabilityReply>((resume) => {
-      this.#worker.act(this.#item.lease, { kind: "save", checkpoint }, resume);
+      this.#worker.act(this.#job.lease, { kind: "save", checkpoint }, resume);
     });
     this.#note(() => `makes the save ${number}, which is ${reply?.kind}`);
     if (reply?.kind !== "settled") return { kind: "release", reason: "its save was refused" };
@@ -225,7 +225,7 @@ export class Attempt {
     this.#note(() => `settles with ${kind}`);
     if (kind === "complete") member.possibleEnds.add("done");
     if (kind === "reject") member.possibleEnds.add("dead");
-    this.#worker.act(this.#item.lease, settlement, (reply) => {
+    this.#worker.act(this.#job.lease, settlement, (reply) => {
       if (kind === "reject" && reply.kind === "settled") member.hasDied = true;
     });
   }
@@ -239,7 +239,7 @@ export class Attempt {
 /** The page that follows the cursor of the record. */
 function pageOf({ children }: Member, { pages, cursor = "0", fence }: Batch, size: number) {
   const end = Number(cursor) + size;
-  const items = children.slice(Number(cursor), end).map((child) => ({
+  const jobs = children.slice(Number(cursor), end).map((child) => ({
     request: requestOf(child),
     options: {
       kind: child.fate,
@@ -247,5 +247,5 @@ function pageOf({ children }: Member, { pages, cursor = "0", fence }: Batch, siz
       ...(child.fate === "late" && { deadlineMs: 3_000 }),
     },
   }));
-  return { number: pages, fence, items, next: end < children.length ? String(end) : undefined };
+  return { number: pages, fence, jobs, next: end < children.length ? String(end) : undefined };
 }

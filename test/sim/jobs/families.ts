@@ -1,12 +1,12 @@
 /** The plans of parents and their children, and the checkers. They see only what workers see. */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob } from "../../../sidecar/work/provider/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { Promises } from "../replication/checkers.ts";
 import { Violation } from "../work/observed.ts";
 
 /**
- * It is the item's kind. `fragile` dies once, and a `fragile-parent` does so after its batch.
+ * It is the job's kind. `fragile` dies once, and a `fragile-parent` does so after its batch.
  * `doomed` waits until it is cancelled, and `late` sleeps past its deadline.
  */
 export type Fate = "plain" | "flaky" | "fragile" | "doomed" | "late" | "parent" | "fragile-parent";
@@ -14,7 +14,7 @@ export type Fate = "plain" | "flaky" | "fragile" | "doomed" | "late" | "parent" 
 const ends = ["done", "dead", "cancelled", "expired"] as const;
 type End = (typeof ends)[number];
 
-/** One item of a family. Its request is its number. */
+/** One job of a family. Its request is its number. */
 export interface Member {
   readonly number: number;
   readonly fate: Fate;
@@ -74,14 +74,14 @@ export class Families {
     return root;
   }
 
-  memberOf({ request }: PulledItem): Member {
+  memberOf({ request }: PulledJob): Member {
     const member = this.members[((request[0] ?? 0) << 8) + (request[1] ?? 0)];
     if (member === undefined) throw new Error("a worker got a request that nobody added");
     return member;
   }
 
   /** @param saves the numbers of all saves that have led to the delivery's checkpoint. */
-  runBegan(member: Member, { ticket, kind }: PulledItem, saves: readonly number[]): void {
+  runBegan(member: Member, { ticket, kind }: PulledJob, saves: readonly number[]): void {
     member.ticket ??= ticket;
     this.expect(member.ticket === ticket, "child-once", member, "has two tickets");
     this.expect(kind === member.fate, "labels", member, `has the kind ${kind}`);

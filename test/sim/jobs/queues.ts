@@ -153,12 +153,12 @@ function withTimeout({ world }: JobWorker, respond: Respond): Respond {
 }
 
 function checkShares({ engine }: SimPod, { options }: Dependencies): void {
-  const { maxItems } = options.queue;
-  if (maxItems > 100) return;
-  const { items = [] } = engine.queue?.list({}, { limit: Infinity, after: 0 }, 0) ?? {};
-  const open = items.filter(({ batch, outcome }) => batch !== undefined && outcome === undefined);
+  const { maxJobs } = options.queue;
+  if (maxJobs > 100) return;
+  const { jobs = [] } = engine.queue?.list({}, { limit: Infinity, after: 0 }, 0) ?? {};
+  const open = jobs.filter(({ batch, outcome }) => batch !== undefined && outcome === undefined);
   for (const [level, { length }] of Map.groupBy(open, ({ batch }) => Number(batch?.[0]))) {
-    if (length > Math.max(1, maxItems / 2 ** level))
-      throw new Violation("shares", `level ${level} has ${length} of ${maxItems} items`);
+    if (length > Math.max(1, maxJobs / 2 ** level))
+      throw new Violation("shares", `level ${level} has ${length} of ${maxJobs} jobs`);
   }
 }

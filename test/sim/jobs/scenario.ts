@@ -50,9 +50,9 @@ class JobsRun {
     const options = queueOptions({
       retry: { maxAttempts: 1_000, backoff: { maxMs: 1_000 } },
       lease: { maxRuntimeMs },
-      queue: { maxItems: random.pick([2, 4, 16, 1_000]) },
+      queue: { maxJobs: random.pick([2, 4, 16, 1_000]) },
       ...(random.chance(0.5) && {
-        retention: { maxItems: 3, keys: { maxItems: 1_000, maxAgeMs: endAtMs } },
+        retention: { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: endAtMs } },
       }),
       ...(random.chance(0.25) && { maxRunning: { demand: 1 } }),
       ...(random.chance(0.25) && { rateLimit: { demand: { perSecond: 3, burst: 2 } } }),
@@ -61,8 +61,8 @@ class JobsRun {
     const families = new Families(random.fork(), promises);
     const program: Shared["program"] = {
       workers: this.#workers,
-      run: (worker, item) =>
-        new Attempt(worker, item, { families, calls: this.#queue, random }).run(),
+      run: (worker, job) =>
+        new Attempt(worker, job, { families, calls: this.#queue, random }).run(),
     };
     const shared = { world: this.world, promises, options, program };
     this.#random = random;

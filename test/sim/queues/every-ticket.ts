@@ -1,10 +1,10 @@
 /**
- * The promises of a group of one about its items. Each run gets one outcome, which is the item's
+ * The promises of a group of one about its jobs. Each run gets one outcome, which is the job's
  * own. What a pod has said survives it, as far as its durability promises. A queue knows which of
  * its tickets it has lost.
  *
- * An item's progress is a *step*: 1 while its first run is open, 2 when that has ended, 3 after a
- * redrive, and so on. A restart must not take an item behind the step that was safe.
+ * A job's progress is a *step*: 1 while its first run is open, 2 when that has ended, 3 after a
+ * redrive, and so on. A restart must not take a job behind the step that was safe.
  */
 import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
 import { parseTicket, type TicketParts } from "../../../sidecar/work/core/ticket.ts";
@@ -53,9 +53,9 @@ export class EveryTicket implements Watcher {
     this.#world = world;
   }
 
-  get counts(): { readonly items: number; readonly lost: number } {
+  get counts(): { readonly jobs: number; readonly lost: number } {
     const all = this.#all();
-    return { items: all.length, lost: all.filter((it) => it.isLost).length };
+    return { jobs: all.length, lost: all.filter((it) => it.isLost).length };
   }
 
   /** A ticket that has neither an outcome nor is lost. */
@@ -104,7 +104,7 @@ export class EveryTicket implements Watcher {
     } else if (effect.type === "outcome") {
       this.#finished(demand, effect);
     } else if (effect.type === "send" && effect.message.kind.case === "deliver") {
-      for (const { lease, attempt } of effect.message.kind.value.items) {
+      for (const { lease, attempt } of effect.message.kind.value.jobs) {
         const { sequence = 0, delivery = 0 } = lease ?? {};
         const known = this.#opened(demand, effect, Number(sequence));
         if (attempt < known.minAttempt) {
@@ -139,19 +139,19 @@ export class EveryTicket implements Watcher {
 
   #checkRestored(demand: ObservedDemand, known: KnownTicket): void {
     const record = recordOf(demand, known.ticket, this.#world.nowMs);
-    // The first tick has already ended the items whose deadlines have passed. It will say so.
+    // The first tick has already ended the jobs whose deadlines have passed. It will say so.
     const isFinished = record?.outcome !== undefined && (record.endedMsAgo ?? Infinity) > 1;
     const step = record === undefined ? known.endStep : 2 * record.run - Number(!isFinished);
     if (step < known.safeStep) {
       const steps = `from step ${String(known.safeStep)} to ${String(step)}`;
-      const checker = record === undefined ? "item-lost" : this.name;
+      const checker = record === undefined ? "job-lost" : this.name;
       throw new Violation(checker, `${demand.id} has taken ${known.ticket} back ${steps}`);
     }
     known.step = step;
     known.endStep = step - (step % 2);
     known.isLost = step === 0;
     if (record !== undefined) known.safeStep = step;
-    // An item that has ended in the last second may be lost with its outcome and its key.
+    // A job that has ended in the last second may be lost with its outcome and its key.
     else if (known.safeStep === 0) known.mayFreeKey = true;
     checkLost(demand, known);
   }
@@ -168,7 +168,7 @@ export class EveryTicket implements Watcher {
     keys.set(key, known);
   }
 
-  /** The effect says that a run of the item is open. */
+  /** The effect says that a run of the job is open. */
   #opened(demand: ObservedDemand, effect: DemandEffect, sequence: number): KnownTicket {
     const { ticket = "", run = 0 } = demand.queue.record(sequence, 0) ?? {};
     const known = this.#ticketOf(demand, ticket);
@@ -177,7 +177,7 @@ export class EveryTicket implements Watcher {
   }
 
   #finished(demand: ObservedDemand, effect: Extract<DemandEffect, { type: "outcome" }>): void {
-    const { ticket, state, outcome } = effect.item;
+    const { ticket, state, outcome } = effect.job;
     const owner = outcome?.kind === "result" ? String.fromCharCode(...outcome.result) : ticket;
     if (owner !== ticket) throw new Violation("own-result", `${ticket} has the result of ${owner}`);
     const known = this.#ticketOf(demand, ticket);
@@ -231,7 +231,7 @@ export class EveryTicket implements Watcher {
     const found = tickets.get(ticket);
     if (found !== undefined) return found;
     const parts = parseTicket(ticket);
-    if (parts === undefined) throw new Error(`${demand.id} speaks of an item that it lacks`);
+    if (parts === undefined) throw new Error(`${demand.id} speaks of a job that it lacks`);
     const steps = { step: 0, safeStep: 0, endStep: 0, minAttempt: 1 };
     const known = { ticket, parts, ...steps, mayFreeKey: false, isLost: false };
     tickets.set(ticket, known);
@@ -243,7 +243,7 @@ function isOpen({ step }: KnownTicket): boolean {
   return step % 2 === 1;
 }
 
-/** A missing item that is not lost counts as finished, and its outcome as dropped. */
+/** A missing job that is not lost counts as finished, and its outcome as dropped. */
 function checkLost({ id, node, pod }: ObservedDemand, known: KnownTicket): void {
   const { ticket, parts, isLost, safeStep } = known;
   const isKept = safeStep > 0 || parts.incarnation === node.incarnation;

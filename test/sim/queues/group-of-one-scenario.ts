@@ -4,13 +4,13 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { PodMessageSchema } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { poolOptions, queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { SimDisk } from "../replication/sim-disk.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { Cluster, type Place } from "../work/cluster.ts";
-import { requestOf } from "../work/item-behaviour.ts";
+import { requestOf } from "../work/job-behaviour.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { EveryTicket } from "./every-ticket.ts";
@@ -21,7 +21,7 @@ import { Alone, DiskSpace, idleMs } from "./resource-checkers.ts";
 const faultsMs = 30_000;
 /** A sidecar starts again within this time. */
 const maxDownMs = 3_000;
-/** Every item must have ended by then. */
+/** Every job must have ended by then. */
 const endAtMs = 600_000;
 /** A power cut loses the writes of this time at most. */
 const syncDelayMs = 1_000;
@@ -223,11 +223,11 @@ function optionsOf(random: SeededRandom, durability: "memory" | "disk"): DemandO
     lease: { durationMs: 5_000, maxRuntimeMs: 60_000 },
     retry: { maxAttempts: 4, backoff: { initialMs: 50, maxMs: 500 } },
     retention: {
-      maxItems: random.pick([3, 1_000]),
-      keys: { maxItems: 100, maxAgeMs: 2 * endAtMs },
+      maxJobs: random.pick([3, 1_000]),
+      keys: { maxJobs: 100, maxAgeMs: 2 * endAtMs },
     },
     queue: {
-      maxItems: random.pick([20, 200]),
+      maxJobs: random.pick([20, 200]),
       overflow: random.pick(["refuse", "wait"]),
       maxWaiters: 10,
       durability,

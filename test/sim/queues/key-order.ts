@@ -1,13 +1,13 @@
 /**
- * The promise of an ordering key, through restarts: an item is delivered only when
- * every item has ended that was added to its queue with the same key before it. A redrive counts as
- * adding the item again.
+ * The promise of an ordering key, through restarts: a job is delivered only when
+ * every job has ended that was added to its queue with the same key before it. A redrive counts as
+ * adding the job again.
  */
 import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
 import { deadTaken } from "../work/demand-effects.ts";
 import { type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
 
-/** One run of an item that has an ordering key. */
+/** One run of a job that has an ordering key. */
 interface KeyedRun {
   readonly ticket: string;
   readonly run: number;
@@ -29,7 +29,7 @@ export class KeyOrder implements Watcher {
     const taken = deadTaken(effect);
     if (taken?.action === "redrive") for (const it of taken.sequences) this.#began(demand, it);
     if (effect.type !== "send" || effect.message.kind.case !== "deliver") return;
-    for (const { ticket } of effect.message.kind.value.items) this.#check(demand, ticket);
+    for (const { ticket } of effect.message.kind.value.jobs) this.#check(demand, ticket);
   }
 
   #began({ node, queue }: ObservedDemand, sequence: number): void {
@@ -56,7 +56,7 @@ export class KeyOrder implements Watcher {
   }
 }
 
-/** The item as this queue has it; undefined if it is not there, or is in another run. */
+/** The job as this queue has it; undefined if it is not there, or is in another run. */
 function recordOf({ queue }: ObservedDemand, { ticket, run }: KeyedRun) {
   const record = queue.record(queue.sequenceOf(ticket) ?? 0, 0);
   return record?.run === run ? record : undefined;

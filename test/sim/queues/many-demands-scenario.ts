@@ -19,7 +19,7 @@ class ManyDemands implements Cluster {
   readonly world = new World();
   readonly random: SeededRandom;
   readonly network: CutNetwork;
-  /** The number of items in each Demand. */
+  /** The number of jobs in each Demand. */
   readonly sizes: readonly number[];
   bytesPerMs = Infinity;
   readonly #authorities: readonly TermAuthority[];
@@ -47,8 +47,8 @@ class ManyDemands implements Cluster {
     if (isRollout) for (const sidecar of old) this.#replace(sidecar);
     else this.#killBackup();
     for (const [demand, size] of this.sizes.entries()) {
-      const items = this.#primaryOf(demand)?.pods[demand]?.queue?.openItems;
-      if (items !== size) throw new Violation("item-lost", `Demand ${demand} has ${items} items`);
+      const jobs = this.#primaryOf(demand)?.pods[demand]?.queue?.openJobs;
+      if (jobs !== size) throw new Violation("job-lost", `Demand ${demand} has ${jobs} jobs`);
     }
   }
 

@@ -4,7 +4,7 @@ import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { ObservedDemand, Watcher } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
 import type { World } from "../world.ts";
-import type { OneItem } from "./one-item.ts";
+import type { OneJob } from "./one-job.ts";
 
 /** Adds that one producer may have pending. */
 const window = 30;
@@ -27,7 +27,7 @@ interface Producer {
 interface Components {
   readonly world: World;
   readonly random: SeededRandom;
-  readonly checker: OneItem;
+  readonly checker: OneJob;
   /** The sidecar of a pod, while it runs. */
   readonly nodeOf: (nodeId: string) => SimNode | undefined;
 }

@@ -2,7 +2,7 @@
  * One run of the simulation of repeated adds. Programs lose their connections. With `Disk`, their
  * sidecars also crash and continue from the disk, which is sometimes full.
  */
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { SimDisk } from "../replication/sim-disk.ts";
@@ -10,7 +10,7 @@ import { type SimResult, violationOf } from "../result.ts";
 import { Cluster, type Place } from "../work/cluster.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
-import { OneItem } from "./one-item.ts";
+import { OneJob } from "./one-job.ts";
 import { RepeatingProducers } from "./repeating-producers.ts";
 import { workerPlace } from "./group-of-one-scenario.ts";
 
@@ -34,7 +34,7 @@ const maxNoticeMs = 3_000;
 export function runRepeatsSimulation(seed: number): SimResult<RepeatsFacts> {
   const random = new SeededRandom(seed);
   const world = new World();
-  const checker = new OneItem();
+  const checker = new OneJob();
   const nodeOf = (nodeId: string) => cluster.nodes().find(({ self }) => self.nodeId === nodeId);
   const producers = new RepeatingProducers({ world, random: random.fork(), checker, nodeOf });
   const cluster: Cluster = new Cluster({
@@ -95,9 +95,9 @@ function optionsOf(random: SeededRandom): DemandOptions {
     desiredProviders: 2,
     maxProviders: 2,
     lease: { durationMs: 5_000, maxRuntimeMs: 60_000 },
-    retention: { maxItems: random.pick([1, 10_000]) },
+    retention: { maxJobs: random.pick([1, 10_000]) },
     queue: {
-      maxItems: random.pick([3, 200]),
+      maxJobs: random.pick([3, 200]),
       overflow: random.pick(["refuse", "wait"]),
       durability: random.pick(["memory", "disk", "disk"]),
     },

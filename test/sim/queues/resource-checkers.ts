@@ -35,7 +35,7 @@ export class Alone implements Watcher {
   }
 }
 
-/** An add needs space on the disk, and its reservation ends once the disk has the item. */
+/** An add needs space on the disk, and its reservation ends once the disk has the job. */
 export class DiskSpace implements Watcher {
   readonly name = "disk-space";
   /** The calls that came while the disk was full. */

@@ -109,7 +109,7 @@ export class SimSidecar extends SimProcess {
       this.#fills.set(fill, records?.stream);
     }
     let bytes = 100;
-    for (const { item } of records?.records ?? []) bytes += 100 + (item?.request.length ?? 0);
+    for (const { job } of records?.records ?? []) bytes += 100 + (job?.request.length ?? 0);
     const waitMs = Math.max(0, (this.#freeAtMs.get(to) ?? 0) - nowMs) + bytes / bytesPerMs;
     this.#freeAtMs.set(to, nowMs + waitMs);
     if (waitMs * bytesPerMs > maxQueuedBytes) {

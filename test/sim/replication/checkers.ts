@@ -1,8 +1,8 @@
 /** The checkers. They see only what programs and workers see. */
-import type { PulledItem } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob } from "../../../sidecar/work/provider/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
-import type { ItemInfo } from "../../../sidecar/work/core/item.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
+import type { JobInfo } from "../../../sidecar/work/core/job.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
 
@@ -54,7 +54,7 @@ export class Promises {
   mayFailDisks = false;
   /** A standby loses the Demand when the status is deleted, and refuses adds for a while. */
   mayLoseStandbys = false;
-  /** Whether the settings may fill the queue, and end items that no worker has done. */
+  /** Whether the settings may fill the queue, and end jobs that no worker has done. */
   isExtreme = false;
   readonly #world: World;
   readonly #options: DemandOptions;
@@ -101,7 +101,7 @@ export class Promises {
   checkTimes(lastTime: number): void {
     for (let time = 1; time <= lastTime; time++) {
       if (!this.#times.has(time))
-        throw new Violation("every-time", `time ${String(time)} added no item`);
+        throw new Violation("every-time", `time ${String(time)} added no job`);
     }
   }
 
@@ -146,20 +146,20 @@ export class Promises {
     this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(ticket));
   }
 
-  outcomeArrived(caller: Caller, ticket: string, info: ItemInfo | undefined): void {
+  outcomeArrived(caller: Caller, ticket: string, info: JobInfo | undefined): void {
     this.#awaited.get(caller)?.delete(ticket);
     const job = this.jobs.findLast((it) => it.ticket === ticket);
     if (job === undefined) return;
     if (info?.state !== "done" && this.#mayHaveFailed(job)) return;
     // Retention may have dropped the outcome of a job that is done.
-    this.#expect(job.isDone, "item-lost", job, "has ended, but no worker did it");
+    this.#expect(job.isDone, "job-lost", job, "has ended, but no worker did it");
     const { state = "done", failed = 0 } = info ?? {};
     this.#expect(state === "done", "outcome", job, `ended as ${state}`);
     const isExplained = this.mayCountLapses || failed <= job.failures;
     this.#expect(isExplained, "pause-is-no-attempt", job, `has ${String(failed)} failed attempts`);
   }
 
-  runBegan(job: Job, { ticket, lease, attempt }: PulledItem): void {
+  runBegan(job: Job, { ticket, lease, attempt }: PulledJob): void {
     this.counts.runs += 1;
     // This also holds for the jobs of a lost queue, once the next one has done them.
     if (this.#lateGrants.has(ticket)) {
@@ -197,12 +197,12 @@ export class Promises {
   }
 
   /** The queue has confirmed a worker's settlement, or refused it. */
-  settled(job: Job, { attempt }: PulledItem, how: "complete" | "fail" | "refused"): void {
+  settled(job: Job, { attempt }: PulledJob, how: "complete" | "fail" | "refused"): void {
     this.#expect(how !== "refused" || this.mayInterrupt, "work-goes-on", job, "lost its result");
     if (how !== "refused") job.minAttempt = how === "fail" ? attempt + 1 : Infinity;
   }
 
-  /** The worker's pod has ended while it ran this item, so its lease runs out. */
+  /** The worker's pod has ended while it ran this job, so its lease runs out. */
   runAbandoned(lease: string): void {
     this.#running.delete(lease);
     this.mayCountLapses = true;
@@ -259,15 +259,15 @@ export class Promises {
     if (call !== undefined) return new Violation("stuck", `an add at ${call.caller.id} hangs`);
     const job = this.openJob(excused);
     if (job !== undefined)
-      return new Violation("item-lost", `job ${String(job.number)} is not done`);
+      return new Violation("job-lost", `job ${String(job.number)} is not done`);
     const lacks = (tickets: Tickets) => [...tickets].some((it) => !excused?.has(it));
     const [caller] = [...this.#awaited].find(([it, tickets]) => it.isAlive && lacks(tickets)) ?? [];
     return caller && new Violation("outcome", `${caller.id} lacks the outcome of an add`);
   }
 
   get #mayBeFull(): boolean {
-    const { maxItems, maxItemsPerKey, maxBytes } = this.#options.queue;
-    return this.isExtreme && (maxItems === 1 || maxItemsPerKey === 1 || maxBytes <= 1_024);
+    const { maxJobs, maxJobsPerKey, maxBytes } = this.#options.queue;
+    return this.isExtreme && (maxJobs === 1 || maxJobsPerKey === 1 || maxBytes <= 1_024);
   }
 
   /** The queue takes a run back at this time, and does not wait for its worker to hear of that. */

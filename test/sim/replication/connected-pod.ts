@@ -120,7 +120,7 @@ export abstract class ConnectedPod extends SimProcess {
           ? carried(this.#dependencies, ToProviderSchema, effect.message)
           : undefined;
       if (message === undefined) this.#channels.delete(effect.channelId);
-      const grants = message?.kind.case === "deliver" ? message.kind.value.items : [];
+      const grants = message?.kind.case === "deliver" ? message.kind.value.jobs : [];
       for (const { ticket } of grants) promises.grantSent(ticket, queueId);
       const { nowMs } = this.world;
       const { worker, id } = channel;
@@ -129,9 +129,9 @@ export abstract class ConnectedPod extends SimProcess {
       this.#replies.get(effect.call)?.(effect.reply);
       this.#replies.delete(effect.call);
     } else if (effect.type === "outcome") {
-      promises.resultSent(effect.item.ticket, queueId);
-    } else if (effect.type === "addedItemEnded") {
-      promises.outcomeArrived(this, effect.ticket, effect.item);
+      promises.resultSent(effect.job.ticket, queueId);
+    } else if (effect.type === "addedJobEnded") {
+      promises.outcomeArrived(this, effect.ticket, effect.job);
     }
   }
 }

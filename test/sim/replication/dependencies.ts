@@ -1,9 +1,9 @@
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import type {
   CapabilityReply,
-  PulledItem,
+  PulledJob,
   Settlement,
 } from "../../../sidecar/work/provider/capability-events.ts";
 import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
@@ -36,16 +36,16 @@ export interface Dependencies {
   readonly standbys: "none" | "on" | "edited";
   /** How long one record of a fill takes to arrive. */
   readonly recordMs: number;
-  /** Most items take a few ms and come in bursts, so workers lease ahead. */
-  readonly hasShortItems?: boolean;
+  /** Most jobs take a few ms and come in bursts, so workers lease ahead. */
+  readonly hasShortJobs?: boolean;
   /** Other Demands take so much of each pod that every expendable record is evicted at once. */
   readonly isNearlyFull?: boolean;
   /** Other Demands keep a pod that has left alive for this long. @default 0 */
   readonly lingerMs?: number;
-  /** It runs the items that have a kind. Each worker adds itself to `workers`. */
+  /** It runs the jobs that have a kind. Each worker adds itself to `workers`. */
   readonly program?: {
     readonly workers: JobWorker[];
-    run(worker: JobWorker, item: PulledItem): void;
+    run(worker: JobWorker, job: PulledJob): void;
   };
 }
 
@@ -54,7 +54,7 @@ export const maxFillMessageMs = 2_000;
 
 export const demandName = "mails";
 
-/** The schedule's period. Its items have the numbers of their times, above `firstTimeNumber`. */
+/** The schedule's period. Its jobs have the numbers of their times, above `firstTimeNumber`. */
 export const periodMs = 10_000;
 export const firstTimeNumber = 0x8000;
 

@@ -1,10 +1,10 @@
 /**
  * Settings from the ends of their ranges, for a replicated queue and for one in a table. Such a
- * queue may be full, and its items may die, expire, or wait for longer than a run lasts. Liveness
- * means here that every item ends, unless a setting explains why it waits.
+ * queue may be full, and its jobs may die, expire, or wait for longer than a run lasts. Liveness
+ * means here that every job ends, unless a setting explains why it waits.
  */
 import { capabilitySettings, demandSettings } from "../../../resources/settings/index.ts";
-import { demandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import { demandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { capabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { extremeSettings } from "../work/extreme-settings.ts";

@@ -89,7 +89,7 @@ export class ScaledDemand extends SimDemand {
     this.mayEnd ||= this.staying().length + this.#pending === 0 && !hasStandbys;
   }
 
-  /** A Kubernetes Job adds items for a while, and ends when it has all their outcomes. */
+  /** A Kubernetes Job adds jobs for a while, and ends when it has all their outcomes. */
   #runKubernetesJob(): void {
     const { promises, random, world } = this.dependencies;
     const pod = this.start({ isOfKubernetesJob: true });
@@ -109,7 +109,7 @@ export class ScaledDemand extends SimDemand {
     world.after(pollMs, () => this.#check());
     const staying = this.staying();
     const stopping = [...this.pods.values()].filter((it) => it.isAlive && it.isStopping);
-    const hasWork = stopping.some(({ engine }) => (engine.queue?.openItems ?? 0) > 0);
+    const hasWork = stopping.some(({ engine }) => (engine.queue?.openJobs ?? 0) > 0);
     if (this.#pending > 0 || hasWork) this.#changedAtMs = Math.max(this.#changedAtMs, world.nowMs);
     const copiesMs = this.dependencies.recordMs > 0 ? 3 * maxFillMessageMs : 0;
     if (world.nowMs < this.#changedAtMs + settleMs + copiesMs) return;

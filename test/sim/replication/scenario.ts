@@ -56,14 +56,14 @@ function run<Of extends Demand>(
 ): SimResult<Facts<Of>> {
   const random = new SeededRandom(seed);
   const world = new World();
-  const hasShortItems = seed % 9 === 4;
+  const hasShortJobs = seed % 9 === 4;
   // Limits stop workers from leasing ahead. And after a failover, a queue with three outcomes would
   // not recognize a result that is sent again.
-  const hasLimit = (): boolean => random.chance(0.5) && !hasShortItems;
+  const hasLimit = (): boolean => random.chance(0.5) && !hasShortJobs;
   const usualOptions = queueOptions({
     retry: { maxAttempts: 1_000, backoff: { maxMs: 2_000 } },
     ...(hasLimit() && {
-      retention: { maxItems: 3, keys: { maxItems: 1_000, maxAgeMs: endAtMs } },
+      retention: { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: endAtMs } },
     }),
     ...(hasLimit() && { maxRunning: { demand: 4 } }),
     ...(hasLimit() && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
@@ -79,10 +79,10 @@ function run<Of extends Demand>(
   promises.mayInterrupt = weather !== "rollouts" || promises.isExtreme;
   promises.mayCountLapses = weather === "many" || promises.isExtreme;
   const dependencies: Dependencies = {
-    ...{ world, random, promises, options, hasShortItems, ...extremes },
+    ...{ world, random, promises, options, hasShortJobs, ...extremes },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
-    requestBytes: seed % 8 === 2 && !hasShortItems && options.queue.maxBytes > 1_024 ? 140_000 : 2,
+    requestBytes: seed % 8 === 2 && !hasShortJobs && options.queue.maxBytes > 1_024 ? 140_000 : 2,
     isEncoded: seed % 32 === 1,
     watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,
@@ -106,8 +106,8 @@ function run<Of extends Demand>(
       (weather === "rollouts" || world.nowMs >= calmAtMs) && findMissing() === undefined;
     while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
     promises.checkRate();
-    // A time is skipped while the item before it waits, as under a limit or behind a burst.
-    const isLimited = hasShortItems || (options.rateLimit ?? options.maxRunning) !== undefined;
+    // A time is skipped while the job before it waits, as under a limit or behind a burst.
+    const isLimited = hasShortJobs || (options.rateLimit ?? options.maxRunning) !== undefined;
     const isSteady = weather === "rollouts" && !(demand instanceof ScaledDemand);
     if (isSteady && !isLimited && !extremes) promises.checkTimes(busyUntilMs / periodMs - 1);
     const missing = findMissing();
@@ -132,16 +132,16 @@ function addJobs(dependencies: Dependencies, demand: Demand, maxGapMs: number): 
   const pods = demand
     .staying()
     .filter((it) => it.isAdding && !it.isFrozen && it.engine.term !== undefined);
-  const { hasShortItems } = dependencies;
-  const { maxItems, maxAgeMs } = dependencies.options.retention.keys;
-  const keepsKeys = maxItems > 0 && maxAgeMs >= endAtMs;
-  const burst = hasShortItems ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
+  const { hasShortJobs } = dependencies;
+  const { maxJobs, maxAgeMs } = dependencies.options.retention.keys;
+  const keepsKeys = maxJobs > 0 && maxAgeMs >= endAtMs;
+  const burst = hasShortJobs ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
   for (let count = burst; count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
     // Two jobs in a row have one key, and `SimPod.add` gives them different kinds.
     const idempotencyKey =
       random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length >> 1)}` : undefined;
-    const isOrdered = random.chance(hasShortItems ? 0.1 : 0.8);
+    const isOrdered = random.chance(hasShortJobs ? 0.1 : 0.8);
     const orderingKey = isOrdered ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const isRepeat = keyed.length > 0 && random.chance(0.33);
     const producerId = random.chance(0.3) ? "program" : undefined;

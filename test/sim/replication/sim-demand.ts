@@ -75,10 +75,10 @@ export class SimDemand {
     return [...this.pods.values()].filter((it) => it.isAlive && !it.isStopping && !it.worker);
   }
 
-  /** The state of an item at the primary. */
+  /** The state of a job at the primary. */
   stateOf(ticket: string): string | undefined {
     const queue = this.pods.get(this.term?.primary.nodeId ?? "")?.engine.queue;
-    return queue?.item(queue.sequenceOf(ticket) ?? 0)?.state;
+    return queue?.job(queue.sequenceOf(ticket) ?? 0)?.state;
   }
 
   /** Like `staying`, for the pods of workers. Only a run with standbys has any. */

@@ -97,10 +97,10 @@ export class SimDisk {
     });
   }
 
-  #replay({ slot, items, isSnapshot }: Commit, writtenAtMs: number): void {
+  #replay({ slot, jobs, isSnapshot }: Commit, writtenAtMs: number): void {
     const entries = (isSnapshot ? undefined : this.#slots.get(slot)) ?? new Map<string, Entry>();
     this.#slots.set(slot, entries);
-    for (const { key, bytes } of items) {
+    for (const { key, bytes } of jobs) {
       if (bytes === undefined) entries.delete(key);
       else entries.set(key, { key, bytes, writtenAtMs });
     }

@@ -3,7 +3,7 @@ import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replicati
 import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
 import { removedRetentionMs } from "../../../sidecar/terms/term-authority.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { chargeOf } from "../../../sidecar/work/core/memory-charge.ts";
 import { Tickets } from "../../../sidecar/work/core/ticket.ts";
 import {

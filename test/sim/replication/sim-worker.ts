@@ -10,7 +10,7 @@ import type {
   CapabilityInput,
   CapabilityReply,
   Settlement,
-  PulledItem,
+  PulledJob,
 } from "../../../sidecar/work/provider/capability-events.ts";
 import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import { poolOptions } from "../../support/engine-options.ts";
@@ -84,7 +84,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
 
   receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void {
     if (!this.#channels.has(channelId)) return;
-    const grants = message?.kind.case === "deliver" ? message.kind.value.items.length : 0;
+    const grants = message?.kind.case === "deliver" ? message.kind.value.jobs.length : 0;
     for (let count = 0; count < grants; count++) this.#dependencies.promises.granted(sentAtMs);
     if (message === undefined) this.#channels.delete(channelId);
     this.#ticker.handle(
@@ -132,7 +132,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
   #pull(): void {
     const call = ++this.#lastCall;
     this.#replies.set(call, (reply) => {
-      if (reply.kind === "pulled") for (const item of reply.items) this.#work(item);
+      if (reply.kind === "pulled") for (const job of reply.jobs) this.#work(job);
       if (!this.#isDraining) this.#pull();
     });
     this.#ticker.handle({
@@ -144,8 +144,8 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     });
   }
 
-  #work(pulled: PulledItem): void {
-    const { program, promises, random, world, hasShortItems } = this.#dependencies;
+  #work(pulled: PulledJob): void {
+    const { program, promises, random, world, hasShortJobs } = this.#dependencies;
     if (program !== undefined && pulled.kind !== undefined) {
       program.run(this, pulled);
       return;
@@ -159,7 +159,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     promises.runBegan(job, pulled);
     this.#running.add(lease);
     if (this.#running.size > this.#slots) {
-      throw new Violation("slots", `${this.id} has more items than slots`);
+      throw new Violation("slots", `${this.id} has more jobs than slots`);
     }
     const beatMs = this.#dependencies.options.lease.durationMs > 1_000 ? 4_000 : 300;
     const beat = (): void => {
@@ -169,7 +169,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     };
     if (this.#presence.presence === undefined) world.after(beatMs, beat);
     const isLong = !isScheduled && random.chance(0.04);
-    const [minMs, maxMs] = isLong ? [10_000, 40_000] : hasShortItems ? [1, 3] : [50, 600];
+    const [minMs, maxMs] = isLong ? [10_000, 40_000] : hasShortJobs ? [1, 3] : [50, 600];
     world.after(random.integer(minMs, maxMs), () => {
       if (!this.#running.delete(lease)) return;
       const kind = !isScheduled && random.chance(0.1) ? "fail" : "complete";

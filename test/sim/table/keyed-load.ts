@@ -1,6 +1,6 @@
-/** Adds with unique keys, and the program that runs their items. They fail, sleep and die. */
+/** Adds with unique keys, and the program that runs their jobs. They fail, sleep and die. */
 import { ReleaseCause } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { PulledItem, Settlement } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob, Settlement } from "../../../sidecar/work/provider/capability-events.ts";
 import { rowIdOf } from "../../../sidecar/work/window/index.ts";
 import {
   brokenKeyPromises,
@@ -52,7 +52,7 @@ export class KeyedLoad {
     });
   }
 
-  run(worker: Worker, { ticket, lease, request }: PulledItem): void {
+  run(worker: Worker, { ticket, lease, request }: PulledJob): void {
     const { random, world } = this.#run.dependencies;
     const add = this.#adds[Buffer.from(request).readUInt16BE()];
     if (add === undefined) throw new Error("a worker got a request that nobody added");
@@ -79,8 +79,8 @@ export class KeyedLoad {
 
   /** Call it when every row has ended. */
   check(): void {
-    const itemOf = (ticket: string) => this.#run.dependencies.table.endOf(rowIdOf(ticket) ?? 0);
-    const [broken] = brokenKeyPromises({ adds: this.#adds, runs: this.#runs, itemOf });
+    const jobOf = (ticket: string) => this.#run.dependencies.table.endOf(rowIdOf(ticket) ?? 0);
+    const [broken] = brokenKeyPromises({ adds: this.#adds, runs: this.#runs, jobOf });
     if (broken !== undefined) throw new Violation(...broken);
   }
 

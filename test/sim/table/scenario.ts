@@ -55,7 +55,7 @@ export class TableRun {
   readonly #keyed = new KeyedLoad(this);
   #term: Term | undefined;
 
-  /** @param jobs the parts of the simulation `jobs`, which adds its own items. */
+  /** @param jobs the parts of the simulation `jobs`, which adds its own jobs. */
   constructor(
     seed: number,
     jobs?: Pick<TableDependencies, "world" | "options" | "program">,
@@ -69,7 +69,7 @@ export class TableRun {
       (jobs ?? extremes)?.options ??
       queueOptions({
         retry: { maxAttempts: 1_000, backoff: { maxMs: 3_000 } },
-        // Such a window has room for a few items, so it sheds them all the time.
+        // Such a window has room for a few jobs, so it sheds them all the time.
         ...(seed % 3 === 0 && { queue: { maxBytes: 1_024 } }),
         ...(random.chance(0.5) && { maxRunning: { demand: 4 } }),
         ...(random.chance(0.3) &&
@@ -145,7 +145,7 @@ export class TableRun {
     }
   }
 
-  /** One transaction. Some of the items wait for an hour, and are cancelled or expire before. */
+  /** One transaction. Some of the jobs wait for an hour, and are cancelled or expire before. */
   #add(key: string): void {
     const { random, promises, table, world } = this.dependencies;
     const orderingKey = random.chance(0.6) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;

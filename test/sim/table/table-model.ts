@@ -2,10 +2,10 @@
  * A model of the table of one Demand. Each method stands for a function of
  * sidecar/work/postgres/sql/, and is one transaction. Rows go through the sidecar's own conversion.
  */
-import { itemCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Member } from "../../../sidecar/terms/queue-term.ts";
-import { unknownBatch } from "../../../sidecar/work/items/batches.ts";
+import { unknownBatch } from "../../../sidecar/work/jobs/batches.ts";
 import { rowOf, RowTickets } from "../../../sidecar/work/postgres/rows.ts";
 import {
   type EndedStatement,
@@ -110,7 +110,7 @@ export class TableModel {
     return this.#rows.get(id)?.state;
   }
 
-  /** The end of a row's item, which is another row if it was merged. */
+  /** The end of a row's job, which is another row if it was merged. */
   endOf(id: number): { endedByMs: number; isCancelled: boolean } {
     const { state, stateAtMs = 0 } = this.#rows.get(this.#rows.get(id)?.mergedInto ?? id) ?? {};
     return { endedByMs: stateAtMs, isCancelled: state === "cancelled" };
@@ -120,7 +120,7 @@ export class TableModel {
   batch({ id, page }: BatchCall): Batch {
     const batch = this.#batches.get(id) ?? { ...unknownBatch };
     if (page?.number === batch.pages && !batch.isSealed) {
-      for (const { request, options } of page.items) {
+      for (const { request, options } of page.jobs) {
         const { kind, delayMs, deadlineMs } = options ?? {};
         this.insert({
           request,
@@ -132,7 +132,7 @@ export class TableModel {
           deadlineMs,
         }).commit();
       }
-      const [pages, added] = [batch.pages + 1, batch.added + page.items.length];
+      const [pages, added] = [batch.pages + 1, batch.added + page.jobs.length];
       Object.assign(batch, { isKnown: true, pages, added, cursor: page.next });
       batch.isSealed = page.next === undefined;
       this.#batches.set(id, batch);
@@ -228,7 +228,7 @@ export class TableModel {
     const ended = [...this.#rows.values()]
       .filter(({ state }) => state === "done" || state === "dead")
       .sort((one, other) => one.stateAtMs - other.stateAtMs);
-    const rows = [...open, ...ended.slice(-outcomes.maxItems)].map((it) => this.#read(it, true));
+    const rows = [...open, ...ended.slice(-outcomes.maxJobs)].map((it) => this.#read(it, true));
     const read = this.#withKeyRows(rows, 0, Infinity);
     return { ...read, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
   }
@@ -270,10 +270,10 @@ export class TableModel {
     for (const key of new Set(rows.flatMap(({ uniqueKey }) => uniqueKey ?? []))) {
       const own = [...this.#rows.values()].filter((it) => isOfKey(it) && keyOf(it) === key);
       own.sort((one, other) => one.position - other.position);
-      const items = own.filter(({ state }) => state !== "unmerged");
+      const jobs = own.filter(({ state }) => state !== "unmerged");
       const adds = own.filter(({ state }) => state === "unmerged").slice(0, maxAdds);
-      const { id, state, releasedAtMs = 0 } = items.at(-1) ?? {};
-      for (const row of [...items, ...adds]) {
+      const { id, state, releasedAtMs = 0 } = jobs.at(-1) ?? {};
+      for (const row of [...jobs, ...adds]) {
         const hasRun = state === "leased" || releasedAtMs > row.addedAtMs;
         keyRows.push(this.#read(row, true, hasRun ? id : undefined));
         bytes += row.request.length;
@@ -283,15 +283,15 @@ export class TableModel {
     return { rows, keyRows };
   }
 
-  #merge({ itemId, addIds, requestId }: Statement<"write">["merges"][number]): void {
-    const item = this.#rows.get(itemId);
+  #merge({ jobId, addIds, requestId }: Statement<"write">["merges"][number]): void {
+    const job = this.#rows.get(jobId);
     for (const add of addIds.flatMap((id) => this.#rows.get(id) ?? [])) {
       if (add.state !== "unmerged") throw new Error(`the row ${add.id} is merged twice`);
-      Object.assign(add, { state: "merged", mergedInto: itemId });
+      Object.assign(add, { state: "merged", mergedInto: jobId });
       this.#open.delete(add);
-      if (item === undefined || add.id !== requestId) continue;
-      const fromUs = Math.min(item.fromUs, Math.round(this.#world.nowMs * 1_000));
-      Object.assign(item, { request: add.request, deadlineAtMs: add.deadlineAtMs, fromUs });
+      if (job === undefined || add.id !== requestId) continue;
+      const fromUs = Math.min(job.fromUs, Math.round(this.#world.nowMs * 1_000));
+      Object.assign(job, { request: add.request, deadlineAtMs: add.deadlineAtMs, fromUs });
     }
   }
 
@@ -331,7 +331,7 @@ export class TableModel {
     }
     const state = isBlocked ? "blocked" : record.state;
     Object.assign(row, { state, sequence, recordedAtMs: nowMs });
-    row.record = itemCodec.encode(record);
+    row.record = jobCodec.encode(record);
     if (goesBack || isRedriven) row.fromUs = Math.round(row.stateAtMs * 1_000);
     if (isOpen(row)) this.#open.add(row);
     else this.#open.delete(row);
@@ -392,7 +392,7 @@ export class TableModel {
     return own.sort((one, other) => one.position - other.position)[0];
   }
 
-  /** Reads rows with their items while there is room, and the first in any case. */
+  /** Reads rows with their jobs while there is room, and the first in any case. */
   #sizer(maxBytes: number): (row: StoredRow) => Row {
     let bytes = 0;
     return (row) => {
@@ -403,10 +403,10 @@ export class TableModel {
     };
   }
 
-  #read(row: StoredRow, hasItem: boolean, runningId?: number): Row {
+  #read(row: StoredRow, hasJob: boolean, runningId?: number): Row {
     const { id, state, priority, key, fromUs, recordedAtMs, deadlineAtMs, record } = row;
     const columns = {
-      ...{ id, secret, state, priority, fairness_key: key, ready_us: fromUs, has_item: hasItem },
+      ...{ id, secret, state, priority, fairness_key: key, ready_us: fromUs, has_job: hasJob },
       age_ms: this.#world.nowMs - recordedAtMs,
       ready_in_ms: fromUs / 1_000 - recordedAtMs,
       due_in_ms: state === "delayed" || state === "unmerged" ? row.stateAtMs - recordedAtMs : null,

@@ -80,7 +80,7 @@ export class TablePod extends ConnectedPod {
     this.#dependencies.network.reset(this, noticeMs);
   }
 
-  /** Visits a row as a call does, and may change its item. Only a primary does anything. */
+  /** Visits a row as a call does, and may change its job. Only a primary does anything. */
   visit(id: number, change?: (sequence: number) => CallInput): void {
     const { queue } = this.engine;
     const visit = ++this.#lastNumber;

@@ -25,7 +25,7 @@ export class RecordedFirst implements Watcher {
       if (verb?.outcomeAt === undefined || said === undefined) continue;
       if (verb.standing !== "live" && verb.standing !== "late") continue;
       if (said.at > verb.outcomeAt) continue;
-      const what = `item ${String(verb.sequence)} of ${demand.id}`;
+      const what = `job ${String(verb.sequence)} of ${demand.id}`;
       throw new Violation(this.name, `${what} was acknowledged before its outcome was recorded`);
     }
   }
@@ -47,11 +47,11 @@ export class OneAnswer implements Watcher {
     const { words, idleWords } = this.#ledger.turn;
     for (const { verb, said, lost, link, sequence } of words) {
       if (said !== undefined || lost) continue;
-      const what = `a ${verb?.verb ?? "lease"} of item ${String(sequence)} of ${demand.id}`;
+      const what = `a ${verb?.verb ?? "lease"} of job ${String(sequence)} of ${demand.id}`;
       throw new Violation(this.name, `${what} was not answered over link ${String(link)}`);
     }
     for (const { link, sequence, status } of idleWords) {
-      const what = `item ${String(sequence)} of ${demand.id}`;
+      const what = `job ${String(sequence)} of ${demand.id}`;
       const word = `${String(status)} over link ${String(link)}`;
       throw new Violation(this.name, `${what} was answered ${word}, which nothing asked for`);
     }
@@ -85,7 +85,7 @@ export class ClosedLast implements Watcher {
   }
 }
 
-/** The demand hears STARTED, over the delivery's own link, before the application gets the item. */
+/** The demand hears STARTED, over the delivery's own link, before the application gets the job. */
 export class StartedFirst implements Watcher {
   readonly name = "started-first";
   /** By capability: the link over which a delivery came, by ticket and delivery. */
@@ -99,7 +99,7 @@ export class StartedFirst implements Watcher {
     }
     for (const input of turn.inputs) {
       if (input.type !== "message" || input.message.kind.case !== "deliver") continue;
-      for (const { ticket, lease } of input.message.kind.value.items) {
+      for (const { ticket, lease } of input.message.kind.value.jobs) {
         links.set(`${ticket} ${String(lease?.delivery)}`, input.channelId);
       }
     }
@@ -111,13 +111,13 @@ export class StartedFirst implements Watcher {
         }
       }
       if (effect.type !== "reply" || effect.reply.kind !== "pulled") continue;
-      for (const { ticket, lease } of effect.reply.items) {
+      for (const { ticket, lease } of effect.reply.jobs) {
         const parts = parseLeaseToken(lease);
         const delivery = parts?.delivery ?? 0;
         const link = links.get(`${ticket} ${String(delivery)}`) ?? 0;
         const wire = { sequence: BigInt(parts?.ticket.sequence ?? 0), delivery };
         if (started.has(nameOf(link, wire))) continue;
-        throw new Violation(this.name, `${capability.id} gave out an item before STARTED`);
+        throw new Violation(this.name, `${capability.id} gave out a job before STARTED`);
       }
     }
   }

@@ -11,7 +11,7 @@ import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts"
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { type NetworkWeather, SimSession } from "../network.ts";
 import type { World } from "../world.ts";
-import type { ItemBehaviour } from "./item-behaviour.ts";
+import type { JobBehaviour } from "./job-behaviour.ts";
 import type { Watcher } from "./observed.ts";
 import { ProducerApp } from "./producer-app.ts";
 import { type NodeSpec, SimNode } from "./sim-node.ts";
@@ -23,9 +23,9 @@ export interface Place {
   readonly nodeId: string;
   readonly spec: NodeSpec;
   readonly workers: readonly WorkerHabits[];
-  /** Of the items that its producers add; those that come more than once are more likely. */
-  readonly mixture?: readonly ItemBehaviour[];
-  /** The most items that a producer adds at once. @default 12 */
+  /** Of the jobs that its producers add; those that come more than once are more likely. */
+  readonly mixture?: readonly JobBehaviour[];
+  /** The most jobs that a producer adds at once. @default 12 */
   readonly maxBurst?: number;
 }
 
@@ -36,7 +36,7 @@ interface Living {
   readonly replies: Map<number, OpenCall>;
   /** Calls whose caller went away: a reply that is on its way still comes. */
   readonly abandoned: Map<number, OpenCall["onReply"]>;
-  /** Set once the pod's program has ended: the queues that still have items. */
+  /** Set once the pod's program has ended: the queues that still have jobs. */
   stopping?: { readonly waitsFor: Set<string>; readonly onDrained: () => void };
 }
 
@@ -85,7 +85,7 @@ export class Cluster {
     this.weather = components.weather;
   }
 
-  /** Producers of nodes that start from now on add items until then. */
+  /** Producers of nodes that start from now on add jobs until then. */
   produce(untilMs: number, meanGapMs: number): void {
     this.#producing = { untilMs, meanGapMs };
   }
@@ -180,7 +180,7 @@ export class Cluster {
     });
   }
 
-  /** The program of a producer ends, and its queues work off their items. */
+  /** The program of a producer ends, and its queues work off their jobs. */
   stop(nodeId: string, onDrained: () => void): void {
     const living = this.#living.get(nodeId);
     if (living === undefined) return;

@@ -34,16 +34,16 @@ export function saidLease(link: number, lease: Lease): SaidLease {
   return { link, sequence: Number(lease.sequence), delivery: lease.delivery };
 }
 
-/** The dead items that a call has redriven or discarded. */
+/** The dead jobs that a call has redriven or discarded. */
 export interface DeadTaken {
   readonly action: string;
   readonly sequences: readonly number[];
 }
 
-/** The reply of a bulk call has only counts, so the watched queue notes its items here. */
+/** The reply of a bulk call has only counts, so the watched queue notes its jobs here. */
 export const takenBySlice = new WeakMap<BulkSlice, DeadTaken>();
 
-/** The dead items of the call that this effect replies to. Undefined for any other call. */
+/** The dead jobs of the call that this effect replies to. Undefined for any other call. */
 export function deadTaken(effect: QueuePodEffect): DeadTaken | undefined {
   if (effect.type !== "reply") return undefined;
   const { reply } = effect;
@@ -51,7 +51,7 @@ export function deadTaken(effect: QueuePodEffect): DeadTaken | undefined {
   return reply.kind === "slice" ? takenBySlice.get(reply.slice) : undefined;
 }
 
-/** Items whose next run an input began. */
+/** Jobs whose next run an input began. */
 export function redrivenBy(input: QueuePodInput, { effects }: DemandTurn): readonly number[] {
   if (input.type !== "redrive" && input.type !== "bulk") return [];
   const answer = effects.find((effect) => effect.type === "reply" && effect.call === input.call);

@@ -2,11 +2,11 @@
  * The simulation `extremes`: the cluster, the faults and the checkers of `work`, with settings from
  * the ends of their ranges, and with bursts that fill the widest worker.
  *
- * With a backoff of a day, or one item in 1,000 s, items do not end within a run. So liveness means
- * here that no item that could run stays beside a worker that asks for it.
+ * With a backoff of a day, or one job in 1,000 s, jobs do not end within a run. So liveness means
+ * here that no job that could run stays beside a worker that asks for it.
  */
 import { capabilitySettings, demandSettings } from "../../../resources/settings/index.ts";
-import { demandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import { demandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { capabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { type SimResult, violationOf } from "../result.ts";
@@ -71,9 +71,9 @@ function stallsOf(cluster: Cluster, nowMs: number): string[] {
   });
   const demands = cluster.nodes().flatMap((node) => [...node.demands.values()]);
   return demands.flatMap(({ observed: { id, queue } }) => {
-    const { counts, blockedItems, providers, totals } = queue.snapshot(nowMs);
+    const { counts, blockedJobs, providers, totals } = queue.snapshot(nowMs);
     return providers
-      .filter((it) => counts.ready > blockedItems && free.includes(it.id))
+      .filter((it) => counts.ready > blockedJobs && free.includes(it.id))
       .map((it) => `after ${totals.granted} grants, ${id} gives nothing to the free ${it.id}`);
   });
 }
@@ -81,7 +81,7 @@ function stallsOf(cluster: Cluster, nowMs: number): string[] {
 function makePlaces(random: SeededRandom): Place[] {
   // Mostly few settings are extreme, because one tight limit hides what the others would show.
   const share = random.pick([0.05, 0.15, 0.5]);
-  const hasShortItems = random.chance(0.5);
+  const hasShortJobs = random.chance(0.5);
   const workers = Array.from({ length: random.pick([1, 1, 2]) }, (_, index) => {
     const options = capabilityOptions(extremeSettings(capabilitySettings, random, 1));
     const habits = {
@@ -89,7 +89,7 @@ function makePlaces(random: SeededRandom): Place[] {
       maxPull: options.concurrency,
       parallel: options.concurrency,
       waitMs: 300_000,
-      ...(hasShortItems && { maxQuickMs: 2 }),
+      ...(hasShortJobs && { maxQuickMs: 2 }),
     };
     const spec = { demands: [], capability: { name: "resize", options } };
     return { nodeId: `worker-${index}`, spec, workers: [habits] };
@@ -105,13 +105,13 @@ function makePlaces(random: SeededRandom): Place[] {
       workers: [],
       maxBurst: 12 + 3 * slots,
       ...(slots > 1 && { mixture: wideMixture }),
-      ...(hasShortItems && { mixture: ["quick"] }),
+      ...(hasShortJobs && { mixture: ["quick"] }),
     };
   });
   return [...producers, ...workers];
 }
 
-/** Among a thousand items that run at once, a poisonous one would always end the worker. */
+/** Among a thousand jobs that run at once, a poisonous one would always end the worker. */
 const wideMixture = [
   "quick",
   "quick",

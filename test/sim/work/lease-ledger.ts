@@ -22,8 +22,8 @@ import {
 } from "./demand-effects.ts";
 import type { DemandTurn, ObservedDemand, Watcher } from "./observed.ts";
 
-/** One item. */
-export interface LedgerItem {
+/** One job. */
+export interface LedgerJob {
   readonly sequence: number;
   delivery: number;
   /** A lease of the latest delivery is live. */
@@ -52,7 +52,7 @@ export interface JudgedVerb {
   readonly standing: "live" | "late" | "copy" | "stale";
   /** Place of its input in the turn. */
   readonly input: number;
-  /** Place of the outcome that it caused among the effects; undefined: it ended no item. */
+  /** Place of the outcome that it caused among the effects; undefined: it ended no job. */
   readonly outcomeAt: number | undefined;
 }
 
@@ -72,8 +72,8 @@ export interface LedgerTurn {
   readonly words: readonly OwedWord[];
   /** Words that were said and that nothing of this turn asks for. */
   readonly idleWords: readonly SaidWord[];
-  /** Deliveries of this turn, with the item as it stood before each. */
-  readonly delivered: readonly { readonly before: LedgerItem | undefined; readonly lease: Lease }[];
+  /** Deliveries of this turn, with the job as it stood before each. */
+  readonly delivered: readonly { readonly before: LedgerJob | undefined; readonly lease: Lease }[];
   /** Sequences that the turn touched. */
   readonly touched: ReadonlySet<number>;
 }
@@ -86,8 +86,8 @@ interface BookLink {
 }
 
 interface Book {
-  readonly items: Map<number, LedgerItem>;
-  readonly live: Set<LedgerItem>;
+  readonly jobs: Map<number, LedgerJob>;
+  readonly live: Set<LedgerJob>;
   readonly links: Map<number, BookLink>;
 }
 
@@ -112,8 +112,8 @@ export class LeaseLedger implements Watcher {
     return this.#turn;
   }
 
-  item(demand: ObservedDemand, sequence: number): LedgerItem | undefined {
-    return this.#book(demand).items.get(sequence);
+  job(demand: ObservedDemand, sequence: number): LedgerJob | undefined {
+    return this.#book(demand).jobs.get(sequence);
   }
 
   /** What was due, then the inputs in turn, each with the outcomes it caused; grants come last. */
@@ -129,13 +129,13 @@ export class LeaseLedger implements Watcher {
       for (const { sequence } of caused) this.#ended(open, sequence);
       for (const sequence of redrivenBy(input, turn)) this.#redriven(open, sequence);
     }
-    const delivered: { before: LedgerItem | undefined; lease: Lease }[] = [];
+    const delivered: { before: LedgerJob | undefined; lease: Lease }[] = [];
     for (const effect of turn.effects) {
       if (effect.type === "closeChannel") book.links.delete(effect.channelId);
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
-      for (const { lease } of effect.message.kind.value.items) {
+      for (const { lease } of effect.message.kind.value.jobs) {
         if (lease === undefined) continue;
-        const before = book.items.get(Number(lease.sequence));
+        const before = book.jobs.get(Number(lease.sequence));
         delivered.push({ before: before && { ...before }, lease });
         this.#granted(open, effect.channelId, lease);
       }
@@ -143,16 +143,16 @@ export class LeaseLedger implements Watcher {
     this.#turn = { ...matchWords(open.owed, turn.effects, lost), delivered, touched };
   }
 
-  /** An item whose deadline passed ends by it, also when its lease ran out meanwhile. */
+  /** A job whose deadline passed ends by it, also when its lease ran out meanwhile. */
   #doDue(open: OpenTurn, outcomes: readonly CausedOutcome[]): void {
     const { book, demand, nowMs } = open;
     const byDeadline = ({ sequence }: CausedOutcome): boolean =>
-      demand.queue.item(sequence)?.state === "expired";
+      demand.queue.job(sequence)?.state === "expired";
     for (const { sequence } of outcomes.filter(byDeadline)) this.#ended(open, sequence);
-    for (const item of [...book.live]) {
-      if (Math.min(item.untilMs, item.runtimeUntilMs, item.progressUntilMs) > nowMs) continue;
-      this.#lapse(open, item);
-      const { sequence, delivery, holder } = item;
+    for (const job of [...book.live]) {
+      if (Math.min(job.untilMs, job.runtimeUntilMs, job.progressUntilMs) > nowMs) continue;
+      this.#lapse(open, job);
+      const { sequence, delivery, holder } = job;
       for (const { link, holder: other } of book.links.values()) {
         if (other === holder) open.owed.push({ link, sequence, delivery, verb: undefined });
       }
@@ -184,20 +184,20 @@ export class LeaseLedger implements Watcher {
         return;
       case "started":
         for (const lease of kind.value.leases) {
-          const item = this.#held(open.book, link.holder, lease);
-          if (item === undefined || item.started) continue;
-          item.started = true;
-          item.runtimeUntilMs = open.nowMs + maxRuntimeMs;
-          item.progressUntilMs = open.nowMs + progressTimeoutMs;
+          const job = this.#held(open.book, link.holder, lease);
+          if (job === undefined || job.started) continue;
+          job.started = true;
+          job.runtimeUntilMs = open.nowMs + maxRuntimeMs;
+          job.progressUntilMs = open.nowMs + progressTimeoutMs;
         }
         return;
       case "renew":
         for (const lease of kind.value.leases) {
-          const item = this.#held(open.book, link.holder, lease);
-          if (item !== undefined) item.untilMs = open.nowMs + durationMs;
+          const job = this.#held(open.book, link.holder, lease);
+          if (job !== undefined) job.untilMs = open.nowMs + durationMs;
           else open.owed.push({ ...saidLease(link.link, lease), verb: undefined });
-          if (item?.started === true && kind.value.progress) {
-            item.progressUntilMs = open.nowMs + progressTimeoutMs;
+          if (job?.started === true && kind.value.progress) {
+            job.progressUntilMs = open.nowMs + progressTimeoutMs;
           }
         }
         return;
@@ -246,11 +246,11 @@ export class LeaseLedger implements Watcher {
     }
     const ours = Number(hello.heldOfIncarnation) === demand.node.incarnation;
     const held = ours ? hello.held : [];
-    for (const item of [...book.live]) {
-      const named = held.some((lease) => isOf(item, lease));
-      const mine = item.holder === link.holder;
-      if (isOlder(item.holder) || (mine && !named)) this.#lapse(open, item);
-      else if (mine) item.untilMs = nowMs + demand.options.lease.durationMs;
+    for (const job of [...book.live]) {
+      const named = held.some((lease) => isOf(job, lease));
+      const mine = job.holder === link.holder;
+      if (isOlder(job.holder) || (mine && !named)) this.#lapse(open, job);
+      else if (mine) job.untilMs = nowMs + demand.options.lease.durationMs;
     }
   }
 
@@ -260,21 +260,21 @@ export class LeaseLedger implements Watcher {
     said: SaidLease & { readonly verb: string },
   ): JudgedVerb["standing"] {
     const { sequence, delivery, verb } = said;
-    const item = book.items.get(sequence);
+    const job = book.jobs.get(sequence);
     const name = `${String(delivery)} ${holder} ${verb}`;
-    if (item?.settled.has(name) === true) return "copy";
-    if (item === undefined || item.holder !== holder || item.delivery !== delivery) return "stale";
-    if (item.live) {
-      item.live = false;
-      item.end = verb;
-      item.settled.add(name);
-      book.live.delete(item);
-      if (verb === "fail" || verb === "reject") item.failed += 1;
+    if (job?.settled.has(name) === true) return "copy";
+    if (job === undefined || job.holder !== holder || job.delivery !== delivery) return "stale";
+    if (job.live) {
+      job.live = false;
+      job.end = verb;
+      job.settled.add(name);
+      book.live.delete(job);
+      if (verb === "fail" || verb === "reject") job.failed += 1;
       return "live";
     }
-    if (verb === "complete" && item.end === "lapsed" && !item.ended) {
-      item.end = verb;
-      item.settled.add(name);
+    if (verb === "complete" && job.end === "lapsed" && !job.ended) {
+      job.end = verb;
+      job.settled.add(name);
       return "late";
     }
     return "stale";
@@ -284,8 +284,8 @@ export class LeaseLedger implements Watcher {
     const { book, demand, nowMs, touched } = open;
     const sequence = Number(lease.sequence);
     touched.add(sequence);
-    const before = book.items.get(sequence);
-    const item: LedgerItem = {
+    const before = book.jobs.get(sequence);
+    const job: LedgerJob = {
       sequence,
       delivery: lease.delivery,
       live: true,
@@ -300,61 +300,61 @@ export class LeaseLedger implements Watcher {
       settled: before?.settled ?? new Set(),
     };
     if (before !== undefined) book.live.delete(before);
-    book.items.set(sequence, item);
-    book.live.add(item);
+    book.jobs.set(sequence, job);
+    book.live.add(job);
   }
 
   #ended({ book, touched }: OpenTurn, sequence: number): void {
     touched.add(sequence);
-    const item = book.items.get(sequence);
-    if (item === undefined) return;
-    if (item.live) item.end = "withdrawn";
-    item.live = false;
-    item.ended = true;
-    book.live.delete(item);
+    const job = book.jobs.get(sequence);
+    if (job === undefined) return;
+    if (job.live) job.end = "withdrawn";
+    job.live = false;
+    job.ended = true;
+    book.live.delete(job);
   }
 
   /** The next run counts its attempts from 0; deliveries go on. */
   #redriven({ book, touched }: OpenTurn, sequence: number): void {
     touched.add(sequence);
-    const item = book.items.get(sequence);
-    if (item === undefined) return;
-    item.failed = 0;
-    item.ended = false;
+    const job = book.jobs.get(sequence);
+    if (job === undefined) return;
+    job.failed = 0;
+    job.ended = false;
   }
 
   #lapseAll(open: OpenTurn, holder: string): void {
-    for (const item of [...open.book.live]) {
-      if (item.holder === holder) this.#lapse(open, item);
+    for (const job of [...open.book.live]) {
+      if (job.holder === holder) this.#lapse(open, job);
     }
   }
 
-  #lapse({ book, touched }: OpenTurn, item: LedgerItem): void {
-    item.live = false;
-    item.end = "lapsed";
-    book.live.delete(item);
-    touched.add(item.sequence);
-    if (item.started) item.failed += 1;
+  #lapse({ book, touched }: OpenTurn, job: LedgerJob): void {
+    job.live = false;
+    job.end = "lapsed";
+    book.live.delete(job);
+    touched.add(job.sequence);
+    if (job.started) job.failed += 1;
   }
 
-  #held(book: Book, holder: string, lease: Lease): LedgerItem | undefined {
-    const item = book.items.get(Number(lease.sequence));
-    if (item?.live !== true) return undefined;
-    return item.holder === holder && isOf(item, lease) ? item : undefined;
+  #held(book: Book, holder: string, lease: Lease): LedgerJob | undefined {
+    const job = book.jobs.get(Number(lease.sequence));
+    if (job?.live !== true) return undefined;
+    return job.holder === holder && isOf(job, lease) ? job : undefined;
   }
 
   #book(demand: ObservedDemand): Book {
     let book = this.#books.get(demand.id);
     if (book === undefined) {
-      book = { items: new Map(), live: new Set(), links: new Map() };
+      book = { jobs: new Map(), live: new Set(), links: new Map() };
       this.#books.set(demand.id, book);
     }
     return book;
   }
 }
 
-function isOf(item: LedgerItem, lease: Lease): boolean {
-  return BigInt(item.sequence) === lease.sequence && item.delivery === lease.delivery;
+function isOf(job: LedgerJob, lease: Lease): boolean {
+  return BigInt(job.sequence) === lease.sequence && job.delivery === lease.delivery;
 }
 
 /** The start of a node that a holder belongs to. */

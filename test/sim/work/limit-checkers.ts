@@ -1,9 +1,9 @@
 /** Promises about numbers: providers, credit, slots, queues. */
 import type {
   CapabilityInput,
-  PulledItem,
+  PulledJob,
 } from "../../../sidecar/work/provider/capability-events.ts";
-import { maxItemsAhead } from "../../../sidecar/work/provider/lease-ahead.ts";
+import { maxJobsAhead } from "../../../sidecar/work/provider/lease-ahead.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,
@@ -71,9 +71,9 @@ export class CreditBound implements Watcher {
     for (const effect of turn.effects) {
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
       const link = this.#link(demand, effect.channelId);
-      link.delivered += effect.message.kind.value.items.length;
+      link.delivered += effect.message.kind.value.jobs.length;
       if (link.delivered > link.limit) {
-        const count = `${String(link.delivered)} items with a limit of ${String(link.limit)}`;
+        const count = `${String(link.delivered)} jobs with a limit of ${String(link.limit)}`;
         throw new Violation(this.name, `${demand.id} sent ${count}`);
       }
     }
@@ -99,8 +99,8 @@ interface OfferedLink {
 }
 
 /**
- * An application never has more items than slots. What may still be delivered fits into the free
- * slots, unless the application has finished an item within 40 ms, so that it may lease ahead.
+ * An application never has more jobs than slots. What may still be delivered fits into the free
+ * slots, unless the application has finished a job within 40 ms, so that it may lease ahead.
  */
 export class SlotBound implements Watcher {
   readonly name = "slots";
@@ -134,7 +134,7 @@ export class SlotBound implements Watcher {
     let offered = 0;
     for (const link of links.values()) offered += Math.max(0, link.limit - link.received);
     const { concurrency } = capability.options;
-    const ahead = this.#quick.has(capability.id) ? maxItemsAhead : 0;
+    const ahead = this.#quick.has(capability.id) ? maxJobsAhead : 0;
     if (Math.max(0, offered - ahead) + snapshot.running > concurrency) {
       const sum = `${String(offered)} on offer and ${String(snapshot.running)} held`;
       throw new Violation(this.name, `${capability.id}: ${sum} of ${String(concurrency)} slots`);
@@ -148,7 +148,7 @@ export class SlotBound implements Watcher {
     }
     for (const effect of effects) {
       if (effect.type !== "reply" || effect.reply.kind !== "pulled") continue;
-      for (const { lease } of effect.reply.items) this.#startsMs.set(lease, nowMs);
+      for (const { lease } of effect.reply.jobs) this.#startsMs.set(lease, nowMs);
     }
   }
 
@@ -161,7 +161,7 @@ export class SlotBound implements Watcher {
     const link = links.get(input.channelId);
     const { kind } = input.message;
     if (link === undefined) return;
-    if (kind.case === "deliver") link.received += kind.value.items.length;
+    if (kind.case === "deliver") link.received += kind.value.jobs.length;
     if (kind.case === "creditTaken") link.limit = link.lastLimit;
     if (kind.case === "full" || kind.case === "draining") links.delete(input.channelId);
   }
@@ -175,14 +175,14 @@ export class Bounds implements Watcher {
     const { queue, deadLetter, retention } = demand.options;
     const snapshot = demand.queue.snapshot(nowMs);
     const { counts } = snapshot;
-    this.#most(demand.id, "pending items", snapshot.pendingItems, queue.maxItems);
+    this.#most(demand.id, "pending jobs", snapshot.pendingJobs, queue.maxJobs);
     this.#most(demand.id, "pending bytes", snapshot.pendingBytes, queue.maxBytes);
     this.#most(demand.id, "waiting adds", snapshot.waiters, queue.maxWaiters);
     // What a turn ended can be read until the next one.
     const fresh = turn.effects.filter((effect) => effect.type === "outcome").length;
-    this.#most(demand.id, "dead letters", counts.dead, deadLetter.maxItems + fresh);
+    this.#most(demand.id, "dead letters", counts.dead, deadLetter.maxJobs + fresh);
     const kept = counts.done + counts.cancelled + counts.expired;
-    this.#most(demand.id, "outcomes", kept, Math.floor(1.01 * retention.maxItems) + fresh);
+    this.#most(demand.id, "outcomes", kept, Math.floor(1.01 * retention.maxJobs) + fresh);
   }
 
   afterCapability(capability: ObservedCapability, _turn: CapabilityTurn, nowMs: number): void {
@@ -201,12 +201,12 @@ export class Bounds implements Watcher {
   }
 }
 
-/** Applications never work on more items than their capability has slots. */
+/** Applications never work on more jobs than their capability has slots. */
 export class WorkBound implements Watcher {
   readonly name = "work-bound";
   readonly #working = new Map<SimNode, Set<string>>();
 
-  began(node: SimNode, { lease }: Pick<PulledItem, "lease">): void {
+  began(node: SimNode, { lease }: Pick<PulledJob, "lease">): void {
     let working = this.#working.get(node);
     if (working === undefined) {
       working = new Set();
@@ -218,7 +218,7 @@ export class WorkBound implements Watcher {
     working.add(lease);
     const slots = node.capability?.observed.options.concurrency ?? 0;
     if (working.size > slots) {
-      const count = `${String(working.size)} items with ${String(slots)} slots`;
+      const count = `${String(working.size)} jobs with ${String(slots)} slots`;
       throw new Violation(this.name, `${node.self.nodeId} works on ${count}`);
     }
   }

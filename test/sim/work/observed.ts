@@ -6,7 +6,7 @@ import type {
 import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
 import type { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
 import type { DemandEffect, WorkPeer } from "../../../sidecar/work/queue/demand-events.ts";
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import type { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type {
   QueuePodEffect,

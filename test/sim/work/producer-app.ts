@@ -1,12 +1,12 @@
-/** A simulated producer beside a demand: adds items, cancels some, redrives dead ones. */
+/** A simulated producer beside a demand: adds jobs, cancels some, redrives dead ones. */
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
-import { type ItemBehaviour, requestOf } from "./item-behaviour.ts";
+import { type JobBehaviour, requestOf } from "./job-behaviour.ts";
 import type { SimNode } from "./sim-node.ts";
 
 /** How often each behaviour comes, in parts of the whole. */
-const mixture: readonly ItemBehaviour[] = [
+const mixture: readonly JobBehaviour[] = [
   ...Array.from({ length: 20 }, () => "quick" as const),
   ...Array.from({ length: 4 }, () => "slow" as const),
   ...Array.from({ length: 3 }, () => "failing" as const),
@@ -24,7 +24,7 @@ export class ProducerApp {
   readonly #demand: string;
   readonly #world: World;
   readonly #random: SeededRandom;
-  readonly #mixture: readonly ItemBehaviour[];
+  readonly #mixture: readonly JobBehaviour[];
   readonly #calls = new Map<number, (reply: DemandReply) => void>();
   readonly #sequences: number[] = [];
   #lastCall = 0;
@@ -36,7 +36,7 @@ export class ProducerApp {
     components: {
       readonly world: World;
       readonly random: SeededRandom;
-      readonly mixture?: readonly ItemBehaviour[];
+      readonly mixture?: readonly JobBehaviour[];
     },
   ) {
     this.#node = node;
@@ -57,7 +57,7 @@ export class ProducerApp {
     this.#calls.clear();
   }
 
-  /** Adds items until a moment. */
+  /** Adds jobs until a moment. */
   produce(untilMs: number, meanGapMs: number, maxBurst = 12): void {
     const next = (): void => {
       if (!this.#node.alive || this.#isOver || this.#world.nowMs >= untilMs) return;
@@ -105,7 +105,7 @@ export class ProducerApp {
     this.#say({ type: "cancel", call, sequence });
   }
 
-  /** Redrives one item, if it is dead, or some of the dead ones; discards a few. */
+  /** Redrives one job, if it is dead, or some of the dead ones; discards a few. */
   #takeDead(): void {
     const random = this.#random;
     const call = this.#open(() => undefined);

@@ -1,12 +1,12 @@
 /** One run of the work simulation: a cluster made from a seed, faults for a while, then quiet. */
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { poolOptions, queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { World } from "../world.ts";
 import { Bounds, CreditBound, ProviderBound, SlotBound, WorkBound } from "./limit-checkers.ts";
 import { Cluster, type Place } from "./cluster.ts";
-import { OneLease, OneOutcome, RightAttempts, StaleLease } from "./item-checkers.ts";
+import { OneLease, OneOutcome, RightAttempts, StaleLease } from "./job-checkers.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
 import { ClosedLast, OneAnswer, RecordedFirst, StartedFirst } from "./channel-checkers.ts";
 import { type CapabilityTurn, type DemandTurn, Violation, type Watcher } from "./observed.ts";
@@ -27,7 +27,7 @@ interface WorkFacts {
 /** Faults come this long. */
 const faultTimeMs = 20_000;
 
-/** After it, while items are open, one must end in any such time. */
+/** After it, while jobs are open, one must end in any such time. */
 const progressTimeMs = 60_000;
 
 /**
@@ -91,8 +91,8 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     let progressUntilMs = faultsUntilMs + progressTimeMs;
     while (world.nowMs < progressUntilMs) {
       world.run(world.nowMs + 1_000, () => false);
-      const still = outcomes.openItems().map(({ demand, sequence }) => `${demand.id} ${sequence}`);
-      // Their number says nothing: an add that waited takes the place of an item that ends.
+      const still = outcomes.openJobs().map(({ demand, sequence }) => `${demand.id} ${sequence}`);
+      // Their number says nothing: an add that waited takes the place of a job that ends.
       if (open.some((it) => !still.includes(it))) progressUntilMs = world.nowMs + progressTimeMs;
       open = still;
       const unanswered = cluster.openCalls(world.nowMs - longestCallMs);
@@ -106,18 +106,18 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
   return { seed, events: world.eventCount, facts: { ...faults, shared, late }, violation };
 }
 
-/** Once faults stop, every accepted item of a living producer ends and every call is answered. */
+/** Once faults stop, every accepted job of a living producer ends and every call is answered. */
 function checkLiveness(outcomes: OneOutcome, cluster: Cluster, nowMs: number): void {
-  const open = outcomes.openItems();
+  const open = outcomes.openJobs();
   const [first] = open;
   if (first !== undefined) {
     const { demand, sequence } = first;
-    const item = demand.queue.item(sequence);
+    const job = demand.queue.job(sequence);
     const why = demand.queue.explain(sequence, nowMs)?.reasons[0]?.code ?? "no reason";
     throw new Violation(
       "liveness",
-      `${String(open.length)} accepted items never end; item ${String(sequence)} of ${demand.id} is ` +
-        `${item?.state ?? "gone"} (${why})`,
+      `${String(open.length)} accepted jobs never end; job ${String(sequence)} of ${demand.id} is ` +
+        `${job?.state ?? "gone"} (${why})`,
     );
   }
   const calls = cluster.openCalls(nowMs - longestCallMs);
@@ -241,13 +241,13 @@ function demandOptions(random: SeededRandom): DemandOptions {
     lease: { durationMs: random.integer(1_000, 3_000), maxRuntimeMs: 5_000 },
     retry: { maxAttempts: random.integer(1, 4), backoff: { initialMs: 50, maxMs: 500 } },
     queue: {
-      maxItems: random.pick([5, 30, 200]),
+      maxJobs: random.pick([5, 30, 200]),
       maxBytes: random.pick([2_000, 100_000]),
       overflow: random.pick(["refuse", "wait"]),
       maxWaiters: 10,
     },
-    deadLetter: { maxItems: random.pick([3, 100]) },
-    retention: { maxItems: random.pick([5, 1_000]) },
+    deadLetter: { maxJobs: random.pick([3, 100]) },
+    retention: { maxJobs: random.pick([5, 1_000]) },
   });
 }
 

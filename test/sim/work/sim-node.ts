@@ -23,7 +23,7 @@ import type {
   DemandReply,
   WorkPeer,
 } from "../../../sidecar/work/queue/demand-events.ts";
-import type { DemandOptions } from "../../../sidecar/work/items/demand-options.ts";
+import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type { ContractComparer } from "../../../sidecar/work/core/ports.ts";
 import { Tickets } from "../../../sidecar/work/core/ticket.ts";
@@ -83,10 +83,10 @@ class WatchedQueue extends DemandQueue {
 
   override take(input: DemandInput, nowMs: number): void {
     const page = { limit: Infinity, after: 0 };
-    const dead = input.type === "bulk" ? this.list({ state: "dead" }, page, nowMs).items : [];
+    const dead = input.type === "bulk" ? this.list({ state: "dead" }, page, nowMs).jobs : [];
     super.take(input, nowMs);
     if (input.type !== "bulk") return;
-    const sequences = dead.map((it) => it.sequence).filter((it) => this.item(it)?.state !== "dead");
+    const sequences = dead.map((it) => it.sequence).filter((it) => this.job(it)?.state !== "dead");
     this.#taken.set(input.call, { action: input.bulk.action, sequences });
   }
 

@@ -4,12 +4,12 @@
  */
 import type {
   CapabilityReply,
-  PulledItem,
+  PulledJob,
   Settlement,
 } from "../../../sidecar/work/provider/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
-import { behaviourOf } from "./item-behaviour.ts";
+import { behaviourOf } from "./job-behaviour.ts";
 import type { SimNode } from "./sim-node.ts";
 
 /** Numbers of calls are shared by all processes of a node. */
@@ -24,15 +24,15 @@ export interface WorkerHabits {
   readonly presence: boolean;
   readonly maxPull: number;
   readonly waitMs: number;
-  /** Items it works on at once. */
+  /** Jobs it works on at once. */
   readonly parallel: number;
-  /** The longest time of a quick item. @default 40 */
+  /** The longest time of a quick job. @default 40 */
   readonly maxQuickMs?: number;
 }
 
-/** Counts items that applications work on, for the checkers. */
+/** Counts jobs that applications work on, for the checkers. */
 export interface WorkLog {
-  began(node: SimNode, item: PulledItem): void;
+  began(node: SimNode, job: PulledJob): void;
   ended(node: SimNode, lease: string): void;
 }
 
@@ -127,7 +127,7 @@ export class WorkerApp {
         this.#returnUnread(reply);
         return;
       }
-      if (reply.kind === "pulled") for (const item of reply.items) this.#work(item);
+      if (reply.kind === "pulled") for (const job of reply.jobs) this.#work(job);
       const pauseMs = reply.kind === "refused" ? 500 : this.#random.integer(0, 5);
       this.#world.after(pauseMs, () => {
         this.#pull();
@@ -144,80 +144,80 @@ export class WorkerApp {
     });
   }
 
-  /** The client went away before the answer: the node gives the items back. */
+  /** The client went away before the answer: the node gives the jobs back. */
   #returnUnread(reply: CapabilityReply): void {
     if (reply.kind !== "pulled") return;
-    for (const item of reply.items) {
+    for (const job of reply.jobs) {
       const call = this.#calls.open(() => undefined);
       const action = { kind: "release", reason: "the client went away" } as const;
-      this.#say({ type: "leaseAction", call, lease: item.lease, action });
+      this.#say({ type: "leaseAction", call, lease: job.lease, action });
     }
   }
 
-  #work(item: PulledItem): void {
-    this.#working.add(item.lease);
-    this.#log.began(this.#node, item);
-    const behaviour = behaviourOf(item.request);
-    // A result names its item, so that a checker can tell where it belongs.
-    const result = Buffer.from(item.ticket, "latin1");
+  #work(job: PulledJob): void {
+    this.#working.add(job.lease);
+    this.#log.began(this.#node, job);
+    const behaviour = behaviourOf(job.request);
+    // A result names its job, so that a checker can tell where it belongs.
+    const result = Buffer.from(job.ticket, "latin1");
     const quickMs = this.#random.integer(1, this.#habits.maxQuickMs ?? 40);
     switch (behaviour) {
       case "quick":
-        this.#after(quickMs, item, { kind: "complete", result });
+        this.#after(quickMs, job, { kind: "complete", result });
         return;
       case "slow":
-        this.#beat(item);
-        this.#after(this.#random.integer(500, 6_000), item, {
+        this.#beat(job);
+        this.#after(this.#random.integer(500, 6_000), job, {
           kind: "complete",
           result,
         });
         return;
       case "failing":
-        if (item.attempt > 2) {
-          this.#after(quickMs, item, { kind: "complete", result });
+        if (job.attempt > 2) {
+          this.#after(quickMs, job, { kind: "complete", result });
         } else {
           const delay = this.#random.chance(0.5) ? { delayMs: this.#random.integer(0, 500) } : {};
-          this.#after(quickMs, item, { kind: "fail", error: simError(true), ...delay });
+          this.#after(quickMs, job, { kind: "fail", error: simError(true), ...delay });
         }
         return;
       case "rejected":
-        this.#after(quickMs, item, { kind: "reject", error: simError(false) });
+        this.#after(quickMs, job, { kind: "reject", error: simError(false) });
         return;
       case "hopeless":
-        this.#after(quickMs, item, { kind: "fail", error: simError(true) });
+        this.#after(quickMs, job, { kind: "fail", error: simError(true) });
         return;
       case "poison":
         this.#world.after(quickMs, () => {
-          if (this.#working.has(item.lease)) this.crash();
+          if (this.#working.has(job.lease)) this.crash();
         });
         return;
       case "endless":
-        this.#beat(item);
+        this.#beat(job);
         return;
       case "released":
         if (this.#random.chance(0.5)) {
-          this.#after(quickMs, item, { kind: "release", reason: "not now" });
+          this.#after(quickMs, job, { kind: "release", reason: "not now" });
         } else {
-          this.#after(quickMs, item, { kind: "complete", result });
+          this.#after(quickMs, job, { kind: "complete", result });
         }
         return;
     }
   }
 
-  #after(delayMs: number, item: PulledItem, verb: Settlement): void {
+  #after(delayMs: number, job: PulledJob, verb: Settlement): void {
     this.#world.after(delayMs, () => {
-      this.#finish(item.lease, verb);
+      this.#finish(job.lease, verb);
     });
   }
 
   /** Heartbeats, unless this one forgets them and has a presence that renews for it. */
-  #beat(item: PulledItem): void {
+  #beat(job: PulledJob): void {
     const beat = (): void => {
-      if (!this.alive || !this.#working.has(item.lease)) return;
+      if (!this.alive || !this.#working.has(job.lease)) return;
       const call = this.#calls.open((reply) => {
-        if (reply.kind === "refused") this.leaseEnded(item.lease);
+        if (reply.kind === "refused") this.leaseEnded(job.lease);
       });
-      this.#say({ type: "leaseAction", call, lease: item.lease, action: { kind: "heartbeat" } });
+      this.#say({ type: "leaseAction", call, lease: job.lease, action: { kind: "heartbeat" } });
       this.#world.after(400, beat);
     };
     if (this.#presence === undefined || this.#random.chance(0.5)) beat();
@@ -250,5 +250,5 @@ function simError(retryable: boolean): {
   readonly retryable: boolean;
   readonly details: string;
 } {
-  return { code: "SIM", message: "as the item wished", retryable, details: "" };
+  return { code: "SIM", message: "as the job wished", retryable, details: "" };
 }

@@ -2,7 +2,7 @@
 apps:
   - name: web
     labels: { app: web }
-    # The tests add the items, through the sockets of its sidecars.
+    # The tests add the jobs, through the sockets of its sidecars.
     command:
       - node
       - --eval

@@ -27,7 +27,7 @@ const agedCounters = [
   aged("sidecar/work/core/ticket.ts", "#counter = { last: 0 }"),
   aged("sidecar/work/host/pending-calls.ts", "#lastCall = 0"),
   aged("sidecar/work/host/table-store.ts", "#lastVisit = 0"),
-  aged("sidecar/work/items/item-store.ts", "#lastOrder = 0", "#lastOutcome = 0"),
+  aged("sidecar/work/jobs/job-store.ts", "#lastOrder = 0", "#lastOutcome = 0"),
   aged("sidecar/work/pods/queue-client.ts", "#lastNumber = 0"),
   aged("sidecar/work/postgres/adds.ts", "#lastNumber = 0"),
   aged("sidecar/work/provider/capability-channels.ts", "limit: 0", "received: 0", "revision: 0"),
@@ -54,8 +54,8 @@ const loweredLimits = [
   lowered("sidecar/sessions/relief/relief-host.ts", "maxHeldKeys = 200_000", 200),
   lowered("sidecar/sessions/store/record-file.ts", "maxAbsentKeys = 4_096", 256),
   lowered("sidecar/work/host/capability-host.ts", "maxEndedLeases = 1_000", 20),
-  lowered("sidecar/work/items/batches.ts", "saved: 3_600_000", 120_000),
-  lowered("sidecar/work/items/receipts.ts", "lifetimeMs: 600_000", 120_000),
+  lowered("sidecar/work/jobs/batches.ts", "saved: 3_600_000", 120_000),
+  lowered("sidecar/work/jobs/receipts.ts", "lifetimeMs: 600_000", 120_000),
   lowered("sidecar/work/provider/held-lease.ts", "generationSize = 1_024", 32),
 ];
 

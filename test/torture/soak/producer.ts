@@ -42,16 +42,16 @@ function newKeys() {
   return { kind: fresh(), orderingKey: fresh(), fairnessKey: fresh(), idempotencyKey: fresh() };
 }
 
-/** Adds an item that must run. */
+/** Adds a job that must run. */
 async function add(demand: Tasks, task: Task, options: Parameters<Tasks["add"]>[1] = newKeys()) {
-  const item = await demand.add(task, options);
+  const job = await demand.add(task, options);
   record({ type: "acknowledged", id: task.id });
-  return item;
+  return job;
 }
 
 async function addAndAwait(demand: Tasks): Promise<void> {
-  const item = await add(demand, newTask());
-  await item.result({ signal: lifetime });
+  const job = await add(demand, newTask());
+  await job.result({ signal: lifetime });
 }
 
 /** Begins a wait, and gives it up. */
@@ -72,7 +72,7 @@ function abandonRequest(options: RequestOptions, status = 200): Promise<void> {
   });
 }
 
-function addItems(store: string): void {
+function addJobs(store: string): void {
   const demand: Tasks = new Demand(store);
   every(2_000, `${store} results`, () => times(3, () => addAndAwait(demand)));
   for (const act of ["fail", "reject", "hold", "steps", "batch"] as const) {
@@ -80,8 +80,8 @@ function addItems(store: string): void {
   }
   every(4_000, `${store} deadline`, () => demand.add(newTask("hang"), { deadlineMs: 1_000 }));
   every(4_000, `${store} cancel`, async () => {
-    const item = await demand.add(newTask(), { ...newKeys(), delayMs: 30_000 });
-    await item.cancel();
+    const job = await demand.add(newTask(), { ...newKeys(), delayMs: 30_000 });
+    await job.cancel();
   });
   every(4_000, `${store} unclosed Demand`, () => add(new Demand(store), newTask()));
   every(8_000, `${store} administration`, async () => {
@@ -95,7 +95,7 @@ function addItems(store: string): void {
   });
 }
 
-function addPushedItems(store: string): void {
+function addPushedJobs(store: string): void {
   const demand: Tasks = new Demand(`${store}-pushed`);
   every(2_000, `${store} push`, () => times(4, () => addAndAwait(demand)));
   every(4_000, `${store} rejected push`, () => add(demand, newTask("reject")));
@@ -103,14 +103,14 @@ function addPushedItems(store: string): void {
 
 function abandonWaits(store: string): void {
   const demand: Tasks = new Demand(store);
-  // The end of an item would free what a wait has left. Only a database can let them all stay open.
+  // The end of a job would free what a wait has left. Only a database can let them all stay open.
   const delayMs = store === "postgres" ? 86_400_000 : 10_000;
   every(2_000, `${store} abandoned wait`, () =>
     abandon((signal) => demand.addAndWait(newTask(), { delayMs, signal })),
   );
   every(2_000, `${store} abandoned HTTP wait`, async () => {
     const { id } = await demand.add(newTask(), { delayMs });
-    await abandonRequest({ path: `/v1/items/${id}?wait=60s` });
+    await abandonRequest({ path: `/v1/jobs/${id}?wait=60s` });
   });
   every(8_000, `${store} abandoned stream`, async () => {
     const leaving: Tasks = new Demand(store);
@@ -167,8 +167,8 @@ async function useRedis(): Promise<void> {
 }
 
 for (const store of Object.keys(durabilities)) {
-  addItems(store);
-  addPushedItems(store);
+  addJobs(store);
+  addPushedJobs(store);
   abandonWaits(store);
 }
 useSessions();

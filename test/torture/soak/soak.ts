@@ -17,7 +17,7 @@ import { socketCall } from "../../support/socket-client.ts";
 import { firstCount, pushLeak } from "./edits.ts";
 import { earlyWarmUp, writeProject } from "./project.ts";
 import { SampledBuild } from "./sampled-build.ts";
-import { type Entry, judgeActivities, judgeGrowth, loggedErrors, missingItems } from "./verdict.ts";
+import { type Entry, judgeActivities, judgeGrowth, loggedErrors, missingJobs } from "./verdict.ts";
 import { durabilities, files, longPushes, newTask } from "./workload.ts";
 
 export interface SoakOptions {
@@ -64,11 +64,11 @@ export async function soak({ minutes, hasPushLeak, print }: SoakOptions): Promis
   const entries = await journalAfterBacklog(build);
   const acknowledged = entries.filter((it) => it.type === "acknowledged");
   const failed = entries.filter((it) => it.type === "activity" && it.error !== undefined);
-  print(`${acknowledged.length} items were acknowledged, and ${failed.length} calls have failed`);
+  print(`${acknowledged.length} jobs were acknowledged, and ${failed.length} calls have failed`);
   return [
     ...judgeGrowth(build.samples, planOf(minutes).allowed, print),
     ...judgeActivities(entries, lateMs),
-    ...missingItems(entries).map((id) => `the acknowledged item ${id} has not run`),
+    ...missingJobs(entries).map((id) => `the acknowledged job ${id} has not run`),
     ...loggedErrors(linesOf(build, "up.log")),
   ];
 }
@@ -109,13 +109,13 @@ async function addLongPushes(build: SampledBuild): Promise<void> {
     const task = newTask("hang");
     const call = {
       method: "POST",
-      path: `/v1/demands/${store}-pushed/items`,
+      path: `/v1/demands/${store}-pushed/jobs`,
       headers: { "content-type": "application/json", "idempotency-key": task.id },
       body: JSON.stringify(task),
     };
     const isAdded = async () =>
       (await socketCall(producer?.sidecar.socketPath ?? "", call)).status < 300;
-    await eventually(isAdded, { what: "the add of a long item", intervalMs: 1_000 });
+    await eventually(isAdded, { what: "the add of a long job", intervalMs: 1_000 });
   };
   for (const store of Object.keys(durabilities)) {
     await Promise.all(Array.from({ length: longPushes }, () => add(store)));
@@ -149,12 +149,12 @@ async function scrapeMetrics(build: SampledBuild): Promise<void> {
   await Promise.allSettled(scrapes);
 }
 
-/** The items of a killed worker may have to wait until their leases have expired. */
+/** The jobs of a killed worker may have to wait until their leases have expired. */
 async function journalAfterBacklog(build: SampledBuild): Promise<Entry[]> {
   for (let poll = 0; ; poll += 1) {
     await delay(5_000);
     const entries = journalOf(build);
-    if (poll === 36 || missingItems(entries).length === 0) return entries;
+    if (poll === 36 || missingJobs(entries).length === 0) return entries;
   }
 }
 

@@ -79,14 +79,14 @@ function medianStep(floors: readonly number[]): number {
   return Math.min(median, Math.floor((lower + median + upper) / 3));
 }
 
-/** @returns the ids of the acknowledged items that have not run to their end. */
-export function missingItems(entries: readonly Entry[]): string[] {
+/** @returns the ids of the acknowledged jobs that have not run to their end. */
+export function missingJobs(entries: readonly Entry[]): string[] {
   const ran = new Set(entries.flatMap((it) => (it.type === "ran" ? it.id : [])));
   return entries.flatMap((it) => (it.type === "acknowledged" && !ran.has(it.id) ? it.id : []));
 }
 
 /**
- * A product that hangs or refuses everything would neither grow nor lose an item. So each activity
+ * A product that hangs or refuses everything would neither grow nor lose a job. So each activity
  * must still succeed late in the run, and more often than it fails. A busy machine fails a few.
  */
 export function judgeActivities(entries: readonly Entry[], sinceMs: number): string[] {

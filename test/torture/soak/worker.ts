@@ -1,4 +1,4 @@
-/** The soak's worker. If it has a port, it also takes pushed items. */
+/** The soak's worker. If it has a port, it also takes pushed jobs. */
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
@@ -39,7 +39,7 @@ for (const store of Object.keys(durabilities)) {
   const children = new Demand<Task, string>(`${store}-children`);
   for (const name of [store, children.name]) {
     void new Capability<Task, string>(name, (task, job) => {
-      // The other worker would hide that this one gets no more items.
+      // The other worker would hide that this one gets no more jobs.
       if (name === store) recordActivity(`${store} work`);
       return run(task, job, children);
     });

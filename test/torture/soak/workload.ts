@@ -6,7 +6,7 @@ import type { Entry } from "./verdict.ts";
 /** Each store has the Demands `STORE`, `STORE-children` and `STORE-pushed`. */
 export const durabilities = { replicated: "Replicated", postgres: "Postgres" } as const;
 
-/** So many pushed items of each store run until the end. Short ones pass through two more slots. */
+/** So many pushed jobs of each store run until the end. Short ones pass through two more slots. */
 export const longPushes = 200;
 
 /** These are in the programs' working directory. The load ends when `stop` exists. */

@@ -7,7 +7,7 @@ test("a null field gets its defaults, as it does on the API server", () => {
   const manifest = demandManifest((it) => Object.assign(it.spec, { queue: null, paused: null }));
   const checked = check(schemas.Demand, manifest);
   expect(checked.ok && checked.value.spec).toMatchObject({
-    queue: { maxItems: 100_000 },
+    queue: { maxJobs: 100_000 },
     paused: false,
   });
 });

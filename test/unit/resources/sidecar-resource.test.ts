@@ -37,7 +37,7 @@ describe("a resource as it is sent to a sidecar", () => {
     ["Demand", { queue: { durability: "Memory" } }, "Memory", 10],
     ["Demand", { queue: { durability: "Disk" }, desiredProviders: 20 }, "Disk", 20],
     ["standaloneDemand", { queue: null }, "Disk", 10],
-    ["standaloneDemand", { queue: { maxItems: 1 }, maxRunning: { demand: 1 } }, "Disk", 10],
+    ["standaloneDemand", { queue: { maxJobs: 1 }, maxRunning: { demand: 1 } }, "Disk", 10],
   ] as const)("of a %s with %j has %s and %d providers", (schema, more, durability, max) => {
     const demand = demandManifest((it) => Object.assign(it.spec, more));
     const spec = specOf(sidecarResource(checked(schemas[schema], demand), origin));
@@ -52,13 +52,13 @@ describe("a resource as it is sent to a sidecar", () => {
       maxProviders: 1_000,
       lease: { duration: "45s", maxRuntime: "10m" },
       retry: { maxAttempts: 35, backoff: { initial: "200ms", max: "10m", factor: 2 } },
-      queue: { maxItems: 100_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Replicated" },
+      queue: { maxJobs: 100_000, maxBytes: "256Mi", overflow: "Refuse", durability: "Replicated" },
       deadLetter: { maxAge: "24h" },
       retention: {
-        maxItems: 10_000,
+        maxJobs: 10_000,
         maxBytes: "64Mi",
         maxAge: "1h",
-        keys: { maxItems: 100_000, maxAge: "24h" },
+        keys: { maxJobs: 100_000, maxAge: "24h" },
       },
       paused: false,
     });

@@ -42,11 +42,11 @@ test("a stored Demand is read with its metadata and every default", () => {
 test("a stored status is read without the conditions that this version does not know", () => {
   const conditions = [ready, { ...ready, type: "Magic" }, { ...ready, reason: "Magic" }];
   const demand = stored(demandManifest(), (it) => {
-    it.status = { queues: 2, items: { ready: 3 }, conditions };
+    it.status = { queues: 2, jobs: { ready: 3 }, conditions };
   });
   expect(storedKinds.Demand.read(demand).resource.status).toEqual({
     queues: 2,
-    items: { ready: 3 },
+    jobs: { ready: 3 },
     conditions: [ready],
   });
   const capability = stored(capabilityManifest(), (it) => {

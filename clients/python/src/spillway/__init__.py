@@ -1,13 +1,13 @@
 """Producers and workers for Spillway.
 
-A producer adds items (jobs) to a `Demand` or an `AsyncDemand`. A `Worker` runs a function for each
-item, and that function finds steps, sleeps and batches in its `Attempt`. Producers and workers talk
+A producer adds jobs to a `Demand` or an `AsyncDemand`. A `Worker` runs a function for each
+job, and that function finds steps, sleeps and batches in its `Attempt`. Producers and workers talk
 only to the sidecar of their program, whose socket is in `SPILLWAY_SOCKET`. Warnings go to the
 logger "spillway". `spillway.testing` runs both without a sidecar.
 """
 
 from spillway._add_options import AddOptions
-from spillway._admin import ItemFilter
+from spillway._admin import JobFilter
 from spillway._attempt import Attempt, current_attempt
 from spillway._connections import Connection
 from spillway._contract import Contract, JsonContract, ProtobufContract
@@ -28,15 +28,15 @@ from spillway._errors import (
     StepError,
     WorkerError,
 )
-from spillway._items import (
+from spillway._jobs import (
     BatchResult,
     BatchStatus,
     BulkResult,
     Failure,
-    ItemBatch,
-    ItemCounts,
-    ItemPage,
-    ItemStatus,
+    JobBatch,
+    JobCounts,
+    JobPage,
+    JobStatus,
     Outcome,
     RedriveResult,
 )
@@ -59,11 +59,11 @@ __all__ = [
     "FailedAdd",
     "Failure",
     "Interrupted",
-    "ItemBatch",
-    "ItemCounts",
-    "ItemFilter",
-    "ItemPage",
-    "ItemStatus",
+    "JobBatch",
+    "JobCounts",
+    "JobFilter",
+    "JobPage",
+    "JobStatus",
     "JsonContract",
     "Outcome",
     "ProtobufContract",

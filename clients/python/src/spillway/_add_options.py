@@ -18,36 +18,36 @@ class AddOptions(TypedDict, total=False):
     """
 
     kind: str | None
-    """Says which sort of work the item is. A worker can have a function for each kind, and filters
+    """Says which sort of work the job is. A worker can have a function for each kind, and filters
     select by it. At most 64 characters: letters, digits and `_-.:/`."""
     max_attempts: int | None
     """Instead of the Demand's `retry.maxAttempts`. From 1 to 100."""
     idempotency_key: str | None
-    """Adds with the same key, kind and request are one item. At most 256 characters."""
+    """Adds with the same key, kind and request are one job. At most 256 characters."""
     ordering_key: str | None
-    """Items with the same key run one at a time, in order. At most 256 characters."""
+    """Jobs with the same key run one at a time, in order. At most 256 characters."""
     fairness_key: str | None
     """Within a priority, keys such as tenants take turns. At most 256 characters."""
     unique_key: str | None
-    """Replaces the request and delay of an item with this key and kind that waits, also for a
+    """Replaces the request and delay of a job with this key and kind that waits, also for a
     retry, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters."""
     if_exists: Literal["keep", "replace"] | None
-    """With `keep`, an add gets the ticket of the item with its `unique_key` that waits or runs, and
+    """With `keep`, an add gets the ticket of the job with its `unique_key` that waits or runs, and
     changes nothing. Default: `replace`."""
     priority: int | None
     """From 0 to 9, and 9 is the most urgent. Default: 4."""
     delay_seconds: float | None
-    """The item does not start before this time has passed. At most 366 days."""
+    """The job does not start before this time has passed. At most 366 days."""
     run_at: datetime | None
-    """Instead of a delay: when the item starts, with a time zone. A past time means at once."""
+    """Instead of a delay: when the job starts, with a time zone. A past time means at once."""
     deadline_seconds: float | None
-    """The item ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days more
+    """The job ends with `DEADLINE_EXCEEDED` if it has no result by then. At most 7 days more
     than its delay."""
     traceparent: str | None
     """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
     watch: bool | None
     """Requests the outcome with the add, so it reaches the ticket even if the queue does not retain
-    it for long enough. The sidecars need memory for that until the item ends. Default: False."""
+    it for long enough. The sidecars need memory for that until the job ends. Default: False."""
 
 
 def check_add_options(options: Mapping[str, object]) -> None:
@@ -84,18 +84,18 @@ def encode_request(contract: Contract[Request], request: Request) -> bytes:
     try:
         return contract.encode_request(request)
     except Exception as cause:
-        raise SpillwayError("INVALID_PAYLOAD", f"The item is not valid: {cause}.") from cause
+        raise SpillwayError("INVALID_PAYLOAD", f"The job is not valid: {cause}.") from cause
 
 
 def encode_add(
     contract: Contract[Request], request: Request, options: AddOptions, traceparent: str | None
 ) -> pb.Add:
-    """Raises `SpillwayError` if no queue would accept the item."""
+    """Raises `SpillwayError` if no queue would accept the job."""
     check_add_options(options)
     payload = encode_request(contract, request)
     try:
         if options.get("if_exists") and options.get("unique_key") is None:
-            raise ValueError("if_exists needs a unique_key, by which the existing item is found")
+            raise ValueError("if_exists needs a unique_key, by which the existing job is found")
         delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
         message = pb.AddOptions(
             idempotency_key=options.get("idempotency_key"),
@@ -122,7 +122,7 @@ def encode_add(
     if (size_bytes := add.ByteSize()) > MAX_COMMAND_BYTES:
         raise SpillwayError(
             "PAYLOAD_TOO_LARGE",
-            f"The item has {size_bytes} bytes, but no Demand takes more than "
+            f"The job has {size_bytes} bytes, but no Demand takes more than "
             f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
         )
     return add

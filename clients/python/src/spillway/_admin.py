@@ -1,4 +1,4 @@
-"""The calls that count, list and change the items of a Demand by a filter."""
+"""The calls that count, list and change the jobs of a Demand by a filter."""
 
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Literal, TypedDict
@@ -13,11 +13,11 @@ from spillway._errors import (
     refusing_arguments,
 )
 from spillway._flows import Flow, invoke
-from spillway._items import (
+from spillway._jobs import (
     BatchStatus,
     BulkResult,
-    ItemCounts,
-    ItemPage,
+    JobCounts,
+    JobPage,
     RedriveResult,
     read_status,
 )
@@ -34,35 +34,35 @@ _TEXT_FIELDS = {
 }
 
 
-class ItemFilter(TypedDict, total=False):
-    """Keyword arguments that select the items which match all of them.
+class JobFilter(TypedDict, total=False):
+    """Keyword arguments that select the jobs which match all of them.
 
-    A call that only reads ignores a field that is None. A call that changes items refuses it, so
-    that a missing value cannot select more items.
+    A call that only reads ignores a field that is None. A call that changes jobs refuses it, so
+    that a missing value cannot select more jobs.
     """
 
     state: Literal["ready", "delayed", "leased", "done", "dead", "cancelled", "expired"] | None
-    """See `ItemStatus.state`."""
+    """See `JobStatus.state`."""
     kind: str | None
-    """An empty string selects the items without a kind."""
+    """An empty string selects the jobs without a kind."""
     batch_id: str | None
-    """The batch that has added the items."""
+    """The batch that has added the jobs."""
     fairness_key: str | None
-    """An empty string selects the items without one."""
+    """An empty string selects the jobs without one."""
     idempotency_key: str | None
-    """The key of the add that made the item. Without `kind`, it selects items of all kinds."""
+    """The key of the add that made the job. Without `kind`, it selects jobs of all kinds."""
     unique_key: str | None
-    """Without `kind`, it selects items of all kinds. Without `state`, also ended ones."""
+    """Without `kind`, it selects jobs of all kinds. Without `state`, also ended ones."""
     ordering_key: str | None
     """Like `idempotency_key` and `unique_key`, it must not be empty."""
     code: str | None
-    """The code of the item's error, or of its last attempt's."""
+    """The code of the job's error, or of its last attempt's."""
     older_than_seconds: float | None
-    """The least time since the item ended, or else last failed, or else was added."""
+    """The least time since the job ended, or else last failed, or else was added."""
     ids: Collection[str] | None
     """The ids of 1 to 1,000 tickets."""
     all: bool | None
-    """True confirms an empty filter, `kind` or `fairness_key` in a call that changes items."""
+    """True confirms an empty filter, `kind` or `fairness_key` in a call that changes jobs."""
 
 
 class Admin:
@@ -71,44 +71,44 @@ class Admin:
     def __init__(self, call: Callable[[pb.Call], Flow[pb.Called | SpillwayError]]) -> None:
         self._call = call
 
-    def counts(self, filter: ItemFilter) -> Flow[ItemCounts]:
+    def counts(self, filter: JobFilter) -> Flow[JobCounts]:
         bulk = pb.Bulk(action="count", filter=_encode_filter(filter, changes=False))
-        totals = dict.fromkeys(pb.ItemCounts.DESCRIPTOR.fields_by_name, 0)
+        totals = dict.fromkeys(pb.JobCounts.DESCRIPTOR.fields_by_name, 0)
         while True:
             sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
             for field, count in sent.counts.ListFields():
                 totals[field.name] += count
             if not sent.HasField("next"):
-                return ItemCounts(**totals)
+                return JobCounts(**totals)
             bulk.cursor = sent.next
 
     def list(
         self,
         contract: Contract[Request, Result],
-        filter: ItemFilter,
+        filter: JobFilter,
         limit: int,
         cursor: str | None,
-    ) -> Flow[ItemPage[Request, Result]]:
+    ) -> Flow[JobPage[Request, Result]]:
         with refusing_arguments():
             check_whole("limit", limit, 1, 1_000)
             check_text("cursor", "" if cursor is None else cursor)
-        query = pb.ListItems(
+        query = pb.ListJobs(
             filter=_encode_filter(filter, changes=False), limit=limit, cursor=cursor
         )
         page = (yield from self._ask(pb.Call(list=query))).page
-        return ItemPage([read_status(it, contract) for it in page.items], page.next or None)
+        return JobPage([read_status(it, contract) for it in page.jobs], page.next or None)
 
     def set_paused(self, is_paused: bool) -> Flow[bool]:
         return (yield from self._ask(pb.Call(set_paused=is_paused))).has_changed
 
     def change(
-        self, action: str, filter: ItemFilter, limit: int | None, on_progress: OnProgress | None
+        self, action: str, filter: JobFilter, limit: int | None, on_progress: OnProgress | None
     ) -> Flow[BulkResult]:
         result = yield from self._change(pb.Bulk(action=action), filter, limit, on_progress)
         return BulkResult(result.changed)
 
     def redrive(
-        self, filter: ItemFilter, limit: int | None, on_progress: OnProgress | None, restart: bool
+        self, filter: JobFilter, limit: int | None, on_progress: OnProgress | None, restart: bool
     ) -> Flow[RedriveResult]:
         with refusing_arguments():
             check_option("restart", restart, isinstance(restart, bool), "True or False")
@@ -124,7 +124,7 @@ class Admin:
         )
 
     def _change(
-        self, bulk: pb.Bulk, filter: ItemFilter, limit: int | None, on_progress: OnProgress | None
+        self, bulk: pb.Bulk, filter: JobFilter, limit: int | None, on_progress: OnProgress | None
     ) -> Flow[RedriveResult]:
         bulk.filter.CopyFrom(_encode_filter(filter, changes=True))
         bulk.all = bool(filter.get("all"))
@@ -140,7 +140,7 @@ class Admin:
                 sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
             except SpillwayError as error:
                 if changed > 0:
-                    error.message += f" The call had changed {changed} items before."
+                    error.message += f" The call had changed {changed} jobs before."
                 raise
             changed += sum(count for _, count in sent.counts.ListFields())
             skipped, is_full = skipped + sent.skipped, is_full or sent.is_full
@@ -156,10 +156,10 @@ class Admin:
         return response
 
 
-def _encode_filter(filter: Mapping[str, Any], *, changes: bool) -> pb.ItemFilter:
-    if unknown := filter.keys() - ItemFilter.__optional_keys__:
+def _encode_filter(filter: Mapping[str, Any], *, changes: bool) -> pb.JobFilter:
+    if unknown := filter.keys() - JobFilter.__optional_keys__:
         raise TypeError(f"A filter has no field {unknown.pop()!r}")
-    sent = pb.ItemFilter()
+    sent = pb.JobFilter()
     with refusing_arguments():
         for name, value in filter.items():
             if value is None:

@@ -15,7 +15,7 @@ from spillway._contract import Contract, Request
 from spillway._demand import AsyncDemand, Demand
 from spillway._errors import Interrupted, cut
 from spillway._flows import Flow, run, run_async
-from spillway._items import BatchResult
+from spillway._jobs import BatchResult
 from spillway._parent import Parent
 from spillway._steps import Scope, Steps, StepsHost
 from spillway.app.v1 import work_pb2 as pb
@@ -46,61 +46,61 @@ class _Host(StepsHost, Protocol):
 
 
 class Attempt:
-    """One attempt at an item. `current_attempt()` returns it.
+    """One attempt at a job. `current_attempt()` returns it.
 
     `step`, `sleep`, `save` and `batch` let a long job go on where its last attempt has stopped
     (docs/jobs/steps.md). An `async` function awaits `step_async` and so on instead. They may run
     concurrently, in threads or tasks, and raise `Interrupted` once the attempt is over. Their names
-    are any text of 1 to 256 bytes in UTF-8, and each is used once in an attempt. All that an item
-    saves has at most 64 KiB. A breach of these rules makes the item dead.
+    are any text of 1 to 256 bytes in UTF-8, and each is used once in an attempt. All that a job
+    saves has at most 64 KiB. A breach of these rules makes the job dead.
 
     Attributes:
-        ticket: The id of the item, the same in every attempt.
+        ticket: The id of the job, the same in every attempt.
         kind: The `kind` of its add, or None.
         batch_id: The batch that has added it, or None.
         capability: The name of the Capability.
         number: From 1.
-        is_last_attempt: If this attempt fails and has saved nothing new, the item is dead,
+        is_last_attempt: If this attempt fails and has saved nothing new, the job is dead,
             because it has no attempt left. Once a last attempt has saved the failure of a step,
             this stays true, and no save renews the attempts.
-        holds: How often the item was failed with `hold_key_seconds`. `number` does not count those.
-        created_at: When the item was added, in UTC. It is the same in every attempt.
-        scheduled_at: The time of the item's schedule, or its `run_at`, in UTC. Otherwise None.
-        deadline_seconds: The time that the item had left when it arrived, if it has a deadline.
+        holds: How often the job was failed with `hold_key_seconds`. `number` does not count those.
+        created_at: When the job was added, in UTC. It is the same in every attempt.
+        scheduled_at: The time of the job's schedule, or its `run_at`, in UTC. Otherwise None.
+        deadline_seconds: The time that the job had left when it arrived, if it has a deadline.
         traceparent: The W3C trace context of the add.
         cancelled: Set when the work is of no use any more, because the producer has cancelled
-            the item, its lease has ended, or the grace of a shutdown is over. A plain function
+            the job, its lease has ended, or the grace of a shutdown is over. A plain function
             should then raise any exception. An `async` function gets `CancelledError`.
     """
 
-    def __init__(self, stream: _Host, item: pb.Item, handler: Handler) -> None:
+    def __init__(self, stream: _Host, job: pb.Job, handler: Handler) -> None:
         """Only the worker makes an attempt. @private."""
-        self.ticket = item.ticket
-        self.kind = item.kind or None
-        self.batch_id = item.batch or None
+        self.ticket = job.ticket
+        self.kind = job.kind or None
+        self.batch_id = job.batch or None
         self.capability: str = stream._name
-        self.number = item.attempt
-        self.is_last_attempt = item.is_last_attempt
-        self.holds = item.holds
-        self.created_at = datetime.fromtimestamp(item.created_epoch_ms / 1000, UTC)
+        self.number = job.attempt
+        self.is_last_attempt = job.is_last_attempt
+        self.holds = job.holds
+        self.created_at = datetime.fromtimestamp(job.created_epoch_ms / 1000, UTC)
         self.scheduled_at = (
-            datetime.fromtimestamp(item.scheduled_epoch_ms / 1000, UTC)
-            if item.HasField("scheduled_epoch_ms")
+            datetime.fromtimestamp(job.scheduled_epoch_ms / 1000, UTC)
+            if job.HasField("scheduled_epoch_ms")
             else None
         )
-        self.deadline_seconds = item.deadline_ms / 1000 if item.HasField("deadline_ms") else None
-        self.traceparent = item.traceparent or None
+        self.deadline_seconds = job.deadline_ms / 1000 if job.HasField("deadline_ms") else None
+        self.traceparent = job.traceparent or None
         self.cancelled = threading.Event()
-        self._stream, self._item, self._handler = stream, item, handler
+        self._stream, self._job, self._handler = stream, job, handler
         self._interrupt: Callable[[], object] | None = None
         self._thread_id = 0
         self._cancelled_at: float | None = None
         self._is_hung = self._has_returned = False
-        # Most items never use steps.
+        # Most jobs never use steps.
         self._steps: Steps | None = None
         self._settlement: pb.Settle | None = None
-        if b'"wasLastAttempt"' in item.checkpoint:
-            self._steps = Steps(stream, item)
+        if b'"wasLastAttempt"' in job.checkpoint:
+            self._steps = Steps(stream, job)
             self.is_last_attempt = self._steps.is_last_attempt
 
     def progress(self, text: str) -> None:
@@ -164,7 +164,7 @@ class Attempt:
         That may be up to 366 days ahead, and a time in the past is over. Only the time of the
         first call counts.
 
-        Until then it waits for the running steps, and raises `Interrupted`. The item frees its
+        Until then it waits for the running steps, and raises `Interrupted`. The job frees its
         slot, no attempt is counted, and the function later runs again from its beginning.
 
         ```python
@@ -181,7 +181,7 @@ class Attempt:
         await self._run_async(self._own_steps().sleep(name, when))
 
     def snooze(self, when: float | datetime) -> NoReturn:
-        """Gives the item back for up to 7 days, after which the function runs from its beginning.
+        """Gives the job back for up to 7 days, after which the function runs from its beginning.
 
         It takes a number of seconds, or a `datetime` with tzinfo.
 
@@ -198,7 +198,7 @@ class Attempt:
         self._run(self._own_steps().snooze(when))
 
     async def snooze_async(self, when: float | datetime) -> NoReturn:
-        """Gives the item back like `snooze`."""
+        """Gives the job back like `snooze`."""
         await self._run_async(self._own_steps().snooze(when))
 
     def batch(
@@ -210,7 +210,7 @@ class Attempt:
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
     ) -> BatchResult:
-        """Adds items, each exactly once, and sleeps like `sleep` until all have ended.
+        """Adds jobs, each exactly once, and sleeps like `sleep` until all have ended.
 
         ```python
         @worker.capability("newsletters")
@@ -222,14 +222,14 @@ class Attempt:
 
         Args:
             name: Finds the batch in later attempts.
-            demand: Gets the items. It needs `Replicated` or `Postgres`, and must select this pod.
+            demand: Gets the jobs. It needs `Replicated` or `Postgres`, and must select this pod.
             source: A list that is the same in every attempt, or a function that returns one page.
                 That gets a cursor, at first None, and returns a tuple of at most 1,000 requests and
                 the next cursor, which is any JSON value. None ends the batch. A list that changes
-                before its last page is added makes this item dead.
-            each: Returns the options of one item. They override `options`.
-            **options: For every item. An `idempotency_key`, a `unique_key` and the `ordering_key`
-                of this item are refused.
+                before its last page is added makes this job dead.
+            each: Returns the options of one job. They override `options`.
+            **options: For every job. An `idempotency_key`, a `unique_key` and the `ordering_key`
+                of this job are refused.
 
         Raises:
             StepError: The source has raised an exception, or the batch has failed, for example with
@@ -255,7 +255,7 @@ class Attempt:
             raise _forks.forked_error("The attempt", "Run its steps there.")
         with self._stream.lock:
             if self._steps is None:
-                self._steps = Steps(self._stream, self._item)
+                self._steps = Steps(self._stream, self._job)
                 if self._has_returned:
                     self._steps.finish()
                 elif self.cancelled.is_set():
@@ -280,7 +280,7 @@ class Attempt:
 
     def _scope(self) -> Scope:
         return Scope(
-            self._item, lambda it, error: self._steps.leave(it, error) if self._steps else error
+            self._job, lambda it, error: self._steps.leave(it, error) if self._steps else error
         )
 
     def _is_over(self) -> bool:

@@ -89,7 +89,7 @@ def _autocommits(connection: Any) -> bool:
 
 
 def _no_transaction(remedy: str) -> ValueError:
-    problem = "connection has no transaction, so it would commit the item at once"
+    problem = "connection has no transaction, so it would commit the job at once"
     return ValueError(f"{problem}. {remedy}")
 
 

@@ -10,18 +10,18 @@ from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack, cast
 
 from spillway._add_many import ManyAdds
 from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
-from spillway._admin import Admin, ItemFilter, OnProgress
+from spillway._admin import Admin, JobFilter, OnProgress
 from spillway._connections import Connection, select_id, select_id_async
 from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._forks import is_loading_in_uwsgi, this_process
-from spillway._items import (
+from spillway._jobs import (
     BatchStatus,
     BulkResult,
-    ItemCounts,
-    ItemPage,
-    ItemStatus,
+    JobCounts,
+    JobPage,
+    JobStatus,
     Outcome,
     RedriveResult,
     read_outcome,
@@ -48,14 +48,14 @@ class _Ticket(Generic[Result]):
 
     @property
     def _producer(self) -> Producer:
-        """An item that was added in a transaction has needed no sidecar so far."""
+        """A job that was added in a transaction has needed no sidecar so far."""
         if self._own_producer is None:
             self._own_producer = self._demand._producer()
         return self._own_producer
 
     @property
     def id(self) -> str:
-        """Names the item at every pod, also in the HTTP interface and in `spillway explain`."""
+        """Names the job at every pod, also in the HTTP interface and in `spillway explain`."""
         return self._id
 
     def _has_outcome(self) -> bool:
@@ -78,7 +78,7 @@ class _Ticket(Generic[Result]):
 
 
 class Ticket(_Ticket[Result]):
-    """An item that the queue has accepted. You need not wait for it, and may drop the ticket."""
+    """A job that the queue has accepted. You need not wait for it, and may drop the ticket."""
 
     def result(self, timeout: float | None = None) -> Result:
         """Waits for the result, for at most `timeout` seconds.
@@ -86,10 +86,10 @@ class Ticket(_Ticket[Result]):
         By default, failed attempts are retried for about two hours.
 
         Raises:
-            WorkerError: The worker rejected the item, or its last attempt failed.
+            WorkerError: The worker rejected the job, or its last attempt failed.
             SpillwayError: For example `CANCELLED`, `DEADLINE_EXCEEDED` or `QUEUE_LOST`. It is
                 `OUTCOME_DROPPED` if the wait began after the Demand's `retention`.
-            TimeoutError: The item continues, and you can wait again.
+            TimeoutError: The job continues, and you can wait again.
         """
         return self.outcome(timeout).result()
 
@@ -102,47 +102,47 @@ class Ticket(_Ticket[Result]):
         return self._outcome(entry)
 
     def done(self) -> bool:
-        """Returns whether the item has ended. It asks the queue, and raises like `lookup`."""
+        """Returns whether the job has ended. It asks the queue, and raises like `lookup`."""
         return self._has_outcome() or run(self._demand._has_ended(self.id))
 
     def cancel(self) -> bool:
-        """Cancels the item like `Demand.cancel`."""
+        """Cancels the job like `Demand.cancel`."""
         return run(self._demand._cancel(self.id))
 
 
 class AsyncTicket(_Ticket[Result]):
-    """A `Ticket` for asyncio. Limit a wait with `asyncio.timeout`, which leaves the item alone."""
+    """A `Ticket` for asyncio. Limit a wait with `asyncio.timeout`, which leaves the job alone."""
 
     async def result(self) -> Result:
         """Waits for the result. It raises what `Ticket.result` raises."""
         return (await self.outcome()).result()
 
     async def outcome(self) -> Outcome[Result]:
-        """Waits for the end of the item, and does not raise its error."""
+        """Waits for the end of the job, and does not raise its error."""
         if not (entry := self._watch()).has_ended():
             await self._producer.wait_async(entry, entry.has_ended)
         return self._outcome(entry)
 
     async def done(self) -> bool:
-        """Returns whether the item has ended, like `Ticket.done`."""
+        """Returns whether the job has ended, like `Ticket.done`."""
         return self._has_outcome() or await run_async(self._demand._has_ended(self.id))
 
     async def cancel(self) -> bool:
-        """Cancels the item like `Demand.cancel`."""
+        """Cancels the job like `Demand.cancel`."""
         return await run_async(self._demand._cancel(self.id))
 
 
-def _item_of(response: pb.Called | SpillwayError, *absent_codes: str) -> pb.ItemStatus | None:
+def _job_of(response: pb.Called | SpillwayError, *absent_codes: str) -> pb.JobStatus | None:
     """Returns None for a refusal with one of the codes, and raises any other."""
     if not isinstance(response, SpillwayError):
-        return response.item
+        return response.job
     if response.code in absent_codes:
         return None
     raise response
 
 
 def _safe_id(id: str) -> str:
-    """Ids come from visitors, and an overlong one would end the stream for all items."""
+    """Ids come from visitors, and an overlong one would end the stream for all jobs."""
     check_option("id", id, isinstance(id, str), "the id of a ticket")
     return cut(id, 512)
 
@@ -249,19 +249,19 @@ class _Demand(Generic[Request, Result]):
         self._after_call()
         return cast(pb.Called | SpillwayError, call.response)
 
-    def _lookup(self, id: str) -> Flow[ItemStatus[Request, Result] | None]:
+    def _lookup(self, id: str) -> Flow[JobStatus[Request, Result] | None]:
         response = yield from self._call(pb.Call(lookup=_safe_id(id)))
-        item = _item_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED")
-        return None if item is None else read_status(item, self._contract)
+        job = _job_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED")
+        return None if job is None else read_status(job, self._contract)
 
     def _has_ended(self, id: str) -> Flow[bool]:
         response = yield from self._call(pb.Call(lookup=id))
-        item = _item_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED", "QUEUE_LOST")
-        return item is None or item.HasField("outcome")
+        job = _job_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED", "QUEUE_LOST")
+        return job is None or job.HasField("outcome")
 
     def _cancel(self, id: str) -> Flow[bool]:
         response = yield from self._call(pb.Call(cancel=_safe_id(id)))
-        return _item_of(response, "ALREADY_ENDED", "OUTCOME_DROPPED") is not None
+        return _job_of(response, "ALREADY_ENDED", "OUTCOME_DROPPED") is not None
 
     @contextmanager
     def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
@@ -306,7 +306,7 @@ class _Demand(Generic[Request, Result]):
         check_add_options(options)
         for key in ("idempotency_key", "unique_key"):
             if options.get(key) is not None:
-                raise ValueError(f"One {key} would merge all items. Let `each` return one for each")
+                raise ValueError(f"One {key} would merge all jobs. Let `each` return one for each")
 
         def entry_of(request: Request) -> Entry:
             try:
@@ -347,7 +347,7 @@ class _Demand(Generic[Request, Result]):
 
 
 class Demand(_Demand[Request, Result]):
-    """A queue, as a producer sees it: its items (jobs) wait until a worker takes them.
+    """A queue, as a producer sees it: its jobs wait until a worker takes them.
 
     Create one for each queue, and share it between threads. In asyncio, use `AsyncDemand`.
 
@@ -358,9 +358,9 @@ class Demand(_Demand[Request, Result]):
     """
 
     def add(self, request: Request, **options: Unpack[AddOptions]) -> Ticket[Result]:
-        """Adds an item, and returns when the queue has stored it as the `durability` requires.
+        """Adds a job, and returns when the queue has stored it as the `durability` requires.
 
-        If the call is interrupted, the item is cancelled. But one that was sent with an
+        If the call is interrupted, the job is cancelled. But one that was sent with an
         `idempotency_key` or a `unique_key` continues, because other adds may share it.
 
         ```python
@@ -371,7 +371,7 @@ class Demand(_Demand[Request, Result]):
         Raises:
             SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `CONTRACT_MISMATCH`, or
                 `SIDECAR_UNREACHABLE` after 60 s without a sidecar. If its `may_be_added` is
-                True, the queue may have the item all the same.
+                True, the queue may have the job all the same.
         """
         with self._adding(request, options) as (producer, entry):
             producer.wait(entry, entry.is_answered, None)
@@ -380,7 +380,7 @@ class Demand(_Demand[Request, Result]):
     def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
     ) -> Ticket[Result]:
-        """Adds an item as a part of the program's own transaction.
+        """Adds a job as a part of the program's own transaction.
 
         It runs if that commits, and never if that rolls back. The Demand must have `durability:
         Postgres`, on the same database. The call needs no sidecar. The ticket is unknown until the
@@ -395,7 +395,7 @@ class Demand(_Demand[Request, Result]):
         Raises:
             SpillwayError: For example `UNKNOWN_DEMAND` or `IDEMPOTENCY_CONFLICT`. Roll back then.
                 The other errors of the driver are raised as they are.
-            ValueError: The connection has no transaction, and would commit the item at once.
+            ValueError: The connection has no transaction, and would commit the job at once.
         """
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.ticket is None:
@@ -405,14 +405,14 @@ class Demand(_Demand[Request, Result]):
     def add_and_wait(
         self, request: Request, *, timeout: float | None = None, **options: Unpack[AddOptions]
     ) -> Result:
-        """Adds an item and returns its result. It raises what `add` and `Ticket.result` raise.
+        """Adds a job and returns its result. It raises what `add` and `Ticket.result` raise.
 
         ```python
         receipt = mails.add_and_wait({"to": "ann@example.com"}, timeout=30)
         ```
 
         Raises:
-            TimeoutError: `timeout` seconds have passed. If the queue had accepted the item by
+            TimeoutError: `timeout` seconds have passed. If the queue had accepted the job by
                 then, it continues. Otherwise it is treated as that of an interrupted `add`.
         """
         _check_timeout(timeout)
@@ -420,7 +420,7 @@ class Demand(_Demand[Request, Result]):
         with self._adding(request, options) as (producer, entry):
             entry.is_promised = False
             if not producer.wait(entry, entry.is_answered, timeout):
-                raise TimeoutError(f"The queue has not accepted the item within {timeout} s.")
+                raise TimeoutError(f"The queue has not accepted the job within {timeout} s.")
         left = timeout and max(0, began_at + timeout - time.monotonic())
         return Ticket(self, producer, entry.ticket, entry).result(left)
 
@@ -431,11 +431,11 @@ class Demand(_Demand[Request, Result]):
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
     ) -> list[Ticket[Result]]:
-        """Adds an item for each request, in order, and returns their tickets in that order.
+        """Adds a job for each request, in order, and returns their tickets in that order.
 
-        It is several times faster than a loop of `add`, because the items travel together. It is
-        not a transaction: the queue accepts or refuses each item separately. If the call is
-        interrupted, the accepted items continue, and those in flight are treated as by `add`.
+        It is several times faster than a loop of `add`, because the jobs travel together. It is
+        not a transaction: the queue accepts or refuses each job separately. If the call is
+        interrupted, the accepted jobs continue, and those in flight are treated as by `add`.
 
         ```python
         requests = [{"to": "ann@example.com"}, {"to": "bob@example.com"}]
@@ -443,10 +443,10 @@ class Demand(_Demand[Request, Result]):
         ```
 
         Args:
-            requests: Any iterable. It is read at most 1,000 items or 8 MiB ahead of the queue.
-            each: Returns the options of one item, such as its `idempotency_key`. They override
+            requests: Any iterable. It is read at most 1,000 jobs or 8 MiB ahead of the queue.
+            each: Returns the options of one job, such as its `idempotency_key`. They override
                 `options`.
-            **options: For every item.
+            **options: For every job.
 
         Raises:
             AddManyError: An add has failed, or the iterable has raised. The call has stopped
@@ -458,26 +458,26 @@ class Demand(_Demand[Request, Result]):
         return adds.tickets
 
     def result(self, id: str, timeout: float | None = None) -> Result:
-        """Waits like `Ticket.result` for an item of this Demand, whichever pod has added it.
+        """Waits like `Ticket.result` for a job of this Demand, whichever pod has added it.
 
         Raises:
-            SpillwayError: Also `UNKNOWN_TICKET`, for any text that is not such an item's id.
+            SpillwayError: Also `UNKNOWN_TICKET`, for any text that is not such a job's id.
         """
         return Ticket(self, self._producer(), _safe_id(id)).result(timeout)
 
     def cancel(self, id: str) -> bool:
-        """Cancels an item of this Demand, whichever process or pod has added it.
+        """Cancels a job of this Demand, whichever process or pod has added it.
 
         Returns:
-            True if the item is now cancelled, and False if it had ended in another way.
+            True if the job is now cancelled, and False if it had ended in another way.
 
         Raises:
             SpillwayError: `UNKNOWN_TICKET`, or what `lookup` raises.
         """
         return run(self._cancel(id))
 
-    def lookup(self, id: str) -> ItemStatus[Request, Result] | None:
-        """Reads an item of this Demand, whichever process or pod has added it, without waiting.
+    def lookup(self, id: str) -> JobStatus[Request, Result] | None:
+        """Reads a job of this Demand, whichever process or pod has added it, without waiting.
 
         ```python
         status = mails.lookup(ticket.id)
@@ -492,8 +492,8 @@ class Demand(_Demand[Request, Result]):
         """
         return run(self._lookup(id))
 
-    def counts(self, **filter: Unpack[ItemFilter]) -> ItemCounts:
-        """Counts the items that match the filter, by their states.
+    def counts(self, **filter: Unpack[JobFilter]) -> JobCounts:
+        """Counts the jobs that match the filter, by their states.
 
         With `Memory` and `Disk`, this call and the following ones cover only the queue of this pod.
 
@@ -503,19 +503,19 @@ class Demand(_Demand[Request, Result]):
         return run(Admin(self._call).counts(filter))
 
     def list(
-        self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[ItemFilter]
-    ) -> ItemPage[Request, Result]:
-        """Returns a page of the items that match the filter. It raises like `counts`.
+        self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[JobFilter]
+    ) -> JobPage[Request, Result]:
+        """Returns a page of the jobs that match the filter. It raises like `counts`.
 
         Args:
-            limit: From 1 to 1,000. A page has fewer items if their payloads are large.
+            limit: From 1 to 1,000. A page has fewer jobs if their payloads are large.
             cursor: `next` of the page before.
-            **filter: See `ItemFilter`.
+            **filter: See `JobFilter`.
         """
         return run(Admin(self._call).list(self._contract, filter, limit, cursor))
 
     def pause(self) -> bool:
-        """Lets no further item start until `resume`. Returns whether that has changed anything."""
+        """Lets no further job start until `resume`. Returns whether that has changed anything."""
         return run(Admin(self._call).set_paused(True))
 
     def resume(self) -> bool:
@@ -527,17 +527,17 @@ class Demand(_Demand[Request, Result]):
         *,
         limit: int | None = None,
         on_progress: OnProgress | None = None,
-        **filter: Unpack[ItemFilter],
+        **filter: Unpack[JobFilter],
     ) -> BulkResult:
-        """Cancels the open items that match the filter, and that existed when the call began.
+        """Cancels the open jobs that match the filter, and that existed when the call began.
 
         It works in slices, so the queue goes on. If it raises, the earlier slices have taken
         effect. With only a `batch_id`, it also seals that batch.
 
         Args:
-            limit: The most items to change.
-            on_progress: Gets the number of changed items after each slice. Raise in it to stop.
-            **filter: See `ItemFilter`. An empty one needs `all=True`.
+            limit: The most jobs to change.
+            on_progress: Gets the number of changed jobs after each slice. Raise in it to stop.
+            **filter: See `JobFilter`. An empty one needs `all=True`.
 
         Raises:
             SpillwayError: `INVALID_ARGUMENT`, or what `lookup` raises.
@@ -550,12 +550,12 @@ class Demand(_Demand[Request, Result]):
         limit: int | None = None,
         on_progress: OnProgress | None = None,
         restart: bool = False,
-        **filter: Unpack[ItemFilter],
+        **filter: Unpack[JobFilter],
     ) -> RedriveResult:
-        """Tries the dead items again that match the filter. It works like `cancel_many`.
+        """Tries the dead jobs again that match the filter. It works like `cancel_many`.
 
         They keep their saved steps, unless `restart` is True. With `state="delayed"`, it starts the
-        items that wait for a retry.
+        jobs that wait for a retry.
         """
         return run(Admin(self._call).redrive(filter, limit, on_progress, restart))
 
@@ -564,20 +564,20 @@ class Demand(_Demand[Request, Result]):
         *,
         limit: int | None = None,
         on_progress: OnProgress | None = None,
-        **filter: Unpack[ItemFilter],
+        **filter: Unpack[JobFilter],
     ) -> BulkResult:
-        """Deletes the dead items that match the filter. It works like `cancel_many`."""
+        """Deletes the dead jobs that match the filter. It works like `cancel_many`."""
         return run(Admin(self._call).change("discard", filter, limit, on_progress))
 
     def lookup_batch(self, id: str) -> BatchStatus | None:
-        """Reads a batch whose items are in this Demand. Returns None if the queue has none."""
+        """Reads a batch whose jobs are in this Demand. Returns None if the queue has none."""
         return run(Admin(self._call).lookup_batch(id))
 
     def close(self, grace_seconds: float = 0) -> None:
         """Waits up to `grace_seconds` for the outcomes that somebody wants, and disconnects.
 
         Those are the outcomes for `on_outcome`, of adds with `watch`, and of running waits. Adds
-        in flight get at least 2 s. Unfinished items continue, but waits for them end with
+        in flight get at least 2 s. Unfinished jobs continue, but waits for them end with
         `DEMAND_CLOSED`. A program that exits need not call this.
         """
         self._close(grace_seconds)
@@ -606,7 +606,7 @@ class AsyncDemand(_Demand[Request, Result]):
     """
 
     async def add(self, request: Request, **options: Unpack[AddOptions]) -> AsyncTicket[Result]:
-        """Adds an item like `Demand.add`. Cancelling this call interrupts it."""
+        """Adds a job like `Demand.add`. Cancelling this call interrupts it."""
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
         return AsyncTicket(self, producer, entry.ticket, entry)
@@ -614,14 +614,14 @@ class AsyncDemand(_Demand[Request, Result]):
     async def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
     ) -> AsyncTicket[Result]:
-        """Adds an item like `Demand.add_in_transaction`, with asyncpg, psycopg or SQLAlchemy."""
+        """Adds a job like `Demand.add_in_transaction`, with asyncpg, psycopg or SQLAlchemy."""
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.ticket is None:
                 traced.ticket = await select_id_async(connection, STATEMENT, parameters)
         return AsyncTicket(self, None, traced.ticket)
 
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
-        """Adds an item and returns its result. Limit the call with `asyncio.timeout`."""
+        """Adds a job and returns its result. Limit the call with `asyncio.timeout`."""
         options["watch"] = True
         with self._adding(request, options) as (producer, entry):
             entry.is_promised = False
@@ -635,7 +635,7 @@ class AsyncDemand(_Demand[Request, Result]):
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
     ) -> list[AsyncTicket[Result]]:
-        """Adds items like `Demand.add_many`, also from an asynchronous iterable."""
+        """Adds jobs like `Demand.add_many`, also from an asynchronous iterable."""
         with self._adding_many(requests, each, options, AsyncTicket) as adds:
             async for entry in adds.send_async(requests):
                 await adds.producer.wait_async(entry, entry.is_answered)
@@ -646,21 +646,21 @@ class AsyncDemand(_Demand[Request, Result]):
         return await AsyncTicket(self, self._producer(), _safe_id(id)).result()
 
     async def cancel(self, id: str) -> bool:
-        """Cancels an item like `Demand.cancel`."""
+        """Cancels a job like `Demand.cancel`."""
         return await run_async(self._cancel(id))
 
-    async def lookup(self, id: str) -> ItemStatus[Request, Result] | None:
-        """Reads an item like `Demand.lookup`."""
+    async def lookup(self, id: str) -> JobStatus[Request, Result] | None:
+        """Reads a job like `Demand.lookup`."""
         return await run_async(self._lookup(id))
 
-    async def counts(self, **filter: Unpack[ItemFilter]) -> ItemCounts:
-        """Counts items like `Demand.counts`."""
+    async def counts(self, **filter: Unpack[JobFilter]) -> JobCounts:
+        """Counts jobs like `Demand.counts`."""
         return await run_async(Admin(self._call).counts(filter))
 
     async def list(
-        self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[ItemFilter]
-    ) -> ItemPage[Request, Result]:
-        """Lists items like `Demand.list`."""
+        self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[JobFilter]
+    ) -> JobPage[Request, Result]:
+        """Lists jobs like `Demand.list`."""
         return await run_async(Admin(self._call).list(self._contract, filter, limit, cursor))
 
     async def pause(self) -> bool:
@@ -676,9 +676,9 @@ class AsyncDemand(_Demand[Request, Result]):
         *,
         limit: int | None = None,
         on_progress: OnProgress | None = None,
-        **filter: Unpack[ItemFilter],
+        **filter: Unpack[JobFilter],
     ) -> BulkResult:
-        """Cancels items like `Demand.cancel_many`."""
+        """Cancels jobs like `Demand.cancel_many`."""
         return await run_async(Admin(self._call).change("cancel", filter, limit, on_progress))
 
     async def redrive_many(
@@ -687,9 +687,9 @@ class AsyncDemand(_Demand[Request, Result]):
         limit: int | None = None,
         on_progress: OnProgress | None = None,
         restart: bool = False,
-        **filter: Unpack[ItemFilter],
+        **filter: Unpack[JobFilter],
     ) -> RedriveResult:
-        """Redrives items like `Demand.redrive_many`."""
+        """Redrives jobs like `Demand.redrive_many`."""
         return await run_async(Admin(self._call).redrive(filter, limit, on_progress, restart))
 
     async def discard_many(
@@ -697,9 +697,9 @@ class AsyncDemand(_Demand[Request, Result]):
         *,
         limit: int | None = None,
         on_progress: OnProgress | None = None,
-        **filter: Unpack[ItemFilter],
+        **filter: Unpack[JobFilter],
     ) -> BulkResult:
-        """Discards items like `Demand.discard_many`."""
+        """Discards jobs like `Demand.discard_many`."""
         return await run_async(Admin(self._call).change("discard", filter, limit, on_progress))
 
     async def lookup_batch(self, id: str) -> BatchStatus | None:

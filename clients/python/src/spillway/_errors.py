@@ -29,7 +29,7 @@ class _CodedError(Exception):
 
 
 class SpillwayError(_CodedError):
-    """An item was refused, or ended without a result.
+    """A job was refused, or ended without a result.
 
     ```python
     try:
@@ -42,8 +42,8 @@ class SpillwayError(_CodedError):
         code: A code of docs/reference/errors.md, such as `QUEUE_FULL` or `CANCELLED`. Compare this.
         message: What has happened and what to do, for a person.
         retry_after_seconds: How long to wait before adding again, if the sidecar can say.
-        may_be_added: After a failed add, False means that the queue does not have the item. If it
-            is True, adding the item again without an `idempotency_key` may do the work twice.
+        may_be_added: After a failed add, False means that the queue does not have the job. If it
+            is True, adding the job again without an `idempotency_key` may do the work twice.
     """
 
     retry_after_seconds: float | None = None
@@ -51,7 +51,7 @@ class SpillwayError(_CodedError):
 
 
 class WorkerError(SpillwayError):
-    """The worker rejected the item, or its last attempt failed. `code` is the worker's own.
+    """The worker rejected the job, or its last attempt failed. `code` is the worker's own.
 
     ```python
     try:
@@ -61,7 +61,7 @@ class WorkerError(SpillwayError):
     ```
 
     Attributes:
-        retryable: False if the worker rejected the item.
+        retryable: False if the worker rejected the job.
         details: The JSON value that the worker attached, or None.
     """
 
@@ -74,7 +74,7 @@ class AcceptedAdd:
     """A request of `add_many` that the queue has: its position from 0, and its ticket."""
 
     index: int
-    item: Any
+    job: Any
 
 
 @dataclass(frozen=True)
@@ -93,9 +93,9 @@ class AddManyError(SpillwayError):
     the exception in `__cause__`, and the code is `ITERATION_FAILED`.
 
     Attributes:
-        added: These items continue, so do not add them again.
-        refused: The queue does not have these items.
-        unknown: The queue may have these items, for example if its response was lost.
+        added: These jobs continue, so do not add them again.
+        refused: The queue does not have these jobs.
+        unknown: The queue may have these jobs, for example if its response was lost.
         read_count: How many requests were read. The others are still in the iterable.
     """
 
@@ -106,7 +106,7 @@ class AddManyError(SpillwayError):
 
 
 class RejectError(_CodedError):
-    """Raise this in a worker if the work can never succeed. The item is given up at once.
+    """Raise this in a worker if the work can never succeed. The job is given up at once.
 
     ```python
     @worker.capability("mails")
@@ -141,8 +141,8 @@ class RetryableError(_CodedError):
 
     Args:
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
-        hold_key_seconds: No item with this item's fairness key starts for this long, and the
-            attempt is not counted. Use it for a 429 of another API. Items without a fairness key
+        hold_key_seconds: No job with this job's fairness key starts for this long, and the
+            attempt is not counted. Use it for a 429 of another API. Jobs without a fairness key
             share one.
     """
 
@@ -196,7 +196,7 @@ class StepError(_CodedError):
 
 
 class Interrupted(BaseException):
-    """The attempt is over: its item sleeps, has gone back to its queue, or is dead.
+    """The attempt is over: its job sleeps, has gone back to its queue, or is dead.
 
     Steps, sleeps, snoozes and batches raise it. Let it pass. Catching it changes nothing: later
     steps raise it again, and the function's result or error is ignored.

@@ -1,6 +1,6 @@
-"""The parent of a batch. sidecar/work/items/batches.ts explains the record in the children's queue.
+"""The parent of a batch. sidecar/work/jobs/batches.ts explains the record in the children's queue.
 
-The parent is an ordinary item. Each of its attempts does this:
+The parent is an ordinary job. Each of its attempts does this:
 
 1. If its entry in the checkpoint has the final counts, it returns them.
 2. It looks at the record. Unless that has a page, it then saves its entry, so that a parent with
@@ -38,14 +38,14 @@ from spillway._contract import encode_json
 from spillway._demand import _Demand
 from spillway._errors import RejectError, SpillwayError, check_option
 from spillway._flows import Flow
-from spillway._items import BatchResult
+from spillway._jobs import BatchResult
 from spillway._producer import Call
 from spillway._steps import Steps, WaitUntil
 from spillway._tracing import span
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_LEVEL = 4
-_MAX_PAGE_ITEMS = 1_000
+_MAX_PAGE_JOBS = 1_000
 _LIST_PAGE_BYTES = 4 * 2**20
 _LIST_CURSOR = re.compile("([0-9]+):([0-9a-f]{16})")
 _LEAST_WAIT_MS, _MOST_WAIT_MS = 100, 60_000
@@ -90,7 +90,7 @@ class Parent:
     def _advance(self, entry: dict[str, Any] | None) -> Flow[BatchResult]:
         self._traceparent = pop_traceparent(self.options)
         # It is halved whenever `_needs_smaller_page` says so.
-        self._list_page_items = _MAX_PAGE_ITEMS
+        self._list_page_jobs = _MAX_PAGE_JOBS
         record = yield from (self._begin() if entry is None else self._look(entry["batch"]))
         while not record.is_sealed:
             record = yield from self._add_page(record)
@@ -121,10 +121,10 @@ class Parent:
             raise self._error_of(error) from None
 
     def _begin(self) -> Flow[pb.Batch]:
-        if (level := int(self.steps.item.batch[:1] or 0) + 1) > _MAX_LEVEL:
+        if (level := int(self.steps.job.batch[:1] or 0) + 1) > _MAX_LEVEL:
             raise self._reject(
-                f"would have the level {level}, but batches nest at most {_MAX_LEVEL} deep. Let an "
-                "item further up add these items"
+                f"would have the level {level}, but batches nest at most {_MAX_LEVEL} deep. Let a "
+                "job further up add these jobs"
             )
         self.steps.begin_work()
         id = f"{level}.{self.steps.key_of(self.name)}"
@@ -158,10 +158,10 @@ class Parent:
                 options = self._fill_from_list(page, before.cursor, traced.traceparent)
             else:
                 options = [self._append(page, it, traced.traceparent) for it in requests]
-            traced.batch_size = len(page.items)
+            traced.batch_size = len(page.jobs)
             response = yield from self._send_page(before, page, options)
-        if self._needs_smaller_page(response) and requests is None and len(page.items) > 1:
-            self._list_page_items = len(page.items) // 2
+        if self._needs_smaller_page(response) and requests is None and len(page.jobs) > 1:
+            self._list_page_jobs = len(page.jobs) // 2
             return before
         record = self._record_of(response)
         yield from self._update(pages=record.pages, movedEpochMs=self.steps.host.now_epoch_ms())
@@ -213,14 +213,14 @@ class Parent:
     ) -> list[AddOptions]:
         assert isinstance(self.source, Sequence)
         first, size_bytes, options = self._index_of(cursor) if cursor else 0, 0, []
-        for index in range(first, min(first + self._list_page_items, len(self.source))):
+        for index in range(first, min(first + self._list_page_jobs, len(self.source))):
             own = self._append(page, self.source[index], traceparent)
-            size_bytes += page.items[-1].ByteSize()
+            size_bytes += page.jobs[-1].ByteSize()
             if size_bytes > _LIST_PAGE_BYTES and index > first:
-                del page.items[-1]
+                del page.jobs[-1]
                 break
             options.append(own)
-        if (end := first + len(page.items)) < len(self.source):
+        if (end := first + len(page.jobs)) < len(self.source):
             page.next = f"{end}:{self._list_digest()}"
         return options
 
@@ -229,7 +229,7 @@ class Parent:
             raise self._reject("was begun with a function as its source. Use another name")
         if match[2] != self._list_digest():
             raise self._reject(
-                f"has another list than when it added its first {match[1]} items, so it would skip "
+                f"has another list than when it added its first {match[1]} jobs, so it would skip "
                 "or repeat some. Pass a function that returns the page after a cursor, or a list "
                 "that is the same in every attempt"
             )
@@ -257,7 +257,7 @@ class Parent:
             )
         except SpillwayError as error:
             raise self._error_of(error) from None
-        page.items.append(add)
+        page.jobs.append(add)
         return own
 
     def _send(
@@ -277,7 +277,7 @@ class Parent:
                 "BATCH_LOST",
                 f"The Demand {self.demand.name} has {response.batch.pages} of the "
                 f'{self._saved["pages"]} pages that it had accepted for the batch "{self.name}", '
-                "so nobody knows which of its items have run. Redrive the parent with restart to "
+                "so nobody knows which of its jobs have run. Redrive the parent with restart to "
                 "add all of them again.",
             )
         return response.batch
@@ -295,7 +295,7 @@ class Parent:
             counts = {name: saved[name] for name in _COUNTS}
             return BatchResult(id=saved["id"], was_cancelled=saved["wasCancelled"], **counts)
         except (KeyError, TypeError):
-            raise self._reject("has saved no valid counts. Redrive the item with restart") from None
+            raise self._reject("has saved no valid counts. Redrive the job with restart") from None
 
     def _update(self, **change: int) -> Flow[None]:
         self._saved |= change

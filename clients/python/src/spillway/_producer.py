@@ -46,8 +46,8 @@ _CALL_SECONDS = 20.0
 _SCAN_SECONDS = 40.0
 """Lists and bulk calls get this long, because PostgreSQL may scan for 15 s more."""
 _NOT_REPEATED = (
-    "The connection to the sidecar was lost during a call with a limit. It may have changed items, "
-    "so a repeat could exceed the limit. Count the items, and call again."
+    "The connection to the sidecar was lost during a call with a limit. It may have changed jobs, "
+    "so a repeat could exceed the limit. Count the jobs, and call again."
 )
 _FLUSH_SECONDS = 2.0
 """At a close, adds and calls get this long for their responses, even without a grace."""
@@ -197,13 +197,13 @@ class Producer(Stream):
             self._sendable.notify()
 
     def abandon(self, entries: list[Entry]) -> None:
-        """Cancels the items of a caller that will never have their tickets.
+        """Cancels the jobs of a caller that will never have their tickets.
 
-        An add with an idempotency key or a unique key continues once it was sent. Its item may be
+        An add with an idempotency key or a unique key continues once it was sent. Its job may be
         that of an earlier add, or become that of a later one, such as the caller's own repeat.
         """
         with self.lock:
-            # The last goes first, so that an unsent add does not take a cancelled item's space.
+            # The last goes first, so that an unsent add does not take a cancelled job's space.
             for entry in reversed(entries):
                 entry.is_promised = False
                 self._leave(entry)
@@ -213,7 +213,7 @@ class Producer(Stream):
                 if entry.ticket:
                     self._unsent_calls.append(Call(pb.Call(cancel=entry.ticket)))
                 elif not entry.was_sent:
-                    self._end(entry, SpillwayError("CANCELLED", "The item was not sent."))
+                    self._end(entry, SpillwayError("CANCELLED", "The job was not sent."))
             self._sendable.notify()
 
     def wait(self, entry: Entry, is_done: Callable[[], bool], timeout: float | None) -> bool:
@@ -458,7 +458,7 @@ class Producer(Stream):
         except BaseException as error:
             if self.is_inherited():
                 leave_child(error)
-            log.exception("on_outcome of the %s failed for item %s.", self.title, outcome.ticket)
+            log.exception("on_outcome of the %s failed for job %s.", self.title, outcome.ticket)
         if self.is_inherited():
             leave_child(None)
 
@@ -486,7 +486,7 @@ class Producer(Stream):
                 log.warning("An add to the %s has waited %.0f s. %s", self.title, waited, reason)
 
     def _unreachable_error(self, entry: Entry) -> SpillwayError:
-        fate = f"The item {'may have been' if entry.was_sent else 'was not'} added. "
+        fate = f"The job {'may have been' if entry.was_sent else 'was not'} added. "
         return SpillwayError(
             UNREACHABLE,
             f"The sidecar could not be reached for {UNREACHABLE_LIMIT_SECONDS:g} s. "

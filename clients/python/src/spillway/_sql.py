@@ -1,4 +1,4 @@
-"""Adds an item through the program's own connection to PostgreSQL. It depends on no driver."""
+"""Adds a job through the program's own connection to PostgreSQL. It depends on no driver."""
 
 import re
 from collections.abc import Iterator
@@ -52,10 +52,10 @@ def parameters_of(connection: Connection, demand: str, request: object, add: pb.
     """Refuses what it can without a statement, because one that fails aborts the transaction."""
     check_transaction(connection)
     if add.options.HasField("unique_key") and add.options.HasField("ordering_key"):
-        message = "An item cannot have both unique_key and ordering_key. Leave out ordering_key."
+        message = "A job cannot have both unique_key and ordering_key. Leave out ordering_key."
         raise SpillwayError("INVALID_ARGUMENT", message)
     if add.options.HasField("delay_ms") and add.options.HasField("run_at_epoch_ms"):
-        message = "An item cannot have both delay_seconds and run_at. Leave one out."
+        message = "A job cannot have both delay_seconds and run_at. Leave one out."
         raise SpillwayError("INVALID_ARGUMENT", message)
     given = {field.name: value for field, value in add.options.ListFields()}
     given["traceparent"] = add.options.traceparent or None

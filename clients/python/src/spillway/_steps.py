@@ -11,7 +11,7 @@ An attempt is *over* once it is given back or made dead here. From then on each 
 `except` nor a middleware can undo it.
 
 A mistake of the program, a lost lease and a cancellation end the attempt at once. A call that
-gives the item back first waits until no other call is active, because its exception would make a
+gives the job back first waits until no other call is active, because its exception would make a
 `TaskGroup` cancel the running steps. So concurrent branches get as far as they can, and the
 earliest of their times counts.
 
@@ -21,7 +21,7 @@ or the step around it:
 - If the error leaves the scope, the original error replaces it, and a retry runs the step again.
 - A further call in the scope first waits one turn, in which the error can end the scope. Otherwise
   it saves the failure, which is then *final*: later attempts get the same error. If that ends the
-  function, the item is dead, and `endedRun` lets a redrive forget it. A failure of an earlier `run`
+  function, the job is dead, and `endedRun` lets a redrive forget it. A failure of an earlier `run`
   that ends the function is forgotten at once, and the function begins again.
 - No turn is long enough for a thread pool, which holds the error back until its other branches
   have ended. A call meanwhile saves the failure with `wasPropagating`. The call may still be a
@@ -72,7 +72,7 @@ from spillway._flows import Flow, Wait, invoke
 from spillway._forks import leave_child
 from spillway.app.v1 import work_pb2 as pb
 
-STOPPED = "The work on the item was stopped."
+STOPPED = "The work on the job was stopped."
 
 _MAX_CHECKPOINT_BYTES = 65_536
 _MAX_NAME_BYTES = 256
@@ -111,7 +111,7 @@ class StepsHost(Protocol):
 
 
 class WaitUntil(BaseException):
-    """Ends the work of a call that gives the item back. The program never sees it."""
+    """Ends the work of a call that gives the job back. The program never sees it."""
 
     def __init__(self, epoch_ms: float) -> None:
         self.epoch_ms = epoch_ms
@@ -129,7 +129,7 @@ class _Snooze(WaitUntil):
 class Scope:
     """Surrounds a middleware, a worker's function, a step's function or a batch's source."""
 
-    item: pb.Item
+    job: pb.Job
     on_error: Callable[["Scope", BaseException], BaseException]
     """Returns the exception that leaves the scope."""
     is_step: bool = False
@@ -171,15 +171,15 @@ class Steps:
     The stream makes it, and calls `take_saved`, `stop` and `finish`, while it holds the lock.
     """
 
-    def __init__(self, host: StepsHost, item: pb.Item) -> None:
-        self.host, self.item = host, item
+    def __init__(self, host: StepsHost, job: pb.Job) -> None:
+        self.host, self.job = host, job
         self.is_saving = False
         self.mistake: SpillwayError | None = None
-        self._checkpoint, self._run = Checkpoint(), item.run or 1
+        self._checkpoint, self._run = Checkpoint(), job.run or 1
         self._used_names: set[str] = set()
         self._unsent: bytes | None = None
         self._last_change = self._sent_change = self._answered_change = self._failure_change = 0
-        # When the item comes back, once the queue has had no room for a save.
+        # When the job comes back, once the queue has had no room for a save.
         self._retry_epoch_ms: int | None = None
         self._running_names: list[str] = []
         self._pending: dict[StepError, _PendingFailure] = {}
@@ -191,16 +191,16 @@ class Steps:
         self._waits: list[WaitUntil] = []
         self._has_worked = self._is_stopped = False
         self._changed: Future[None] | None = None
-        # The reason why no call goes on, and the settlement or the time at which the item wakes.
+        # The reason why no call goes on, and the settlement or the time at which the job wakes.
         self._reason: str | None = None
         self._ending: pb.Settle | float | None = None
-        if item.HasField("checkpoint"):
+        if job.HasField("checkpoint"):
             try:
-                self._checkpoint = read_checkpoint(item.checkpoint, self._run)
+                self._checkpoint = read_checkpoint(job.checkpoint, self._run)
             except Exception:
                 self._reject("The checkpoint was not written by steps. Redrive it with restart.")
         self._continues_last_attempt = self._has_saved_last_attempt()
-        self.is_last_attempt = item.is_last_attempt or self._continues_last_attempt
+        self.is_last_attempt = job.is_last_attempt or self._continues_last_attempt
 
     def is_over(self) -> bool:
         """Returns whether the function's result or error is ignored."""
@@ -304,7 +304,7 @@ class Steps:
         raise _Snooze(until_epoch_ms, sys.exception())
 
     def call(self, flow: Flow[_T]) -> Flow[_T]:
-        """Runs one call of the program. If that raises `WaitUntil`, it gives the item back."""
+        """Runs one call of the program. If that raises `WaitUntil`, it gives the job back."""
         with self._active():
             try:
                 return (yield from flow)
@@ -350,10 +350,10 @@ class Steps:
             return name, entry
 
     def key_of(self, name: str) -> str:
-        """Identifies a step or a batch in all attempts, until a redrive restarts the item."""
+        """Identifies a step or a batch in all attempts, until a redrive restarts the job."""
         if not _HEADER_SAFE_NAME.fullmatch(name):
             name = f"sha256-{hashlib.sha256(name.encode()).hexdigest()}"
-        return f"{self.item.ticket}.{self.item.generation}.{name}"
+        return f"{self.job.ticket}.{self.job.generation}.{name}"
 
     def begin_work(self) -> None:
         """Comes before a step or a page. A closing worker lets only a step that has begun go on."""
@@ -379,7 +379,7 @@ class Steps:
         """Calls a function of the program that may not sleep, because sleeps wait for it."""
         raised = None
         try:
-            with Scope(self.item, self.leave, is_step=True):
+            with Scope(self.job, self.leave, is_step=True):
                 returned = yield invoke(function, argument)
         except BaseException as error:
             raised = error
@@ -402,14 +402,14 @@ class Steps:
         yield from self._commit(subject)
 
     def encode(self, subject: str, value: object) -> bytes:
-        """Makes the item dead unless the value is JSON."""
+        """Makes the job dead unless the value is JSON."""
         try:
             return encode_json(value)
         except (TypeError, ValueError, RecursionError) as cause:
             raise self.reject(f"{subject} is not JSON: {cause}.") from None
 
     def reject(self, message: str, code: str = "INVALID_STEP") -> Interrupted:
-        """Makes the item dead, and returns the exception to raise."""
+        """Makes the job dead, and returns the exception to raise."""
         with self.host.lock:
             return self._reject(message, code)
 
@@ -464,7 +464,7 @@ class Steps:
     def _scope(self) -> Scope:
         """Returns the caller's scope. A thread without the context belongs to the function."""
         scope = _current_scope.get()
-        return scope if scope and scope.item is self.item else Scope(self.item, self.leave)
+        return scope if scope and scope.job is self.job else Scope(self.job, self.leave)
 
     def _pending_in(self, scope: Scope) -> dict[StepError, _PendingFailure]:
         """The function and its middleware share their failures."""
@@ -531,7 +531,7 @@ class Steps:
             if self._checkpoint.encode() != before:
                 self._has_worked = True
                 self._send_change("the failure of a step")
-        return self._end("The item sleeps.", min(it.epoch_ms for it in self._waits))
+        return self._end("The job sleeps.", min(it.epoch_ms for it in self._waits))
 
     def _record(self, error: StepError, flag: _Flag | None) -> None:
         """Writes a pending failure into the checkpoint. Without a flag it is final."""
@@ -620,7 +620,7 @@ class Steps:
         if self._unsent is not None and not self.is_saving:
             checkpoint, self._unsent = self._unsent, None
             self.is_saving, self._sent_change = True, self._last_change
-            self.host.save(self.item.delivery, checkpoint)
+            self.host.save(self.job.delivery, checkpoint)
 
     @contextmanager
     def _active(self) -> Iterator[None]:
@@ -644,7 +644,7 @@ class Steps:
                 change(name)
                 oldest = next(iter(self._running_names), "")
                 if oldest != before and self._reason is None:
-                    self.host.heartbeat(self.item.delivery, step=oldest)
+                    self.host.heartbeat(self.job.delivery, step=oldest)
 
         apply(self._running_names.append)
         try:

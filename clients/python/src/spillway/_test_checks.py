@@ -1,7 +1,7 @@
 """A test environment refuses the calls that every queue refuses, and the client leaves to it.
 
-The rules are those of sidecar/work/queue/item-validation.ts, sidecar/work/items/item-filter.ts and
-sidecar/work/queue/item-changes.ts. test/scenarios holds them equal. Each raises `ValueError`.
+The rules are those of sidecar/work/queue/job-validation.ts, sidecar/work/jobs/job-filter.ts and
+sidecar/work/queue/job-changes.ts. test/scenarios holds them equal. Each raises `ValueError`.
 """
 
 import re
@@ -18,7 +18,7 @@ _FORMS = {
     "code": _KEY,
 }
 _STATES = {
-    "count": tuple(pb.ItemCounts.DESCRIPTOR.fields_by_name),
+    "count": tuple(pb.JobCounts.DESCRIPTOR.fields_by_name),
     "cancel": ("ready", "delayed", "leased"),
     "redrive": ("dead", "delayed"),
     "discard": ("dead",),
@@ -31,7 +31,7 @@ def check_add(options: AddOptions, delay_seconds: float) -> None:
         _check_form(name, value)
     for one, other in (("delay_seconds", "run_at"), ("unique_key", "ordering_key")):
         if one in options and other in options:
-            raise ValueError(f"an item cannot have both {one} and {other}. Leave one out")
+            raise ValueError(f"a job cannot have both {one} and {other}. Leave one out")
     is_near = delay_seconds <= 366 * _DAY_SECONDS
     check_option("run_at", str(options.get("run_at")), is_near, "at most 366 days from now")
     if (deadline := options.get("deadline_seconds")) is not None:
@@ -40,14 +40,14 @@ def check_add(options: AddOptions, delay_seconds: float) -> None:
         check_option("deadline_seconds", deadline, is_valid, wanted)
 
 
-def check_list(query: pb.ListItems) -> None:
+def check_list(query: pb.ListJobs) -> None:
     """A cursor of the test environment is an index."""
     check_bulk(pb.Bulk(action="count", filter=query.filter))
     check_option("cursor", query.cursor, (query.cursor or "0").isdecimal(), "the next of a page")
 
 
 def check_bulk(bulk: pb.Bulk) -> None:
-    """A filter that a variable without a value can produce changes items only with `all`."""
+    """A filter that a variable without a value can produce changes jobs only with `all`."""
     action, states = bulk.action, _STATES[bulk.action]
     fields = {it.name: value for it, value in bulk.filter.ListFields()}
     is_confirmed = bulk.all or action == "count"
@@ -57,12 +57,12 @@ def check_bulk(bulk: pb.Bulk) -> None:
         if name == "state":
             check_option(name, value, value in states, f"one of these: {', '.join(states)}")
         elif name in ("kind", "fairness_key") and value == "":
-            wanted = f"confirmed with all, because it would {action} the items without one"
+            wanted = f"confirmed with all, because it would {action} the jobs without one"
             check_option(name, value, is_confirmed, wanted)
         else:
             _check_form(name, value)
     if bulk.restart and bulk.filter.state == "delayed":
-        raise ValueError("restart is only for the redrive of dead items. Leave it out")
+        raise ValueError("restart is only for the redrive of dead jobs. Leave it out")
 
 
 def _check_form(name: str, value: object) -> None:

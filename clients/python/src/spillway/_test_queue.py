@@ -1,4 +1,4 @@
-"""The items of a test environment (testing.py), and its responses to the calls of a Demand."""
+"""The jobs of a test environment (testing.py), and its responses to the calls of a Demand."""
 
 import asyncio
 import inspect
@@ -15,27 +15,27 @@ from spillway._add_options import AddOptions
 from spillway._awaitables import await_in_thread, resolve
 from spillway._demand import _Demand
 from spillway._errors import SpillwayError, refusing_arguments
-from spillway._items import Outcome, read_outcome
+from spillway._jobs import Outcome, read_outcome
 from spillway._producer import Call, Entry
 from spillway._test_checks import check_add, check_bulk, check_list
 from spillway.app.v1 import work_pb2 as pb
 
-_MAX_PAGE_ITEMS = 1_000
+_MAX_PAGE_JOBS = 1_000
 
 
 @dataclass
-class AddedItem:
-    """An item that the application has added, also through a batch.
+class AddedJob:
+    """A job that the application has added, also through a batch.
 
     Attributes:
-        ticket: The id of the item.
+        ticket: The id of the job.
         request: The request as a worker gets it.
         options: The options of the add that were not None, except for `watch`.
         batch_id: The batch that has added it, or None.
-        state: One of the states of `ItemStatus`. It is `ready` while it waits for a run, and
+        state: One of the states of `JobStatus`. It is `ready` while it waits for a run, and
             `delayed` while it waits for the clock.
         attempts: The attempts that have begun. Each end of a sleep begins one.
-        outcome: None until the item has finished.
+        outcome: None until the job has finished.
     """
 
     ticket: str
@@ -83,17 +83,17 @@ class AddedItem:
         if restarts:
             self._checkpoint, self._generation = None, self._generation + 1
 
-    def _batches(self) -> list[pb.ItemBatch]:
+    def _batches(self) -> list[pb.JobBatch]:
         entries = json.loads(self._checkpoint)["steps"] if self._checkpoint else []
         return [
-            pb.ItemBatch(name=it["name"], demand=it["batch"]["demand"], id=it["batch"]["id"])
+            pb.JobBatch(name=it["name"], demand=it["batch"]["demand"], id=it["batch"]["id"])
             for it in entries
             if "batch" in it
         ]
 
-    def _status(self, *, is_listed: bool) -> pb.ItemStatus:
+    def _status(self, *, is_listed: bool) -> pb.JobStatus:
         has_request = self.state == "dead" or (is_listed and self.outcome is None)
-        return pb.ItemStatus(
+        return pb.JobStatus(
             ticket=self.ticket,
             state=self.state,
             kind=self._add.options.kind,
@@ -114,14 +114,14 @@ class Queues:
 
     def __init__(self) -> None:
         self.now_epoch_ms = time.time_ns() // 1_000_000
-        self.items: list[AddedItem] = []
+        self.jobs: list[AddedJob] = []
         self.paused: set[str] = set()
         self._batches: dict[tuple[str, str], pb.Batch] = {}
 
-    def new_item(
+    def new_job(
         self, demand: _Demand[Any, Any], entry: Entry, batch_id: str | None = None
-    ) -> AddedItem:
-        """Raises the refusal. The caller appends the item to `items`."""
+    ) -> AddedJob:
+        """Raises the refusal. The caller appends the job to `jobs`."""
         add, entry.add, now_epoch_ms = cast(pb.Add, entry.add), None, self.now_epoch_ms
         options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
         options.pop("watch", None)
@@ -133,20 +133,20 @@ class Queues:
             check_add(options, delay_seconds)
         entry.ticket = secrets.token_urlsafe(16)
         request = demand._contract.decode_request(add.request)
-        item = AddedItem(entry.ticket, request, options, demand, entry, add, now_epoch_ms, batch_id)
-        item._wait(now_epoch_ms, round(delay_seconds * 1000))
-        return item
+        job = AddedJob(entry.ticket, request, options, demand, entry, add, now_epoch_ms, batch_id)
+        job._wait(now_epoch_ms, round(delay_seconds * 1000))
+        return job
 
-    def find(self, name: str, ticket: str) -> AddedItem | None:
-        item = next((it for it in reversed(self.items) if it.ticket == ticket), None)
-        return item if item and item._demand.name == name and not item._is_discarded else None
+    def find(self, name: str, ticket: str) -> AddedJob | None:
+        job = next((it for it in reversed(self.jobs) if it.ticket == ticket), None)
+        return job if job and job._demand.name == name and not job._is_discarded else None
 
     def move_clock(self, epoch_ms: int) -> None:
-        """Wakes the items whose delay has ended by then."""
+        """Wakes the jobs whose delay has ended by then."""
         self.now_epoch_ms = max(self.now_epoch_ms, epoch_ms)
-        for item in self.items:
-            if item.state == "delayed" and item._wake_epoch_ms <= self.now_epoch_ms:
-                item.state = "ready"
+        for job in self.jobs:
+            if job.state == "delayed" and job._wake_epoch_ms <= self.now_epoch_ms:
+                job.state = "ready"
 
     def respond(self, demand: _Demand[Any, Any], call: Call) -> pb.Called:
         """Raises the refusal."""
@@ -164,47 +164,47 @@ class Queues:
                 has_changed = (name in self.paused) != sent.set_paused
                 (self.paused.add if sent.set_paused else self.paused.discard)(name)
                 return pb.Called(has_changed=has_changed)
-        if (item := self.find(name, sent.lookup or sent.cancel)) is None:
+        if (job := self.find(name, sent.lookup or sent.cancel)) is None:
             raise unknown_error()
-        if sent.cancel and item.outcome is None:
-            self._cancel(item)
-        if sent.cancel and item.state != "cancelled":
-            raise SpillwayError("ALREADY_ENDED", "The item has already ended.")
-        return pb.Called(item=item._status(is_listed=False))
+        if sent.cancel and job.outcome is None:
+            self._cancel(job)
+        if sent.cancel and job.state != "cancelled":
+            raise SpillwayError("ALREADY_ENDED", "The job has already ended.")
+        return pb.Called(job=job._status(is_listed=False))
 
-    def _cancel(self, item: AddedItem) -> None:
-        system = {"code": "CANCELLED", "message": "The producer cancelled the item."}
-        block_on(item._end("cancelled", self.now_epoch_ms, system=system))
+    def _cancel(self, job: AddedJob) -> None:
+        system = {"code": "CANCELLED", "message": "The producer cancelled the job."}
+        block_on(job._end("cancelled", self.now_epoch_ms, system=system))
 
-    def _matches(self, item: AddedItem, name: str, filter: pb.ItemFilter) -> bool:
+    def _matches(self, job: AddedJob, name: str, filter: pb.JobFilter) -> bool:
         own = {
-            "state": item.state,
-            "kind": item._add.options.kind,
-            "batch": item.batch_id,
-            "fairness_key": item._add.options.fairness_key,
-            "idempotency_key": item._add.options.idempotency_key,
-            "unique_key": item._add.options.unique_key,
-            "ordering_key": item._add.options.ordering_key,
-            "code": item._failure and item._failure["code"],
+            "state": job.state,
+            "kind": job._add.options.kind,
+            "batch": job.batch_id,
+            "fairness_key": job._add.options.fairness_key,
+            "idempotency_key": job._add.options.idempotency_key,
+            "unique_key": job._add.options.unique_key,
+            "ordering_key": job._add.options.ordering_key,
+            "code": job._failure and job._failure["code"],
         }
         return (
-            item._demand.name == name
-            and not item._is_discarded
+            job._demand.name == name
+            and not job._is_discarded
             and all(own.get(it.name, wanted) == wanted for it, wanted in filter.ListFields())
-            and item._failed_epoch_ms <= self.now_epoch_ms - filter.older_than_ms
-            and (not filter.tickets or item.ticket in filter.tickets)
+            and job._failed_epoch_ms <= self.now_epoch_ms - filter.older_than_ms
+            and (not filter.tickets or job.ticket in filter.tickets)
         )
 
-    def _list(self, name: str, query: pb.ListItems) -> pb.ItemPage:
+    def _list(self, name: str, query: pb.ListJobs) -> pb.JobPage:
         with refusing_arguments():
             check_list(query)
-        page = pb.ItemPage()
-        for index in range(int(query.cursor or 0), len(self.items)):
-            if self._matches(item := self.items[index], name, query.filter):
-                if len(page.items) == query.limit:
+        page = pb.JobPage()
+        for index in range(int(query.cursor or 0), len(self.jobs)):
+            if self._matches(job := self.jobs[index], name, query.filter):
+                if len(page.jobs) == query.limit:
                     page.next = str(index)
                     break
-                page.items.append(item._status(is_listed=True))
+                page.jobs.append(job._status(is_listed=True))
         return page
 
     def _bulk(self, name: str, bulk: pb.Bulk) -> pb.BulkSlice:
@@ -213,24 +213,24 @@ class Queues:
             check_bulk(bulk)
         if action == "cancel" and fields == ["batch"] and not bulk.HasField("limit"):
             self._seal(name, bulk.filter.batch)
-        items = [it for it in self.items if self._matches(it, name, bulk.filter)]
+        jobs = [it for it in self.jobs if self._matches(it, name, bulk.filter)]
         if action == "cancel":
-            items = [it for it in items if it.outcome is None]
+            jobs = [it for it in jobs if it.outcome is None]
         elif action != "count":
             wakes = bulk.filter.state == "delayed"
-            items = [it for it in items if (it._is_retry if wakes else it.state == "dead")]
-        items = items[: bulk.limit] if bulk.HasField("limit") else items
-        counts = Counter(it.state for it in items)
-        for item in items:
+            jobs = [it for it in jobs if (it._is_retry if wakes else it.state == "dead")]
+        jobs = jobs[: bulk.limit] if bulk.HasField("limit") else jobs
+        counts = Counter(it.state for it in jobs)
+        for job in jobs:
             if action == "cancel":
-                self._cancel(item)
-            elif action == "redrive" and item.state == "delayed":
-                item.state = "ready"
+                self._cancel(job)
+            elif action == "redrive" and job.state == "delayed":
+                job.state = "ready"
             elif action == "redrive":
-                item._redrive(bulk.restart)
+                job._redrive(bulk.restart)
             elif action == "discard":
-                item._is_discarded = True
-        return pb.BulkSlice(counts=pb.ItemCounts(**counts))
+                job._is_discarded = True
+        return pb.BulkSlice(counts=pb.JobCounts(**counts))
 
     def _seal(self, name: str, id: str) -> None:
         if not (before := self._look(name, id)).is_sealed or before.open > 0:
@@ -244,20 +244,20 @@ class Queues:
         record = self._batches.setdefault((demand.name, call.id), pb.Batch(is_known=True))
         if record.is_sealed or page.number != record.pages:
             return
-        if (count := len(page.items)) > _MAX_PAGE_ITEMS:
-            message = f"The page has {count} items, but at most {_MAX_PAGE_ITEMS} are allowed."
+        if (count := len(page.jobs)) > _MAX_PAGE_JOBS:
+            message = f"The page has {count} jobs, but at most {_MAX_PAGE_JOBS} are allowed."
             raise SpillwayError("PAYLOAD_TOO_LARGE", message)
-        if any(it.options.idempotency_key or it.options.unique_key for it in page.items):
-            message = "An item of a batch has no idempotency key and no unique key. Leave it out."
+        if any(it.options.idempotency_key or it.options.unique_key for it in page.jobs):
+            message = "A job of a batch has no idempotency key and no unique key. Leave it out."
             raise SpillwayError("INVALID_ARGUMENT", message)
-        entries = [Entry(add, options=own) for add, own in zip(page.items, options, strict=True)]
-        self.items += [self.new_item(demand, entry, call.id) for entry in entries]
+        entries = [Entry(add, options=own) for add, own in zip(page.jobs, options, strict=True)]
+        self.jobs += [self.new_job(demand, entry, call.id) for entry in entries]
         record.pages, record.added = record.pages + 1, record.added + count
         record.cursor, record.is_sealed = page.next, not page.HasField("next")
 
     def _look(self, name: str, id: str) -> pb.Batch:
-        items = (it for it in self.items if it.batch_id == id and it._demand.name == name)
-        counts: dict[str, Any] = Counter(it.state if it.outcome else "open" for it in items)
+        jobs = (it for it in self.jobs if it.batch_id == id and it._demand.name == name)
+        counts: dict[str, Any] = Counter(it.state if it.outcome else "open" for it in jobs)
         batch = pb.Batch(**counts)
         batch.MergeFrom(self._batches.get((name, id), pb.Batch()))
         return batch

@@ -1,11 +1,11 @@
 """Workers, and the stream `Work`.
 
 Each running function and each unit of credit takes one slot of the concurrency. A function keeps
-its slot until it returns, also if its item was cancelled or its stream has ended, because a thread
+its slot until it returns, also if its job was cancelled or its stream has ended, because a thread
 cannot be stopped. To shut down, a stream sends `drain`, and half-closes when `drained` has arrived
-and every item is settled. After the grace, it releases the items that are left.
+and every job is settled. After the grace, it releases the jobs that are left.
 
-A function that ignores its cancellation is hung. The retries of one item can hang in every slot,
+A function that ignores its cancellation is hung. The retries of one job can hang in every slot,
 and only a new process frees them. A watchdog thread, which also runs if the event loop is blocked,
 warns of each hung function, and makes `Worker.run` exit when they have filled a Capability.
 """
@@ -108,7 +108,7 @@ class _WorkStream(Stream):
         self._thread.start()
 
     def report(self, attempt: Attempt, progress: str) -> None:
-        delivery = attempt._item.delivery
+        delivery = attempt._job.delivery
         with self.lock:
             if self._unsettled.get(delivery) is attempt:
                 self.heartbeat(delivery, progress=progress)
@@ -138,7 +138,7 @@ class _WorkStream(Stream):
                 frame = sys._current_frames().get(attempt._thread_id)
                 stack = "" if frame is None else "\n" + "".join(traceback.format_stack(frame, 8))
                 log.warning(
-                    f"Attempt {attempt.number} at item {attempt.ticket} of the {self.title} was "
+                    f"Attempt {attempt.number} at job {attempt.ticket} of the {self.title} was "
                     f"cancelled {age_seconds:.0f} s ago, but its function still runs. Such "
                     f"functions hold {len(ages)} of {self._slots} slots. {_HANG_ADVICE}{stack}"
                 )
@@ -160,7 +160,7 @@ class _WorkStream(Stream):
             self._abort()
 
     def finish(self, deadline: float) -> None:
-        """Waits for the items until `deadline`, and releases the rest."""
+        """Waits for the jobs until `deadline`, and releases the rest."""
         if self._is_stuck:
             deadline = 0
         self._thread.join(max(0, deadline - time.monotonic()))
@@ -200,13 +200,13 @@ class _WorkStream(Stream):
                     self._resize(event.opened.concurrency)
                 case "concurrency":
                     self._resize(event.concurrency)
-                case "item":
+                case "job":
                     self._credit -= 1
-                    if (handler := self._capability.handler_of(event.item.kind)) is None:
-                        self._refuse_kind(event.item)
+                    if (handler := self._capability.handler_of(event.job.kind)) is None:
+                        self._refuse_kind(event.job)
                         continue
-                    attempt = Attempt(self, event.item, handler)
-                    self._unsettled[event.item.delivery] = attempt
+                    attempt = Attempt(self, event.job, handler)
+                    self._unsettled[event.job.delivery] = attempt
                     if self._is_grace_over:
                         self._settle(attempt, pb.Settle(release=_SHUTTING_DOWN))
                     else:
@@ -218,10 +218,10 @@ class _WorkStream(Stream):
                     self._take_saved(event.saved)
                 case "refused":
                     ticket, refusal = event.refused.ticket, event.refused.refusal
-                    message = "The outcome of item %s was refused. %s: %s"
+                    message = "The outcome of job %s was refused. %s: %s"
                     log.warning(message, ticket, refusal.code, refusal.message)
                 case "suspended":
-                    message = "The %s gets no items for now. %s: %s"
+                    message = "The %s gets no jobs for now. %s: %s"
                     log.warning(message, self.title, event.suspended.code, event.suspended.message)
                 case "drained":
                     self._is_drained = True
@@ -237,14 +237,14 @@ class _WorkStream(Stream):
             if attempt._settlement is not None:
                 self._settle(attempt, attempt._settlement)
 
-    def _refuse_kind(self, item: pb.Item) -> None:
-        settle = pb.Settle(delivery=item.delivery, unknown_kind=True)
+    def _refuse_kind(self, job: pb.Job) -> None:
+        settle = pb.Settle(delivery=job.delivery, unknown_kind=True)
         self._send(pb.WorkRequest(commands=[pb.WorkCommand(settle=settle)]))
-        if item.kind not in self._unknown_kinds and len(self._unknown_kinds) < _MAX_WARNED_KINDS:
-            self._unknown_kinds.add(item.kind)
-            what = f"of the kind {item.kind}" if item.kind else "without a kind"
+        if job.kind not in self._unknown_kinds and len(self._unknown_kinds) < _MAX_WARNED_KINDS:
+            self._unknown_kinds.add(job.kind)
+            what = f"of the kind {job.kind}" if job.kind else "without a kind"
             log.warning(
-                "The %s has no function for items %s, and gives them back.", self.title, what
+                "The %s has no function for jobs %s, and gives them back.", self.title, what
             )
 
     def _resize(self, limit: int) -> None:
@@ -252,7 +252,7 @@ class _WorkStream(Stream):
         if wanted > limit and limit != self._manifest_concurrency:
             log.warning(
                 f"concurrency={wanted} of the {self.title} has no effect, because its manifest "
-                f"allows {limit} items at once. Raise `spec.concurrency` there."
+                f"allows {limit} jobs at once. Raise `spec.concurrency` there."
             )
         self._manifest_concurrency, self._slots = limit, min(wanted, limit)
 
@@ -361,10 +361,10 @@ class _WorkStream(Stream):
         if attempt.cancelled.is_set():
             raise asyncio.CancelledError
         try:
-            return attempt._handler.contract.decode_request(attempt._item.request)
+            return attempt._handler.contract.decode_request(attempt._job.request)
         except Exception as cause:
-            # The sidecar has checked the item, so another worker may be able to read it.
-            message = f"A worker of the {self.title} cannot read the item: {cause}."
+            # The sidecar has checked the job, so another worker may be able to read it.
+            message = f"A worker of the {self.title} cannot read the job: {cause}."
             raise SpillwayError("CONTRACT_MISMATCH", message) from cause
 
     def _complete(self, attempt: Attempt, settle: pb.Settle, result: Any) -> None:
@@ -379,7 +379,7 @@ class _WorkStream(Stream):
             message = f"The function has returned, but its result cannot be encoded: {cause}."
             if attempt._handler.contract.description.json:
                 message += " Return JSON values, or give the JsonContract an `encoder`."
-            log.error("Item %s of the %s is dead. %s", attempt.ticket, self.title, message)
+            log.error("Job %s of the %s is dead. %s", attempt.ticket, self.title, message)
             raise RejectError("INVALID_PAYLOAD", message) from cause
         if len(payload) > MAX_COMMAND_BYTES:
             raise RejectError(
@@ -410,7 +410,7 @@ class _WorkStream(Stream):
             else:
                 settle = self._settlement_of(attempt, error)
         if attempt._steps is not None and (mistake := attempt._steps.mistake):
-            log.error("Item %s of the %s is dead. %s", attempt.ticket, self.title, mistake)
+            log.error("Job %s of the %s is dead. %s", attempt.ticket, self.title, mistake)
         with self.lock:
             self._running.remove(attempt)
             self._settle(attempt, attempt._finish() or settle)
@@ -430,15 +430,15 @@ class _WorkStream(Stream):
         if attempt._steps is not None:
             settle = attempt._steps.amend(raised, settle)
         if not (settle.HasField("sleep") or stands_for(error, RejectError, RetryableError)):
-            message = "Attempt %d at item %s of the %s failed.%s"
-            end = f" The item is dead: {settle.reject.message}" if settle.HasField("reject") else ""
+            message = "Attempt %d at job %s of the %s failed.%s"
+            end = f" The job is dead: {settle.reject.message}" if settle.HasField("reject") else ""
             log.error(message, attempt.number, attempt.ticket, self.title, end, exc_info=raised)
         return settle
 
     def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:
         """Sends the attempt's first settlement, as soon as no save is in flight."""
         attempt._settlement = settle = attempt._settlement or settle
-        settle.delivery = attempt._item.delivery
+        settle.delivery = attempt._job.delivery
         is_saving = attempt._steps is not None and attempt._steps.is_saving
         # A later stream uses the same numbers for other attempts.
         if self._unsettled.get(settle.delivery) is attempt and not is_saving:
@@ -464,7 +464,7 @@ class CapabilityDecorator(Protocol[_In, _Out]):
 
 
 class Worker:
-    """Runs a function for each item of one or more Capabilities.
+    """Runs a function for each job of one or more Capabilities.
 
     ```python
     worker = spillway.Worker()
@@ -478,7 +478,7 @@ class Worker:
 
     Args:
         socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
-        grace_seconds: How long running functions may take at a shutdown. Their items then go to
+        grace_seconds: How long running functions may take at a shutdown. Their jobs then go to
             other workers, which does not count as an attempt.
         middleware: Takes the request and the `Attempt`, and returns a context manager, which is
             entered around each attempt in the function's own thread or task. An asynchronous one
@@ -516,18 +516,18 @@ class Worker:
 
         An `async` function runs in tasks. Any other callable runs in threads, and the event loop
         awaits an awaitable that it returns. If it raises `RejectError`, or if its result cannot be
-        encoded, the item is given up. After any other exception the item is tried again. Each
+        encoded, the job is given up. After any other exception the job is tried again. Each
         attempt begins in a fresh copy of the `contextvars` in which the function was registered.
 
-        A Capability has one function for all items, or one for each kind: decorate each with its
+        A Capability has one function for all jobs, or one for each kind: decorate each with its
         `kind`, or pass a mapping from kinds to functions in place of a function. They share the
-        slots. An item of another kind, or of none, goes back without counting an attempt.
+        slots. A job of another kind, or of none, goes back without counting an attempt.
 
         Args:
             name: The name of the Capability's manifest.
             contract: The same contract as in the manifest. Default: `JsonContract(name)`.
-            kind: The function gets only the items that were added with this `kind`.
-            concurrency: How many items this process works on at once. By default it follows the
+            kind: The function gets only the jobs that were added with this `kind`.
+            concurrency: How many jobs this process works on at once. By default it follows the
                 manifest's `concurrency`, which also limits all processes of a pod together.
         """
         check_connection(name, contract, self._socket)
@@ -548,7 +548,7 @@ class Worker:
                 check_option("function", function, callable(function), "callable")
                 if handlers and (its_kind is None or None in handlers or its_kind in handlers):
                     raise ValueError(
-                        f"The Capability {name} already has a function for these items."
+                        f"The Capability {name} already has a function for these jobs."
                     )
                 is_async = any(
                     map(inspect.iscoroutinefunction, (function, type(function).__call__))
@@ -558,14 +558,14 @@ class Worker:
             if own.description != known.description or concurrency not in (None, shared):
                 raise ValueError(f"All kinds of {name} must have one contract and one concurrency.")
             if self._is_serving:
-                log.warning("This function of %s gets no items: its worker runs already.", name)
+                log.warning("This function of %s gets no jobs: its worker runs already.", name)
             self._capabilities[name] = _Capability(own.description, shared, handlers)
             return given
 
         return register
 
     def run(self) -> None:
-        """Works until SIGTERM or SIGINT, finishes its items, and returns.
+        """Works until SIGTERM or SIGINT, finishes its jobs, and returns.
 
         A second signal ends the process at once. Call this in the main thread.
 
@@ -608,7 +608,7 @@ class Worker:
             raise stuck[0]
 
     async def serve(self) -> None:
-        """Works in the running event loop until it is cancelled, and then finishes its items.
+        """Works in the running event loop until it is cancelled, and then finishes its jobs.
 
         It warns of hung functions, but never ends the process.
         """

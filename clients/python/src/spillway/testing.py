@@ -19,11 +19,11 @@ from spillway._demand import AsyncDemand, Demand, _Demand
 from spillway._errors import RejectError, SpillwayError, check_seconds, deciding_error, stands_for
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._producer import Call, Entry, Producer
-from spillway._test_queue import AddedItem, Queues, await_in, block_on, unknown_error
+from spillway._test_queue import AddedJob, Queues, await_in, block_on, unknown_error
 from spillway._worker import Worker, _WorkStream
 from spillway.app.v1 import work_pb2 as pb
 
-__all__ = ["AddedItem", "Environment", "PlannedCrash"]
+__all__ = ["AddedJob", "Environment", "PlannedCrash"]
 
 _MAX_ADDED_IN_RUN = 10_000
 _MAX_AWAITED_ATTEMPTS = 10_000
@@ -53,10 +53,10 @@ class Environment:
     ```
 
     Args:
-        workers: Their functions do the items of Demands with the same contract. `Worker.run` and
+        workers: Their functions do the jobs of Demands with the same contract. `Worker.run` and
             `Worker.serve` only append their worker to this list, and `run` returns at once.
         max_attempts: Stands for `retry.maxAttempts` of every Demand. The attempt with this number
-            has `is_last_attempt`, and its failure makes the item dead. None means no limit.
+            has `is_last_attempt`, and its failure makes the job dead. None means no limit.
     """
 
     def __init__(self, *workers: Worker, max_attempts: int | None = None) -> None:
@@ -78,10 +78,10 @@ class Environment:
         """The time of the clock that delays and sleeps use. `time.time` is not changed."""
         return datetime.fromtimestamp(self._queues.now_epoch_ms / 1000, UTC)
 
-    def added(self, demand: Demand[Any, Any] | AsyncDemand[Any, Any] | str) -> list[AddedItem]:
-        """Lists the items of a Demand, or of its name, in the order of their adds."""
+    def added(self, demand: Demand[Any, Any] | AsyncDemand[Any, Any] | str) -> list[AddedJob]:
+        """Lists the jobs of a Demand, or of its name, in the order of their adds."""
         name = demand if isinstance(demand, str) else demand.name
-        return [item for item in self._queues.items if item._demand.name == name]
+        return [job for job in self._queues.jobs if job._demand.name == name]
 
     def crash_after_step(self, name: str) -> PlannedCrash:
         """Ends the next attempt that saves the result of this step or batch, just after the save.
@@ -92,15 +92,15 @@ class Environment:
         return crash
 
     def run(self) -> None:
-        """Makes one attempt at each ready item that has a worker, in this thread.
+        """Makes one attempt at each ready job that has a worker, in this thread.
 
-        It also runs the items that those add. The clock stands still, so an item that is delayed
+        It also runs the jobs that those add. The clock stands still, so a job that is delayed
         or sleeps does not run.
 
         Raises:
             Exception: The first that a function has raised, other than `RejectError`. The other
-                items have run, and the failed one waits for the next run, unless it is dead.
-            SpillwayError: A mistake in the use of steps has made an item dead.
+                jobs have run, and the failed one waits for the next run, unless it is dead.
+            SpillwayError: A mistake in the use of steps has made a job dead.
         """
         run(self._advance(0))
 
@@ -109,7 +109,7 @@ class Environment:
         await run_async(self._advance(0))
 
     def advance(self, seconds: float) -> None:
-        """Moves the clock. It calls `run` at first, and at each time at which an item wakes.
+        """Moves the clock. It calls `run` at first, and at each time at which a job wakes.
 
         The parent of a batch wakes after 0.1 s, and later after a tenth of the batch's age. If a
         run raises, the clock stays at its time.
@@ -126,69 +126,69 @@ class Environment:
         end_epoch_ms = queues.now_epoch_ms + math.ceil(seconds * 1000)
         while True:
             errors = []
-            for item in self._due():
-                errors.append((yield self._attempt(item)))
+            for job in self._due():
+                errors.append((yield self._attempt(job)))
             if error := next((it for it in errors if it is not None), None):
                 raise error
-            wakes = (it._wake_epoch_ms for it in queues.items if it.state == "delayed")
+            wakes = (it._wake_epoch_ms for it in queues.jobs if it.state == "delayed")
             wake_epoch_ms = min(wakes, default=end_epoch_ms + 1)
             queues.move_clock(min(wake_epoch_ms, end_epoch_ms))
             if wake_epoch_ms > end_epoch_ms:
                 return
 
-    def _finish(self, item: AddedItem) -> Flow[None]:
-        """Runs an item and its batches to their end, and skips the time for which they wait."""
-        name = item._demand.name
+    def _finish(self, job: AddedJob) -> Flow[None]:
+        """Runs a job and its batches to their end, and skips the time for which they wait."""
+        name = job._demand.name
         for _ in range(_MAX_AWAITED_ATTEMPTS):
-            if item.state == "delayed":
-                for child in self._open_children(item):
+            if job.state == "delayed":
+                for child in self._open_children(job):
                     yield from self._finish(child)
-                self._queues.move_clock(item._wake_epoch_ms)
-            if item.outcome is not None:
+                self._queues.move_clock(job._wake_epoch_ms)
+            if job.outcome is not None:
                 return
-            if item.state == "leased":
-                raise TimeoutError(f"The item of the Demand {name} is already running.")
+            if job.state == "leased":
+                raise TimeoutError(f"The job of the Demand {name} is already running.")
             if name in self._queues.paused:
                 raise TimeoutError(f"The Demand {name} is paused, so the outcome would never come.")
-            if self._runner(item) is None:
+            if self._runner(job) is None:
                 raise TimeoutError(
-                    f"No worker has the contract of the Demand {name} and the item's kind, so the "
+                    f"No worker has the contract of the Demand {name} and the job's kind, so the "
                     "outcome would never come. Append one to `workers` of the test environment."
                 )
-            if error := (yield self._attempt(item)):
+            if error := (yield self._attempt(job)):
                 raise error
-        raise TimeoutError(f"The item has woken {_MAX_AWAITED_ATTEMPTS} times. Is it endless?")
+        raise TimeoutError(f"The job has woken {_MAX_AWAITED_ATTEMPTS} times. Is it endless?")
 
-    def _open_children(self, parent: AddedItem) -> list[AddedItem]:
-        in_batches = ((it, it.batch_id) for it in self._queues.items if it.outcome is None)
+    def _open_children(self, parent: AddedJob) -> list[AddedJob]:
+        in_batches = ((it, it.batch_id) for it in self._queues.jobs if it.outcome is None)
         return [it for it, id in in_batches if id and id.split(".")[1] == parent.ticket]
 
-    def _due(self) -> Iterator[AddedItem]:
-        old_count, added_count = len(self._queues.items), 0
+    def _due(self) -> Iterator[AddedJob]:
+        old_count, added_count = len(self._queues.jobs), 0
         # The list grows during the loop.
-        for index, item in enumerate(self._queues.items):
-            added_count += index >= old_count and item.batch_id is None
+        for index, job in enumerate(self._queues.jobs):
+            added_count += index >= old_count and job.batch_id is None
             if added_count > _MAX_ADDED_IN_RUN:
-                raise RuntimeError(f"One run has added {_MAX_ADDED_IN_RUN} items. Is it endless?")
-            is_new = index < old_count or item.attempts == 0
-            is_ready = item.state == "ready" and item._demand.name not in self._queues.paused
-            if is_ready and is_new and self._runner(item):
-                yield item
+                raise RuntimeError(f"One run has added {_MAX_ADDED_IN_RUN} jobs. Is it endless?")
+            is_new = index < old_count or job.attempts == 0
+            is_ready = job.state == "ready" and job._demand.name not in self._queues.paused
+            if is_ready and is_new and self._runner(job):
+                yield job
 
-    def _runner(self, item: AddedItem) -> "_Runner | None":
-        wanted = _route_of(item._demand._contract.description)
+    def _runner(self, job: AddedJob) -> "_Runner | None":
+        wanted = _route_of(job._demand._contract.description)
         for worker in self.workers:
             for name, capability in worker._capabilities.items():
                 if _route_of(capability.description) == wanted and capability.handler_of(
-                    item._add.options.kind
+                    job._add.options.kind
                 ):
                     return _Runner("", name, capability, worker._middleware)
         return None
 
-    def _attempt(self, item: AddedItem) -> Wait:
+    def _attempt(self, job: AddedJob) -> Wait:
         """Its result is the exception that the test must get, or None."""
-        runner = cast(_Runner, self._runner(item))
-        attempt = runner.begin(self, item)
+        runner = cast(_Runner, self._runner(job))
+        attempt = runner.begin(self, job)
         context, is_async = attempt._handler.context.copy(), attempt._handler.is_async
 
         def block() -> BaseException | None:
@@ -219,22 +219,22 @@ class _Runner(_WorkStream):
     _crash: PlannedCrash | None = None
     _settled: pb.Settle
 
-    def begin(self, environment: Environment, item: AddedItem) -> Attempt:
-        self._environment, self._item, add = environment, item, item._add
-        item.state, item.attempts = "leased", item.attempts + 1
+    def begin(self, environment: Environment, job: AddedJob) -> Attempt:
+        self._environment, self._job, add = environment, job, job._add
+        job.state, job.attempts = "leased", job.attempts + 1
         self._max_attempts = add.options.max_attempts or environment.max_attempts or math.inf
-        self._first_checkpoint = item._checkpoint
-        sent = pb.Item(
-            ticket=item.ticket,
-            attempt=item._all_failures + 1,
-            is_last_attempt=item._failed_attempts + 1 >= self._max_attempts,
+        self._first_checkpoint = job._checkpoint
+        sent = pb.Job(
+            ticket=job.ticket,
+            attempt=job._all_failures + 1,
+            is_last_attempt=job._failed_attempts + 1 >= self._max_attempts,
             request=add.request,
             kind=add.options.kind,
-            batch=item.batch_id,
-            checkpoint=item._checkpoint,
-            generation=item._generation,
-            run=item._run,
-            created_epoch_ms=item._created_epoch_ms,
+            batch=job.batch_id,
+            checkpoint=job._checkpoint,
+            generation=job._generation,
+            run=job._run,
+            created_epoch_ms=job._created_epoch_ms,
             traceparent=add.options.traceparent,
             deadline_ms=int(add.options.deadline_ms) or None,
             scheduled_epoch_ms=int(add.options.run_at_epoch_ms) or None,
@@ -247,41 +247,41 @@ class _Runner(_WorkStream):
 
     def end(self) -> object:
         """Returns an awaitable if `on_outcome` has not finished."""
-        item, settled, now_epoch_ms = self._item, self._settled, self.now_epoch_ms()
-        if item.outcome is not None:
+        job, settled, now_epoch_ms = self._job, self._settled, self.now_epoch_ms()
+        if job.outcome is not None:
             return None  # It was cancelled meanwhile.
-        if item._checkpoint != self._first_checkpoint:
-            item._failed_attempts = 0
+        if job._checkpoint != self._first_checkpoint:
+            job._failed_attempts = 0
         if self._crash is not None:
             message = f'The test has ended the attempt after the step "{self._crash.step}".'
             error = pb.ApplicationError(code="CRASHED", message=message, retryable=True)
             settled = pb.Settle(fail=pb.Fail(error=error))
         if settled.HasField("complete"):
-            return item._end("done", now_epoch_ms, result=settled.complete)
+            return job._end("done", now_epoch_ms, result=settled.complete)
         delay_ms = settled.sleep.delay_ms or settled.fail.delay_ms
-        item._wait(now_epoch_ms, delay_ms, is_retry=settled.HasField("fail"))
+        job._wait(now_epoch_ms, delay_ms, is_retry=settled.HasField("fail"))
         if settled.HasField("sleep") or settled.fail.HasField("hold_key_ms"):
             return None
-        item._failed_attempts += 1
-        item._all_failures += 1
+        job._failed_attempts += 1
+        job._all_failures += 1
         error = settled.reject if settled.HasField("reject") else settled.fail.error
-        if not error.retryable or item._failed_attempts >= self._max_attempts:
-            return item._end("dead", now_epoch_ms, error=error)
-        item._failure = {"code": error.code, "message": error.message}
-        item._failed_epoch_ms = now_epoch_ms
+        if not error.retryable or job._failed_attempts >= self._max_attempts:
+            return job._end("dead", now_epoch_ms, error=error)
+        job._failure = {"code": error.code, "message": error.message}
+        job._failed_epoch_ms = now_epoch_ms
         return None
 
     def now_epoch_ms(self) -> int:
         return self._environment._queues.now_epoch_ms
 
     def save(self, delivery: int, checkpoint: bytes) -> None:
-        item = self._item
+        job = self._job
         planned = [it for it in self._environment._crashes if not it.has_happened]
-        new = _results_in(checkpoint) - _results_in(item._checkpoint) if planned else ()
-        item._checkpoint = checkpoint
+        new = _results_in(checkpoint) - _results_in(job._checkpoint) if planned else ()
+        job._checkpoint = checkpoint
         if crash := next((it for it in planned if it.step in new), None):
             self._crash, crash.has_happened = crash, True
-        has_ended = crash is not None or item.outcome is not None
+        has_ended = crash is not None or job.outcome is not None
         self._take_saved(pb.Saved(refusal={"code": "STALE_LEASE"} if has_ended else None))
 
     @contextmanager
@@ -317,13 +317,13 @@ class _Recorder:
 
     def add(self, entry: Entry) -> None:
         try:
-            self._queues.items.append(self._queues.new_item(self._demand, entry))
+            self._queues.jobs.append(self._queues.new_job(self._demand, entry))
         except SpillwayError as refusal:
             entry.end = refusal
 
     def watch(self, ticket: str, known: Entry | None) -> Entry:
-        if item := self._queues.find(self._demand.name, ticket):
-            return item._entry
+        if job := self._queues.find(self._demand.name, ticket):
+            return job._entry
         entry = Entry(None)
         entry.end = unknown_error()
         return entry
@@ -347,8 +347,8 @@ class _Recorder:
             await run_async(self._finish(entry))
 
     def _finish(self, entry: Entry) -> Flow[None]:
-        item = cast(AddedItem, self._queues.find(self._demand.name, entry.ticket))
-        return self._environment._finish(item)
+        job = cast(AddedJob, self._queues.find(self._demand.name, entry.ticket))
+        return self._environment._finish(job)
 
 
 def _route_of(contract: pb.Contract) -> tuple[str, str, str]:

@@ -1,7 +1,7 @@
 /**
- * The parent of a batch. sidecar/work/items/batches.ts explains the record in the children's queue.
+ * The parent of a batch. sidecar/work/jobs/batches.ts explains the record in the children's queue.
  *
- * The parent is an ordinary item. Each of its attempts does this:
+ * The parent is an ordinary job. Each of its attempts does this:
  * 1. If its entry in the checkpoint has the final counts, it returns them.
  * 2. It looks at the record. Unless that has a page, it then saves its entry, so that a parent with
  *    children always has a checkpoint, and only a live attempt can use the look's fence.
@@ -22,17 +22,17 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Add, Batch, BatchCall } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { batchLimits, parseBatchId } from "../../../../sidecar/work/core/batch-id.ts";
-import { pageBytes, validateBatchCall } from "../../../../sidecar/work/queue/item-validation.ts";
+import { pageBytes, validateBatchCall } from "../../../../sidecar/work/queue/job-validation.ts";
 import { checkOptions } from "../../option-types.ts";
 import type { BatchResult } from "../admin.ts";
-import { ItemError, type Refusal } from "../item-error.ts";
+import { JobError, type Refusal } from "../job-error.ts";
 import {
   addMessage,
-  type BatchItemOptions,
+  type BatchJobOptions,
   type BatchSource,
-  itemOptionTypes,
+  jobOptionTypes,
   validateAdd,
-} from "../item-options.ts";
+} from "../job-options.ts";
 import { startSpan } from "../tracing.ts";
 import { RejectError } from "../work-error.ts";
 import { type BatchEntry, parse } from "./checkpoint.ts";
@@ -42,8 +42,8 @@ import type { Steps } from "./steps.ts";
 export interface Children<Req> {
   readonly name: string;
   encode(request: Req): Uint8Array | Refusal;
-  /** @param options those that the program has given each item of the page. */
-  call(call: BatchCall, options: readonly BatchItemOptions[]): Promise<Batch | Refusal>;
+  /** @param options those that the program has given each job of the page. */
+  call(call: BatchCall, options: readonly BatchJobOptions[]): Promise<Batch | Refusal>;
 }
 
 /** The arguments of `WorkContext.batch`, which a program in JavaScript may get wrong. */
@@ -55,12 +55,12 @@ interface BatchPlan<Req> {
   readonly name: string;
   readonly children: Children<Req>;
   readonly source: BatchSource<Req, never>;
-  readonly options: BatchItemOptions | ((request: Req) => BatchItemOptions);
+  readonly options: BatchJobOptions | ((request: Req) => BatchJobOptions);
 }
 
 const waitMs = { least: 100, most: 60_000 } as const;
 
-/** A page of an array ends before it exceeds this. One item alone may be larger. */
+/** A page of an array ends before it exceeds this. One job alone may be larger. */
 const arrayPageBytes = 4 * 1024 * 1024;
 
 const arrayCursor = /^(\d+):([0-9a-f]{16})$/;
@@ -86,8 +86,8 @@ const largestLimits = { maxPayloadBytes: apiLimits.payloadBytes, maxBytes: Infin
 
 /** A page that is being made. */
 interface Page {
-  readonly items: Add[];
-  readonly options: BatchItemOptions[];
+  readonly jobs: Add[];
+  readonly options: BatchJobOptions[];
   readonly traceparent: string | undefined;
   next?: string;
 }
@@ -108,7 +108,7 @@ export function runBatch(steps: Steps, given: BatchArguments): Promise<BatchResu
       throw steps.reject(`The batch "${name}" needs a Demand, and an array or a function.`);
     }
     const { children, options } = plan;
-    if (typeof options !== "function") checkOptions("batch", options, itemOptionTypes);
+    if (typeof options !== "function") checkOptions("batch", options, jobOptionTypes);
     const entry = saved?.batch ?? firstEntry(steps, name, children.name);
     if (entry.demand !== children.name) {
       throw steps.reject(
@@ -126,11 +126,11 @@ function isPlan(plan: Record<keyof BatchPlan<unknown>, unknown>): plan is BatchP
 }
 
 function firstEntry(steps: Steps, name: string, demand: string): BatchEntry {
-  const level = (parseBatchId(steps.item.batch ?? "")?.level ?? 0) + 1;
+  const level = (parseBatchId(steps.job.batch ?? "")?.level ?? 0) + 1;
   if (level > batchLimits.levels) {
     throw steps.reject(
       `The batch "${name}" would have the level ${level}, but batches nest at most ` +
-        `${batchLimits.levels} deep. Let an item further up add these items.`,
+        `${batchLimits.levels} deep. Let a job further up add these jobs.`,
     );
   }
   const id = `${level}.${steps.keyOf(name)}`;
@@ -148,7 +148,7 @@ class Parent<Req> {
   readonly #plan: BatchPlan<Req>;
   #entry: BatchEntry;
   /** It is halved whenever `#needsSmallerPage` says so. */
-  #arrayPageItems: number = batchLimits.pageItems;
+  #arrayPageJobs: number = batchLimits.pageJobs;
   #digest: string | undefined;
 
   constructor(steps: Steps, plan: BatchPlan<Req>, entry: BatchEntry) {
@@ -192,7 +192,7 @@ class Parent<Req> {
     this.#steps.beginWork();
     const read = typeof source === "function" ? await this.#read(source, cursor) : undefined;
     const span = startSpan("send", children.name, undefined);
-    const page: Page = { items: [], options: [], traceparent: span?.traceparent, next: read?.next };
+    const page: Page = { jobs: [], options: [], traceparent: span?.traceparent, next: read?.next };
     let errorCode: string | undefined = "_OTHER";
     let response: Batch | Refusal;
     try {
@@ -205,8 +205,8 @@ class Parent<Req> {
         response = await this.#send(response, page);
       }
       errorCode = "code" in response ? response.code : undefined;
-      if (this.#needsSmallerPage(errorCode) && read === undefined && page.items.length > 1) {
-        this.#arrayPageItems = Math.floor(page.items.length / 2);
+      if (this.#needsSmallerPage(errorCode) && read === undefined && page.jobs.length > 1) {
+        this.#arrayPageJobs = Math.floor(page.jobs.length / 2);
         errorCode = undefined;
         return undefined;
       }
@@ -255,13 +255,13 @@ class Parent<Req> {
   async #fillFromArray(page: Page, requests: readonly Req[], cursor?: string): Promise<void> {
     const first = cursor === undefined ? 0 : await this.#indexOf(cursor, requests);
     let sizeBytes = 0;
-    for (const request of requests.slice(first, first + this.#arrayPageItems)) {
+    for (const request of requests.slice(first, first + this.#arrayPageJobs)) {
       sizeBytes += pageBytes([this.#append(page, request)]);
       if (sizeBytes <= arrayPageBytes) continue;
-      if (page.items.length > 1) page.items.pop();
+      if (page.jobs.length > 1) page.jobs.pop();
       break;
     }
-    const end = first + page.items.length;
+    const end = first + page.jobs.length;
     if (end < requests.length) page.next = `${end}:${await this.#digestOf(requests)}`;
   }
 
@@ -280,8 +280,8 @@ class Parent<Req> {
     if (this.#digest !== undefined) return this.#digest;
     const [hash, length] = [createHash("sha256"), Buffer.alloc(4)];
     for (const [index, request] of requests.entries()) {
-      // A long array must not block the worker's other items.
-      if (index > 0 && index % batchLimits.pageItems === 0) await nextTurn();
+      // A long array must not block the worker's other jobs.
+      if (index > 0 && index % batchLimits.pageJobs === 0) await nextTurn();
       const bytes = this.#encode(request);
       length.writeUInt32BE(bytes.length);
       hash.update(length).update(bytes);
@@ -303,22 +303,22 @@ class Parent<Req> {
   #append(page: Page, request: Req): Add {
     const { options: given } = this.#plan;
     const options = typeof given === "function" ? given(request) : given;
-    if (options !== given) checkOptions("batch", options, itemOptionTypes);
+    if (options !== given) checkOptions("batch", options, jobOptionTypes);
     const bytes = this.#encode(request);
     const refusal = validateAdd(bytes, options);
     if (refusal !== undefined) throw this.#errorOf(refusal);
     const traceparent = options.traceparent ?? page.traceparent;
     const add = addMessage(bytes, { ...options, traceparent });
-    page.items.push(add);
+    page.jobs.push(add);
     page.options.push(options);
     return add;
   }
 
-  async #send(before: Batch, { items, next, options }: Page): Promise<Batch | Refusal> {
+  async #send(before: Batch, { jobs, next, options }: Page): Promise<Batch | Refusal> {
     const { pages: number, fence } = before;
-    const page = { $typeName: "spillway.app.v1.BatchPage", number, items, next, fence } as const;
+    const page = { $typeName: "spillway.app.v1.BatchPage", number, jobs, next, fence } as const;
     const call = { ...this.#call(), page };
-    // A page that exceeds one message would end the stream for all its items.
+    // A page that exceeds one message would end the stream for all its jobs.
     const invalid = validateBatchCall(call, largestLimits, this.#steps.nowEpochMs());
     if (invalid !== undefined) return { code: invalid.code, message: invalid.detail };
     return this.#plan.children.call(call, options);
@@ -331,7 +331,7 @@ class Parent<Req> {
     throw new RejectError(
       "BATCH_LOST",
       `The Demand ${demand} has ${response.pages} of the ${pages} pages that it had accepted for ` +
-        `the batch "${this.#plan.name}", so nobody knows which of its items have run. Redrive ` +
+        `the batch "${this.#plan.name}", so nobody knows which of its jobs have run. Redrive ` +
         "the parent with restart to add all of them again.",
     );
   }
@@ -341,7 +341,7 @@ class Parent<Req> {
     if (passingCodes.has(code)) return this.#wait();
     const message = `The batch "${this.#plan.name}" was refused. ${refusal.message}`;
     if (finalCodes.has(code)) return this.#steps.reject(message, code);
-    return new ItemError({ code, message });
+    return new JobError({ code, message });
   }
 
   #wait(): Error {

@@ -1,5 +1,5 @@
 /**
- * The checkpoint of an item with steps. sidecar/work/items/checkpoints.ts explains how the queue
+ * The checkpoint of a job with steps. sidecar/work/jobs/checkpoints.ts explains how the queue
  * stores it.
  *
  * It is JSON in UTF-8, which the Python client writes too, and the console reads:
@@ -10,7 +10,7 @@
  */
 import { jsonCodec } from "../../../../sidecar/contract/message-codec.ts";
 import { maxCheckpointBytes } from "../../../../sidecar/work/core/limits.ts";
-import type { Refusal } from "../item-error.ts";
+import type { Refusal } from "../job-error.ts";
 import type { Attempt } from "../worker.ts";
 
 /** A step, a sleep or a batch. A batch gets its result when it has ended. */
@@ -35,7 +35,7 @@ export interface SavedFailure {
   readonly isProvisional?: true;
   /** The run in which it was saved, unless that is the first. */
   readonly run?: number;
-  /** It has made the item dead in this run. A redrive begins another run, which forgets it. */
+  /** It has made the job dead in this run. A redrive begins another run, which forgets it. */
   readonly endedRun?: number;
 }
 
@@ -59,7 +59,7 @@ export type EntryType = "step" | "sleep" | "batch";
 
 /** It holds JSON text, so that the program cannot change a value that it was given. */
 export class Checkpoint {
-  /** Another kind of program has written the item's checkpoint. */
+  /** Another kind of program has written the job's checkpoint. */
   readonly isForeign: boolean;
   cursorText: string | undefined;
   hasFailureOfLastAttempt = false;
@@ -71,7 +71,7 @@ export class Checkpoint {
   #unsent: { bytes: Uint8Array } | undefined;
 
   constructor(attempt: Attempt) {
-    const { checkpoint, run = 1 } = attempt.item;
+    const { checkpoint, run = 1 } = attempt.job;
     const saved = checkpoint === undefined ? { steps: [] } : readCheckpoint(checkpoint);
     this.#attempt = attempt;
     this.isForeign = saved === undefined;

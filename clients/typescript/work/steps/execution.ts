@@ -1,8 +1,8 @@
 /**
- * Runs the middleware and the function of one attempt, and ends them from outside if the item is
+ * Runs the middleware and the function of one attempt, and ends them from outside if the job is
  * given back. steps.ts has the calls that cause this.
  *
- * **Suspension.** A call that gives the item back never settles, so no `catch` can take it for a
+ * **Suspension.** A call that gives the job back never settles, so no `catch` can take it for a
  * failure. Once no other call has been active for a turn of the event loop, the attempt is
  * *interrupted*: its settlement is fixed, its signal aborts, and the middleware's `next()` rejects.
  * So concurrent branches get as far as they can, and the earliest time to wake counts. Nothing
@@ -94,7 +94,7 @@ const currentScope = new AsyncLocalStorage<Scope>();
 
 /** The control flow of one attempt. */
 export class Execution {
-  /** The item is given back to try again, so pending failures are not saved. */
+  /** The job is given back to try again, so pending failures are not saved. */
   isSnoozed = false;
   readonly #attempt: Attempt;
   #function: Scope = { owner: this, type: "function" };
@@ -188,7 +188,7 @@ export class Execution {
     (this.#scope().pending ??= new Map()).set(error, failure);
   }
 
-  /** Notes when the item must wake. @returns what the call must throw when its work is done. */
+  /** Notes when the job must wake. @returns what the call must throw when its work is done. */
   waitUntil(epochMs: number): Halt {
     if (!this.#isOver && this.#scope().hasEnded !== true) {
       this.#wakeEpochMs = Math.min(this.#wakeEpochMs, epochMs);
@@ -307,8 +307,8 @@ export class Execution {
   }
 
   #interruptedError(): InterruptedError {
-    let reason = "its item is given back to the queue.";
-    if (this.#attempt.isWithdrawn) reason = "its item was cancelled or has expired.";
+    let reason = "its job is given back to the queue.";
+    if (this.#attempt.isWithdrawn) reason = "its job was cancelled or has expired.";
     else if (this.#stop?.type === "mistake") reason = this.#stop.error.message;
     return new InterruptedError(`The attempt is over: ${reason}`);
   }

@@ -7,11 +7,11 @@
  */
 import { createHash } from "node:crypto";
 import { isDate } from "node:util/types";
-import type { Item } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Job } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { maxDelayMs, maxDurationMs } from "../../../../sidecar/work/core/limits.ts";
 import { withCauses } from "../../error-chain.ts";
 import { checkFunction } from "../../option-types.ts";
-import type { Refusal } from "../item-error.ts";
+import type { Refusal } from "../job-error.ts";
 import { InterruptedError, isInspectable, RejectError } from "../work-error.ts";
 import type { Attempt } from "../worker.ts";
 import type { AfterJson } from "./after-json.ts";
@@ -71,13 +71,13 @@ export class Steps {
     this.#checkpoint = new Checkpoint(attempt);
   }
 
-  get item(): Item {
-    return this.#attempt.item;
+  get job(): Job {
+    return this.#attempt.job;
   }
 
   /** See `WorkContext.isLastAttempt`. */
   get isLastAttempt(): boolean {
-    return this.item.isLastAttempt || this.#checkpoint.hasFailureOfLastAttempt;
+    return this.job.isLastAttempt || this.#checkpoint.hasFailureOfLastAttempt;
   }
 
   /** The last cursor that was saved. */
@@ -170,10 +170,10 @@ export class Steps {
     }, isRepeat);
   }
 
-  /** Identifies a step or a batch in all attempts, until a redrive restarts the item. */
+  /** Identifies a step or a batch in all attempts, until a redrive restarts the job. */
   keyOf(name: string): string {
     const digest = () => `sha256-${createHash("sha256").update(name).digest("hex")}`;
-    return `${this.item.ticket}.${this.item.generation}.${plainName.test(name) ? name : digest()}`;
+    return `${this.job.ticket}.${this.job.generation}.${plainName.test(name) ? name : digest()}`;
   }
 
   /** Call it before a step or a page. A closing worker lets only a step that has begun go on. */
@@ -218,19 +218,19 @@ export class Steps {
     this.execution.haltIfStopped();
     const error = stepErrorOf(entry.name, original);
     const { name, code, message } = error;
-    const [wasLastAttempt, run] = [this.isLastAttempt || undefined, this.item.run];
+    const [wasLastAttempt, run] = [this.isLastAttempt || undefined, this.job.run];
     const failure = { name, code, message, wasLastAttempt, run };
     this.#failures.set(error, { name: entry.name, original });
     this.#addPending({ ...entry, failure }, error, original);
     return error;
   }
 
-  /** Makes the item dead. @returns what the call must throw. */
+  /** Makes the job dead. @returns what the call must throw. */
   reject(message: string, code = "INVALID_STEP"): Error {
     return this.execution.stop({ type: "mistake", error: new RejectError(code, message) });
   }
 
-  /** @returns undefined for undefined. Any other value that is not JSON makes the item dead. */
+  /** @returns undefined for undefined. Any other value that is not JSON makes the job dead. */
   stringify(subject: string, value: unknown): string | undefined {
     try {
       const text: string | undefined = JSON.stringify(value);
@@ -280,8 +280,8 @@ export class Steps {
     const unwrapped = [...this.#failures.values()].findLast((it) => it.original === error);
     const failure = { type: "thrown", error, step: names[0] ?? unwrapped?.name, finalBy } as const;
     if (entries.length === 0 || !entries.every(hasFailure)) return failure;
-    const { run = 1 } = this.item;
-    // A redrive has forgotten the failure that ended the item, and that one has hidden these.
+    const { run = 1 } = this.job;
+    // A redrive has forgotten the failure that ended the job, and that one has hidden these.
     const stale = entries.filter((it) => (it.failure.run ?? 1) !== run);
     if (stale.length > 0) return (await this.#forget(stale)) ?? this.#sleepUntil(0);
     for (const it of entries) checkpoint.set({ ...it, failure: { ...it.failure, endedRun: run } });
@@ -359,8 +359,7 @@ export class Steps {
   }
 }
 
-const foreignCheckpoint =
-  "The item's checkpoint was not written by steps. Redrive it with restart.";
+const foreignCheckpoint = "The job's checkpoint was not written by steps. Redrive it with restart.";
 
 /** @returns undefined if the queue only lacks the room. */
 function stopOf({ code, message }: Refusal): Stop | undefined {

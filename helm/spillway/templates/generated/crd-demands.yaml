@@ -29,7 +29,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A Demand is a job queue. The selected pods add items to it, and providers take them.
+          description: A Demand is a job queue. The selected pods add jobs to it, and providers take them.
           required:
             - spec
           properties:
@@ -63,27 +63,27 @@ spec:
                 - rule: "!has(self.schedules) || size(self.schedules) == 0 || self.queue.durability in ['Replicated', 'Postgres']"
                   message: needs one queue for the whole Demand. Remove it, or create the Demand without queue.durability.
                   fieldPath: .schedules
-                - rule: self.queue.durability != 'Postgres' || self.queue.maxItems == 100000
+                - rule: self.queue.durability != 'Postgres' || self.queue.maxJobs == 100000
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
-                  fieldPath: .queue.maxItems
-                - rule: self.queue.durability != 'Postgres' || !has(self.queue.maxItemsPerKey)
+                  fieldPath: .queue.maxJobs
+                - rule: self.queue.durability != 'Postgres' || !has(self.queue.maxJobsPerKey)
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
-                  fieldPath: .queue.maxItemsPerKey
+                  fieldPath: .queue.maxJobsPerKey
                 - rule: self.queue.durability != 'Postgres' || self.queue.overflow == 'Refuse'
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
                   fieldPath: .queue.overflow
-                - rule: self.queue.durability != 'Postgres' || !has(self.deadLetter.maxItems)
+                - rule: self.queue.durability != 'Postgres' || !has(self.deadLetter.maxJobs)
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
-                  fieldPath: .deadLetter.maxItems
-                - rule: self.queue.durability != 'Postgres' || self.retention.maxItems == 10000
+                  fieldPath: .deadLetter.maxJobs
+                - rule: self.queue.durability != 'Postgres' || self.retention.maxJobs == 10000
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
-                  fieldPath: .retention.maxItems
+                  fieldPath: .retention.maxJobs
                 - rule: self.queue.durability != 'Postgres' || self.retention.maxBytes == '64Mi'
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
                   fieldPath: .retention.maxBytes
-                - rule: self.queue.durability != 'Postgres' || self.retention.keys.maxItems == 100000
+                - rule: self.queue.durability != 'Postgres' || self.retention.keys.maxJobs == 100000
                   message: is not supported with durability Postgres, whose only limit is the database's disk. Remove it, or use durability Replicated.
-                  fieldPath: .retention.keys.maxItems
+                  fieldPath: .retention.keys.maxJobs
               type: object
               required:
                 - contract
@@ -293,7 +293,7 @@ spec:
                       factor: 2
                   properties:
                     maxAttempts:
-                      description: After this many failed attempts an item is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.
+                      description: After this many failed attempts a job is given up. Its state is then `dead`. With the default backoff, 35 attempts take about two hours.
                       type: integer
                       minimum: 1
                       maximum: 100
@@ -346,21 +346,21 @@ spec:
                       message: cannot be added or removed later. Create a Demand with another name, and delete this one when its work is done.
                       fieldPath: .dedicated
                   default:
-                    maxItems: 100000
+                    maxJobs: 100000
                     maxBytes: 256Mi
                     overflow: Refuse
                     durability: Replicated
                     standbys: true
                   properties:
-                    maxItems:
-                      description: "Most items that the queue may have at once: ready, delayed and leased."
+                    maxJobs:
+                      description: "Most jobs that the queue may have at once: ready, delayed and leased."
                       type: integer
                       minimum: 1
                       maximum: 1000000
                       default: 100000
                       format: int32
-                    maxItemsPerKey:
-                      description: "Most of these items that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."
+                    maxJobsPerKey:
+                      description: "Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -368,7 +368,7 @@ spec:
                     maxBytes:
                       type: string
                       maxLength: 18
-                      description: Most bytes that these items may take. With Postgres, it limits only those that the primary has in memory. From 1Ki to 16Gi.
+                      description: Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory. From 1Ki to 16Gi.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
                           message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
@@ -376,7 +376,7 @@ spec:
                           message: is out of range. Write an amount of bytes from 1Ki to 16Gi.
                       default: 256Mi
                     overflow:
-                      description: "What happens to a new item when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room."
+                      description: "What happens to a new job when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room."
                       type: string
                       enum:
                         - Refuse
@@ -385,14 +385,14 @@ spec:
                     deadline:
                       type: string
                       maxLength: 32
-                      description: Deadline of items that are added without one. It is counted from the moment the item can start. If absent, such items never expire. From 1s to 168h.
+                      description: Deadline of jobs that are added without one. It is counted from the moment the job can start. If absent, such jobs never expire. From 1s to 168h.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('168h'))"
                           message: is out of range. Write a duration from 1s to 168h.
                     durability:
-                      description: "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose items are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later."
+                      description: "What the queue survives. Replicated: all pods share one queue, which survives rollouts, a crash and the loss of a pod. Postgres: all pods share one queue, whose jobs are rows in your database. Disk: each pod has its own, which survives a restart of its sidecar, and the end of the pod if its disk does. Memory: each pod has its own, which ends with its sidecar. The default is Disk under `spillway run`, and Memory in a program without a sidecar. It cannot be changed later."
                       x-kubernetes-validations:
                         - rule: self == oldSelf
                           message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
@@ -598,12 +598,12 @@ spec:
                                         message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
                 deadLetter:
                   type: object
-                  description: How many dead items are kept, and for how long.
+                  description: How many dead jobs are kept, and for how long.
                   default:
                     maxAge: 24h
                   properties:
-                    maxItems:
-                      description: Most dead items that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxItems`.
+                    maxJobs:
+                      description: Most dead jobs that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxJobs`.
                       type: integer
                       minimum: 0
                       maximum: 1000000
@@ -611,7 +611,7 @@ spec:
                     maxAge:
                       type: string
                       maxLength: 32
-                      description: How long a dead item is kept. From 1s to 720h.
+                      description: How long a dead job is kept. From 1s to 720h.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
@@ -622,14 +622,14 @@ spec:
                   type: object
                   description: How many outcomes are kept, and for how long.
                   default:
-                    maxItems: 10000
+                    maxJobs: 10000
                     maxBytes: 64Mi
                     maxAge: 1h
                     keys:
-                      maxItems: 100000
+                      maxJobs: 100000
                       maxAge: 24h
                   properties:
-                    maxItems:
+                    maxJobs:
                       description: Most outcomes that are kept. Beyond it, the oldest are deleted.
                       type: integer
                       minimum: 0
@@ -660,10 +660,10 @@ spec:
                       type: object
                       description: Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket.
                       default:
-                        maxItems: 100000
+                        maxJobs: 100000
                         maxAge: 24h
                       properties:
-                        maxItems:
+                        maxJobs:
                           description: Most such keys that are kept. Beyond it, the oldest are deleted.
                           type: integer
                           minimum: 0
@@ -682,23 +682,23 @@ spec:
                           default: 24h
                 maxRunning:
                   type: object
-                  description: How many items may run at once. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
+                  description: How many jobs may run at once. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   properties:
                     demand:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                      description: Most items of the whole queue that run at once.
+                      description: Most jobs of the whole queue that run at once.
                       format: int32
                     perKey:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                      description: Most items of one fairness key that run at once. Items without one share a key.
+                      description: Most jobs of one fairness key that run at once. Jobs without one share a key.
                       format: int32
                 rateLimit:
                   type: object
-                  description: How fast items are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
+                  description: How fast jobs are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   properties:
                     demand:
                       type: object
@@ -710,7 +710,7 @@ spec:
                           type: number
                           minimum: 0.001
                           maximum: 1000000
-                          description: Items given to providers per second, on average.
+                          description: Jobs given to providers per second, on average.
                           x-kubernetes-validations:
                             - rule: self >= 0.001
                               message: is out of range. Write a number from 0.001 to 1000000.
@@ -718,20 +718,20 @@ spec:
                           type: integer
                           minimum: 1
                           maximum: 1000000
-                          description: Items that may be given out at once after a pause.
+                          description: Jobs that may be given out at once after a pause.
                           default: 1
                           format: int32
                     perKey:
                       type: object
                       required:
                         - perSecond
-                      description: The rate of each fairness key. Items without one share a key.
+                      description: The rate of each fairness key. Jobs without one share a key.
                       properties:
                         perSecond:
                           type: number
                           minimum: 0.001
                           maximum: 1000000
-                          description: Items given to providers per second, on average.
+                          description: Jobs given to providers per second, on average.
                           x-kubernetes-validations:
                             - rule: self >= 0.001
                               message: is out of range. Write a number from 0.001 to 1000000.
@@ -739,13 +739,13 @@ spec:
                           type: integer
                           minimum: 1
                           maximum: 1000000
-                          description: Items that may be given out at once after a pause.
+                          description: Jobs that may be given out at once after a pause.
                           default: 1
                           format: int32
                 schedules:
                   maxItems: 32
                   type: array
-                  description: Each adds an item at the times of a cron expression. A time is skipped while the item before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
+                  description: Each adds a job at the times of a cron expression. A time is skipped while the job before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, b.name == a.name))
                       message: has a name twice. Give each its own name.
@@ -778,17 +778,17 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 2048
-                        description: The request of each item, as a string of JSON that fits the contract.
+                        description: The request of each job, as a string of JSON that fits the contract.
                         default: "{}"
                       kind:
                         type: string
                         maxLength: 64
-                        description: The kind of each item.
+                        description: The kind of each job.
                         x-kubernetes-validations:
                           - rule: self.matches(r'^[-A-Za-z0-9_.:/]+$')
                             message: is malformed. Write a kind of letters, digits and _-.:/, such as resize.
                 paused:
-                  description: If true, providers get no items. Items can still be added.
+                  description: If true, providers get no jobs. Jobs can still be added.
                   type: boolean
                   default: false
             status:
@@ -888,7 +888,7 @@ spec:
                       type: integer
                       minimum: 0
                       maximum: 9007199254740991
-                      description: The queues that have ended since this id had no items left.
+                      description: The queues that have ended since this id had no jobs left.
                       format: int64
                     standbys:
                       description: The workers that may keep the queue while the producers cannot.
@@ -912,48 +912,48 @@ spec:
                     closed:
                       description: The queue has ended, and any loss was reported. The next pod begins another.
                       type: boolean
-                items:
+                jobs:
                   type: object
-                  description: Number of items in each state, in all queues. Updated every 30 s at most.
+                  description: Number of jobs in each state, in all queues. Updated every 30 s at most.
                   properties:
                     ready:
-                      description: Items that wait for a provider.
+                      description: Jobs that wait for a provider.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
                     delayed:
-                      description: Items that wait for their start time or for the next attempt.
+                      description: Jobs that wait for their start time or for the next attempt.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
                     leased:
-                      description: Items that a provider is working on.
+                      description: Jobs that a provider is working on.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
                     done:
-                      description: Finished items whose result is kept.
+                      description: Finished jobs whose result is kept.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
                     dead:
-                      description: "Dead items that are kept: they were given up."
+                      description: "Dead jobs that are kept: they were given up."
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
                     cancelled:
-                      description: Cancelled items whose outcome is kept.
+                      description: Cancelled jobs whose outcome is kept.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
                     expired:
-                      description: Items whose deadline passed and whose outcome is kept.
+                      description: Jobs whose deadline passed and whose outcome is kept.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
@@ -961,7 +961,7 @@ spec:
                 oldestReadySince:
                   type: string
                   maxLength: 64
-                  description: Since when the oldest ready item waits. Absent if no item is ready.
+                  description: Since when the oldest ready job waits. Absent if no job is ready.
                   format: date-time
                 connectedProviders:
                   description: Connected providers. A provider of several queues counts once.
@@ -1004,15 +1004,15 @@ spec:
                           - PodUnreachable
                           - PairEnded
                           - OldReplica
-                        description: What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the items.
-                      items:
-                        description: Unfinished items in the queue, as last reported. Absent if that is unknown.
+                        description: What happened. PodUnreachable is withdrawn if the queue comes back. With the last two, the primary and the backup of a replicated queue have ended. With OldReplica, another pod had some of the jobs.
+                      jobs:
+                        description: Unfinished jobs in the queue, as last reported. Absent if that is unknown.
                         type: integer
                         minimum: 0
                         maximum: 9007199254740991
                         format: int64
-                      deadItems:
-                        description: Dead items in a replicated queue, as last reported. Absent if none.
+                      deadJobs:
+                        description: Dead jobs in a replicated queue, as last reported. Absent if none.
                         type: integer
                         minimum: 0
                         maximum: 9007199254740991
@@ -1086,31 +1086,31 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
           description: Why it works or does not work.
-        - name: Items-Ready
+        - name: Jobs-Ready
           type: integer
-          jsonPath: .status.items.ready
-          description: Items that wait for a provider.
-        - name: Items-Leased
+          jsonPath: .status.jobs.ready
+          description: Jobs that wait for a provider.
+        - name: Jobs-Leased
           type: integer
-          jsonPath: .status.items.leased
-          description: Items that a provider is working on.
-        - name: Items-Dead
+          jsonPath: .status.jobs.leased
+          description: Jobs that a provider is working on.
+        - name: Jobs-Dead
           type: integer
-          jsonPath: .status.items.dead
-          description: "Dead items that are kept: they were given up."
+          jsonPath: .status.jobs.dead
+          description: "Dead jobs that are kept: they were given up."
         - name: Providers
           type: integer
           jsonPath: .status.connectedProviders
           description: Connected providers.
-        - name: Items-Delayed
+        - name: Jobs-Delayed
           type: integer
-          jsonPath: .status.items.delayed
-          description: Items that wait for their start time or for the next attempt.
+          jsonPath: .status.jobs.delayed
+          description: Jobs that wait for their start time or for the next attempt.
           priority: 1
         - name: Oldest
           type: date
           jsonPath: .status.oldestReadySince
-          description: How long the oldest ready item has waited.
+          description: How long the oldest ready job has waited.
           priority: 1
         - name: Queues
           type: integer

@@ -14,7 +14,7 @@ import {
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { batchCodec, methodPath, type StreamMethod } from "../../../http/grpc/stream.ts";
 
-/** Adds items and receives their outcomes. */
+/** Adds jobs and receives their outcomes. */
 export const produceMethod: StreamMethod<ProduceCommand, ProduceEvent> = {
   path: methodPath(WorkService.method.produce),
   commands: batchCodec(
@@ -29,7 +29,7 @@ export const produceMethod: StreamMethod<ProduceCommand, ProduceEvent> = {
   ),
 };
 
-/** Takes items and settles them. */
+/** Takes jobs and settles them. */
 export const workMethod: StreamMethod<WorkCommand, WorkEvent> = {
   path: methodPath(WorkService.method.work),
   commands: batchCodec(

@@ -3,15 +3,15 @@
  *
  * Nearly all come from a subscription to this pod's queue. The others are looked up by ticket:
  * those of a `watch`, which may have ended before, and those that ended while the stream was full.
- * An item that is still open then joins the subscription. Only one in the own queue of another pod
+ * A job that is still open then joins the subscription. Only one in the own queue of another pod
  * is looked up again until it has an outcome.
  */
 import type { Timers } from "../../../../runtime/index.ts";
 import type { ServerStream } from "../../../http/grpc/stream.ts";
 import { problemStatus, type Refusal, type Result } from "../../../refusals/refusal.ts";
-import { resultOf } from "../../service/item-pages.ts";
+import { resultOf } from "../../service/job-pages.ts";
 import type {
-  ItemInfo,
+  JobInfo,
   OutcomeEvent,
   Unsubscribe,
   WorkService,
@@ -21,15 +21,15 @@ import { smallResultBytes } from "../../host/worker-backpressure.ts";
 /** The limit of concurrent lookups. */
 const maxLookups = 32;
 
-/** The time between two lookups of an unfinished item at another pod. */
+/** The time between two lookups of an unfinished job at another pod. */
 const pollMs = 500;
 
 export interface OpenTicketsComponents {
   readonly work: WorkService;
   readonly timers: Timers;
   readonly stream: Pick<ServerStream<unknown>, "isFull" | "end">;
-  /** Receives an item that has an outcome, or the reason why it will never have one. */
-  readonly onOutcome: (number: bigint, ticket: string, found: Result<ItemInfo>) => void;
+  /** Receives a job that has an outcome, or the reason why it will never have one. */
+  readonly onOutcome: (number: bigint, ticket: string, found: Result<JobInfo>) => void;
 }
 
 /** One add or watch that awaits an outcome. */
@@ -73,7 +73,7 @@ export class OpenTickets {
     return undefined;
   }
 
-  /** @param mayHaveEnded false if the item is known to be open, and in this pod's queue. */
+  /** @param mayHaveEnded false if the job is known to be open, and in this pod's queue. */
   add(waiter: Waiter, ticket: string, mayHaveEnded: boolean): void {
     const waiters = this.#waiters.get(ticket);
     if (waiters === undefined) this.#waiters.set(ticket, [waiter]);
@@ -97,7 +97,7 @@ export class OpenTickets {
     for (const tickets of [this.#waiters, this.#toLookUp, this.#toCancel]) tickets.delete(ticket);
   }
 
-  /** Cancels an item. For a ticket of this stream, it retries while the queue is unreachable. */
+  /** Cancels a job. For a ticket of this stream, it retries while the queue is unreachable. */
   async cancel(ticket: string): Promise<void> {
     const cancelled = await this.#components.work.call({ case: "cancel", value: ticket });
     const isDelivered =
@@ -127,13 +127,13 @@ export class OpenTickets {
   }
 
   #onEvent(event: OutcomeEvent): void {
-    const { item } = event;
-    if (!this.#waiters.has(item.ticket)) {
+    const { job } = event;
+    if (!this.#waiters.has(job.ticket)) {
       if (this.#unmatched.size === 0) setImmediate(() => this.#unmatched.clear());
-      this.#unmatched.set(item.ticket, event);
+      this.#unmatched.set(job.ticket, event);
     } else if (this.#components.stream.isFull && !slowsWorkers(event)) {
-      this.#toLookUp.add(item.ticket);
-    } else this.#report(item.ticket, { ok: true, value: item });
+      this.#toLookUp.add(job.ticket);
+    } else this.#report(job.ticket, { ok: true, value: job });
   }
 
   #lookUpAll(): void {
@@ -166,7 +166,7 @@ export class OpenTickets {
     });
   }
 
-  #report(ticket: string, found: Result<ItemInfo>): void {
+  #report(ticket: string, found: Result<JobInfo>): void {
     const waiters = this.#waiters.get(ticket) ?? [];
     this.#waiters.delete(ticket);
     if (this.#toCancel.size > 0) this.#toCancel.delete(ticket);
@@ -174,13 +174,13 @@ export class OpenTickets {
   }
 }
 
-/** Whether the status is Not Found or Gone, or the item's pod may be gone for good. */
+/** Whether the status is Not Found or Gone, or the job's pod may be gone for good. */
 function isFinal({ code, retryAfterMs }: Refusal): boolean {
   if (code === "QUEUE_AWAY") return retryAfterMs === undefined;
   return problemStatus[code] === 404 || problemStatus[code] === 410;
 }
 
 /** Large results stay in the stream's queue if they slow the workers down there. */
-function slowsWorkers({ item, isFromOtherPod = false }: OutcomeEvent): boolean {
-  return !isFromOtherPod && resultOf(item).length > smallResultBytes;
+function slowsWorkers({ job, isFromOtherPod = false }: OutcomeEvent): boolean {
+  return !isFromOtherPod && resultOf(job).length > smallResultBytes;
 }

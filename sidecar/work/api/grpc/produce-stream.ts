@@ -1,5 +1,5 @@
 /**
- * The sidecar's side of the `Produce` stream, on which a program adds items and receives their
+ * The sidecar's side of the `Produce` stream, on which a program adds jobs and receives their
  * outcomes. work.proto describes the protocol as a client sees it.
  *
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
@@ -17,11 +17,11 @@
  *
  * **Reconnects.** The stream has no state that a reconnect needs. The program knows which tickets
  * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
- * of the item's record. So whether the connection broke or the sidecar was killed, the program
+ * of the job's record. So whether the connection broke or the sidecar was killed, the program
  * opens a new stream, watches its open tickets and repeats its pending adds. A repeat gets the
  * ticket of the first add.
  *
- * If the program dies, its items continue, and its adds that wait for capacity are withdrawn.
+ * If the program dies, its jobs continue, and its adds that wait for capacity are withdrawn.
  *
  * Source of the numbering: D. Ongaro, "Consensus: Bridging Theory and Practice", 2014, §6.3.
  */
@@ -33,7 +33,7 @@ import {
   type ProduceEvent,
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Timers } from "../../../../runtime/index.ts";
-import { validateKey } from "../../../../runtime/pure/item-key.ts";
+import { validateKey } from "../../../../runtime/pure/job-key.ts";
 import { CommandWindow } from "../../../http/grpc/command-window.ts";
 import {
   type OpenStreamHandler,
@@ -44,9 +44,9 @@ import {
 import type { ServerStream, StreamHandler } from "../../../http/grpc/stream.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
-import type { ItemInfo, LocalCaller, WorkService } from "../../service/work-service.ts";
-import { optionsOfAdd } from "../../queue/item-validation.ts";
-import { resultOf } from "../../service/item-pages.ts";
+import type { JobInfo, LocalCaller, WorkService } from "../../service/work-service.ts";
+import { optionsOfAdd } from "../../queue/job-validation.ts";
+import { resultOf } from "../../service/job-pages.ts";
 import { smallResultBytes } from "../../host/worker-backpressure.ts";
 import { OpenTickets } from "./open-tickets.ts";
 import { outcomeBytes, outcomeOf, ProducerCalls } from "./producer-calls.ts";
@@ -80,7 +80,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   /** Aborting these withdraws the adds that may be waiting for capacity. */
   readonly #waiting = new Set<AbortController>();
   /** The queued events with large results. */
-  readonly #unread = new Map<ProduceEvent, ItemInfo>();
+  readonly #unread = new Map<ProduceEvent, JobInfo>();
   readonly #window = new CommandWindow();
   #pendingCalls = 0;
   #isHalfClosed = false;
@@ -132,7 +132,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         this.#tickets.remove(kind.value.number, kind.value.ticket);
         return undefined;
       case "cancel":
-        // The item's outcome shows whether the cancel came in time.
+        // The job's outcome shows whether the cancel came in time.
         void this.#tickets.cancel(kind.value);
         return undefined;
       case "call":
@@ -247,13 +247,13 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return undefined;
   }
 
-  #sendOutcome(number: bigint, ticket: string, found: Result<ItemInfo>): void {
-    const item = found.ok ? found.value : undefined;
+  #sendOutcome(number: bigint, ticket: string, found: Result<JobInfo>): void {
+    const job = found.ok ? found.value : undefined;
     const value = outcomeOf(number, ticket, found);
     const event = this.#send({ case: "outcome", value }, outcomeBytes(found));
-    if (item === undefined || resultOf(item).length <= smallResultBytes) return;
-    this.#unread.set(event, item);
-    this.#context.work.countReader(item, 1);
+    if (job === undefined || resultOf(job).length <= smallResultBytes) return;
+    this.#unread.set(event, job);
+    this.#context.work.countReader(job, 1);
   }
 
   #send(kind: ProduceEvent["kind"], sizeBytes = 0): ProduceEvent {
@@ -264,8 +264,8 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #markRead(event: ProduceEvent): void {
-    const item = this.#unread.get(event);
-    if (item !== undefined) this.#context.work.countReader(item, -1);
+    const job = this.#unread.get(event);
+    if (job !== undefined) this.#context.work.countReader(job, -1);
     this.#unread.delete(event);
   }
 

@@ -3,19 +3,19 @@ import type {
   BatchCall,
   Call,
   Called,
-  ItemStatus,
+  JobStatus,
   Outcome,
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { refusalMessage, unexpectedCommand } from "../../../http/grpc/opening-handler.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
-import { batchesBytes } from "../../core/item-batches.ts";
+import { batchesBytes } from "../../core/job-batches.ts";
 import { foreignTicket, refused } from "../../core/refusal.ts";
 import { parseTicket } from "../../core/ticket.ts";
-import { pageBytes } from "../../queue/item-validation.ts";
+import { pageBytes } from "../../queue/job-validation.ts";
 import type { CallResult } from "../../service/calls.ts";
-import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
-import type { ItemInfo, ItemsPage, WorkService } from "../../service/work-service.ts";
+import { cursorAfter, listedBytes } from "../../service/job-pages.ts";
+import type { JobInfo, JobsPage, WorkService } from "../../service/work-service.ts";
 import type { ProgramContract } from "./program-contract.ts";
 
 interface Response {
@@ -44,10 +44,10 @@ export class ProducerCalls {
       : this.#work.call({ ...call, demand: this.#demand }));
     if (!result.ok) return refusalResponse(result.refusal);
     if (result.case === "page") return this.#pageResponse(result.value);
-    if (result.case !== "item") return { kind: result };
+    if (result.case !== "job") return { kind: result };
     const { request, batches } = result.value;
     return {
-      kind: { case: "item", value: this.#statusOf(result.value) },
+      kind: { case: "job", value: this.#statusOf(result.value) },
       sizeBytes: outcomeBytes(result) + (request?.length ?? 0) + batchesBytes(batches),
     };
   }
@@ -60,16 +60,16 @@ export class ProducerCalls {
   }
 
   async #batch(call: BatchCall): Promise<CallResult<"batch">> {
-    const { items = [] } = call.page ?? {};
-    const sizeBytes = pageBytes(items);
+    const { jobs = [] } = call.page ?? {};
+    const sizeBytes = pageBytes(jobs);
     if (sizeBytes > 0 && this.#pageBytes >= apiLimits.windowBytes) return tooManyPages;
     const contract = this.#contract.current();
     if (!contract.ok) return contract;
-    for (const [index, add] of items.entries()) {
+    for (const [index, add] of jobs.entries()) {
       const request = this.#contract.accept(contract.value, add.request);
       if (!request.ok) {
         const { code, detail } = request.refusal;
-        return refusal(code, `Item ${index} of the page: ${detail}`);
+        return refusal(code, `Job ${index} of the page: ${detail}`);
       }
       add.request = request.value;
     }
@@ -79,44 +79,44 @@ export class ProducerCalls {
     return result;
   }
 
-  #pageResponse({ items, more }: ItemsPage): Response {
-    const last = more ? items.at(-1) : undefined;
+  #pageResponse({ jobs, more }: JobsPage): Response {
+    const last = more ? jobs.at(-1) : undefined;
     const value = {
-      $typeName: "spillway.app.v1.ItemPage",
-      items: items.map((it) => this.#statusOf(it)),
+      $typeName: "spillway.app.v1.JobPage",
+      jobs: jobs.map((it) => this.#statusOf(it)),
       next: last && cursorAfter(last),
     } as const;
-    const sizeBytes = items.reduce((sum, it) => sum + listedBytes(it) + listedItemBytes, 0);
+    const sizeBytes = jobs.reduce((sum, it) => sum + listedBytes(it) + listedJobBytes, 0);
     return { kind: { case: "page", value }, sizeBytes };
   }
 
-  #statusOf(item: ItemInfo): ItemStatus {
-    const { ticket, state, kind, batch, request, failure, progress, outcome } = item;
+  #statusOf(job: JobInfo): JobStatus {
+    const { ticket, state, kind, batch, request, failure, progress, outcome } = job;
     const { nowMs, nowEpochMs } = this.#work.clocks();
     return {
-      $typeName: "spillway.app.v1.ItemStatus",
+      $typeName: "spillway.app.v1.JobStatus",
       ticket,
       state,
       kind,
       batch,
       request,
-      fairnessKey: item.fairnessKey,
-      attempts: item.acquired,
-      failedAttempts: item.failed,
+      fairnessKey: job.fairnessKey,
+      attempts: job.acquired,
+      failedAttempts: job.failed,
       progress: progress?.text,
-      outcome: outcome && outcomeOf(0n, ticket, { ok: true, value: item }),
-      batches: (item.batches ?? []).map((it) => ({
-        $typeName: "spillway.app.v1.ItemBatch",
+      outcome: outcome && outcomeOf(0n, ticket, { ok: true, value: job }),
+      batches: (job.batches ?? []).map((it) => ({
+        $typeName: "spillway.app.v1.JobBatch",
         ...it,
       })),
-      createdEpochMs: item.createdEpochMs ?? Math.round(nowEpochMs - (nowMs - item.createdAtMs)),
+      createdEpochMs: job.createdEpochMs ?? Math.round(nowEpochMs - (nowMs - job.createdAtMs)),
       failure: failure && { $typeName: "spillway.app.v1.Refusal", ...failure, retryAfterMs: 0 },
     };
   }
 }
 
-/** An upper bound on an item's other fields in a list. */
-const listedItemBytes = 2_048;
+/** An upper bound on a job's other fields in a list. */
+const listedJobBytes = 2_048;
 
 const tooManyPages = {
   ok: false,
@@ -131,25 +131,25 @@ function refusalResponse(reason: Refusal): Response {
   return { kind: { case: "refusal", value: refusalMessage(reason) } };
 }
 
-export function outcomeOf(number: bigint, ticket: string, found: Result<ItemInfo>): Outcome {
-  const item = found.ok ? found.value : undefined;
+export function outcomeOf(number: bigint, ticket: string, found: Result<JobInfo>): Outcome {
+  const job = found.ok ? found.value : undefined;
   return {
     $typeName: "spillway.app.v1.Outcome",
     number,
     ticket,
-    run: item?.outcome?.run ?? 1,
-    provider: item?.provider ?? "",
+    run: job?.outcome?.run ?? 1,
+    provider: job?.provider ?? "",
     kind: kindOf(found),
   };
 }
 
-export function outcomeBytes(found: Result<ItemInfo>): number {
+export function outcomeBytes(found: Result<JobInfo>): number {
   const outcome = found.ok ? found.value.outcome : undefined;
   if (outcome?.kind === "result") return outcome.result.length;
   return outcome?.kind === "error" ? 3 * (outcome.error.message + outcome.error.details).length : 0;
 }
 
-function kindOf(found: Result<ItemInfo>): Outcome["kind"] {
+function kindOf(found: Result<JobInfo>): Outcome["kind"] {
   if (!found.ok) return { case: "system", value: refusalMessage(found.refusal) };
   const { outcome } = found.value;
   if (outcome === undefined) return { case: undefined };

@@ -1,24 +1,24 @@
 /**
- * The sidecar's side of the `Work` stream, on which a program takes items and settles them.
+ * The sidecar's side of the `Work` stream, on which a program takes jobs and settles them.
  * work.proto describes the protocol as a client sees it.
  *
  * **Leases.** The stream is a presence: while it is open, the sidecar renews the leases of its
- * items. The program need not send heartbeats, so it keeps its leases even if its event loop is
+ * jobs. The program need not send heartbeats, so it keeps its leases even if its event loop is
  * blocked.
  *
  * **Credit.** The program's credit becomes pulls. Each unit is unused, in a waiting pull, or spent
- * on an item, so the program never gets more items than it asked for. An item is a *delivery* from
+ * on a job, so the program never gets more jobs than it asked for. A job is a *delivery* from
  * then until its `settle`. The program need not wait for the result of a `settle`, and sends new
  * credit in the same message. Only refused settlements are reported back.
  *
  * **States.** A stream is *working* until the program sends `drain`. It is then *draining*, and
- * *drained* once its pulls have returned. No item follows the event `drained`. After a half-close,
+ * *drained* once its pulls have returned. No job follows the event `drained`. After a half-close,
  * the stream ends when its pulls and settlements have returned. If the manifest's contract becomes
  * incompatible with the program, the stream is *suspended*: its deliveries can finish, but it pulls
  * nothing until the two match again.
  *
  * **Reconnects.** Deliveries and credit belong to one stream, so a program that reconnects starts
- * from nothing. When a stream closes, the items that it has not sent yet are released, because the
+ * from nothing. When a stream closes, the jobs that it has not sent yet are released, because the
  * program cannot have started them. All other deliveries count as failed attempts, because one of
  * them may have crashed the program. Settlements that have arrived are still carried out.
  */
@@ -49,7 +49,7 @@ import { contractOf } from "../http/work-context.ts";
 import type {
   ApplicationErrorInfo,
   Settlement,
-  PulledItem,
+  PulledJob,
   Unsubscribe,
   WorkService,
 } from "../../service/work-service.ts";
@@ -63,8 +63,8 @@ export interface WorkStreamContext {
 /** The limit of concurrent pulls. Further credit is merged into the next pull. */
 const maxPulls = 8;
 
-/** The engine's limit of items for one pull. */
-const maxPullItems = 1_000;
+/** The engine's limit of jobs for one pull. */
+const maxPullJobs = 1_000;
 
 /** A suspended stream checks this often whether it can continue. */
 const resumeMs = 250;
@@ -179,8 +179,8 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     this.#cancelResume?.();
     for (const { unsubscribe } of this.#deliveries.values()) unsubscribe?.();
     for (const { kind } of unsent) {
-      const delivery = kind.case === "item" && this.#deliveries.get(Number(kind.value.delivery));
-      if (delivery) this.#release(delivery, "the application disconnected before it got the item");
+      const delivery = kind.case === "job" && this.#deliveries.get(Number(kind.value.delivery));
+      if (delivery) this.#release(delivery, "the application disconnected before it got the job");
     }
     this.#presence?.close();
   }
@@ -208,7 +208,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
         this.#suspend(contract.refusal);
         return;
       }
-      const max = Math.min(this.#unusedCredit, maxPullItems);
+      const max = Math.min(this.#unusedCredit, maxPullJobs);
       this.#unusedCredit -= max;
       this.#pulls += 1;
       const options = { max, waitMs: apiLimits.waitMs, presence: this.#presence?.id };
@@ -223,43 +223,43 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     }
   }
 
-  #deliver(items: readonly PulledItem[]): void {
+  #deliver(jobs: readonly PulledJob[]): void {
     // The contract may have changed while the pull waited.
     if (!this.#contract.current().ok || this.#pulling.signal.aborted) {
-      for (const item of items) this.#release(item, "the application no longer takes such items");
+      for (const job of jobs) this.#release(job, "the application no longer takes such jobs");
       return;
     }
     this.#suspension = undefined;
-    this.#unusedCredit -= items.length;
-    for (const item of items) {
-      const { lease, ticket, attempt, request, deadlineMs, traceparent, scheduledEpochMs } = item;
+    this.#unusedCredit -= jobs.length;
+    for (const job of jobs) {
+      const { lease, ticket, attempt, request, deadlineMs, traceparent, scheduledEpochMs } = job;
       this.#lastDelivery += 1;
       const id = BigInt(this.#lastDelivery);
       const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
       this.#deliveries.set(this.#lastDelivery, delivery);
       // Avoids `create`, which takes as long as the encoding.
       const value = {
-        $typeName: "spillway.app.v1.Item",
+        $typeName: "spillway.app.v1.Job",
         delivery: id,
         ticket,
         attempt,
         request,
         deadlineMs,
         traceparent,
-        holds: item.holds ?? 0,
-        kind: item.kind,
-        batch: item.batch,
-        checkpoint: item.checkpoint,
-        generation: item.generation ?? 0,
-        run: item.run,
-        createdEpochMs: item.createdEpochMs,
-        isLastAttempt: item.isLastAttempt ?? false,
+        holds: job.holds ?? 0,
+        kind: job.kind,
+        batch: job.batch,
+        checkpoint: job.checkpoint,
+        generation: job.generation ?? 0,
+        run: job.run,
+        createdEpochMs: job.createdEpochMs,
+        isLastAttempt: job.isLastAttempt ?? false,
         scheduledEpochMs: scheduledEpochMs === undefined ? undefined : BigInt(scheduledEpochMs),
       } as const;
-      const kind = { case: "item", value } as const;
+      const kind = { case: "job", value } as const;
       this.#stream.send(
         { $typeName: "spillway.app.v1.WorkEvent", kind },
-        request.length + (item.checkpoint?.length ?? 0),
+        request.length + (job.checkpoint?.length ?? 0),
       );
       delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason, isWithdrawn) => {
         delivery.isCancelled = true;
@@ -310,7 +310,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     if (delivery === undefined || kind.case === undefined) {
       const detail =
         `The settle of delivery ${id} is empty, or no such delivery is open on this stream. ` +
-        "Settle each item once, on the stream on which it came.";
+        "Settle each job once, on the stream on which it came.";
       return { code: "INVALID_ARGUMENT", detail };
     }
     this.#deliveries.delete(Number(id));

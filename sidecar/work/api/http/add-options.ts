@@ -1,14 +1,14 @@
-/** Parses the options of an add, from headers (one item) or from JSON (a bulk add). */
+/** Parses the options of an add, from headers (one job) or from JSON (a bulk add). */
 import { isUtf8 } from "node:buffer";
 import type { Socket } from "node:net";
-import { kindForm, validateKey, maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { kindForm, validateKey, maxKeyLength } from "../../../../runtime/pure/job-key.ts";
 import { validTraceparent } from "../../../../runtime/pure/trace-context.ts";
 import { formatDuration, type Timers } from "../../../../runtime/index.ts";
 import { longPoll } from "../../../http/server/connection-queue.ts";
 import { parseDurationField } from "../../../http/bodies/duration-field.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import type { Result, Refusal } from "../../../refusals/refusal.ts";
-import { maxAttemptsLimit } from "../../queue/item-validation.ts";
+import { maxAttemptsLimit } from "../../queue/job-validation.ts";
 import type { AddOptions } from "../../service/work-service.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
@@ -19,50 +19,50 @@ const idempotency = {
   ...key,
   description:
     "A call with the same key and kind returns the same ticket and adds nothing, while the key " +
-    `is kept (\`retention.keys\`). ${ofQueue} it adds a second item at another pod.`,
+    `is kept (\`retention.keys\`). ${ofQueue} it adds a second job at another pod.`,
 } as const;
 const delay = {
   ...duration,
-  description: "The item starts after this time, for example 250ms. At most 8784h, a year.",
+  description: "The job starts after this time, for example 250ms. At most 8784h, a year.",
 } as const;
 const runAt = {
   type: "string",
   format: "date-time",
   maxLength: 64,
   description:
-    "Instead of `delay`: the item starts at this time, for example 2030-01-31T09:00:00+01:00. " +
+    "Instead of `delay`: the job starts at this time, for example 2030-01-31T09:00:00+01:00. " +
     "At most 366 days from now. A time in the past means at once.",
 } as const;
 const deadline = {
   ...duration,
   description:
-    "If the item has no result after this time, it expires, for example 1h30m. It must be longer than the delay.",
+    "If the job has no result after this time, it expires, for example 1h30m. It must be longer than the delay.",
 } as const;
 const ordering = {
   ...key,
   description:
-    "Items with the same key are done one after the other, in the order in which they were " +
-    `added. ${ofQueue} items of different pods may run at the same time.`,
+    "Jobs with the same key are done one after the other, in the order in which they were " +
+    `added. ${ofQueue} jobs of different pods may run at the same time.`,
 } as const;
 const fairness = {
   ...key,
   description:
     "Within a priority, keys such as tenants take turns. The Demand's limits `perKey` count for " +
-    `each. Items without one share a key. ${ofQueue} keys take turns in the queue of each pod.`,
+    `each. Jobs without one share a key. ${ofQueue} keys take turns in the queue of each pod.`,
 } as const;
 const unique = {
   ...key,
   description:
-    "If an item with this key and kind waits, also for a retry, the call replaces its request " +
+    "If a job with this key and kind waits, also for a retry, the call replaces its request " +
     "and its delay, and returns its ticket. If it runs, one more may wait behind it. A delay " +
-    "debounces: the item starts after ten delays at the latest. " +
-    `${ofQueue} each pod may have such an item.`,
+    "debounces: the job starts after ten delays at the latest. " +
+    `${ofQueue} each pod may have such a job.`,
 } as const;
 const ifExists = {
   type: "string",
   enum: ["replace", "keep"],
   description:
-    "With `keep`, an item that has the unique key and waits or runs is left as it is, and the " +
+    "With `keep`, a job that has the unique key and waits or runs is left as it is, and the " +
     "call returns its ticket. Default: `replace`.",
 } as const;
 const kind = {
@@ -174,7 +174,7 @@ export interface AddHeaders {
 /** Maps an option to the field path that a refusal shows to the caller. */
 type FieldPathOf = (field: keyof typeof headerNames) => string;
 
-/** Parses the options of one item from its headers. Refusal: INVALID_ARGUMENT. */
+/** Parses the options of one job from its headers. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
   const input: AddOptionsInput = {
     idempotencyKey: decodeKeyHeader(headers["idempotency-key"]),
@@ -217,7 +217,7 @@ function decodeKeyHeader(latin1: string | undefined): string | undefined {
   return isUtf8(bytes) ? bytes.toString("utf8") : latin1;
 }
 
-/** Parses the options of one item of a bulk add. Refusal: INVALID_ARGUMENT. */
+/** Parses the options of one job of a bulk add. Refusal: INVALID_ARGUMENT. */
 export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<AddOptions> {
   return resolveAddOptions(input, (field) => `${at}.${field}`);
 }
@@ -237,7 +237,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
   }
   if (input.ifExists !== undefined && input.uniqueKey === undefined) {
     const fieldPath = pathOf("ifExists");
-    const detail = `${fieldPath} needs ${pathOf("uniqueKey")}, by which the existing item is found.`;
+    const detail = `${fieldPath} needs ${pathOf("uniqueKey")}, by which the existing job is found.`;
     return { ok: false, refusal: { code: "INVALID_ARGUMENT", detail, fieldPath } };
   }
   const delayMs = parseDurationField(input.delay, pathOf("delay"));

@@ -1,9 +1,9 @@
 /**
- * The routes that administer a Demand. They count and change its items by a filter, pause it, lift
+ * The routes that administer a Demand. They count and change its jobs by a filter, pause it, lift
  * its holds and show its batches. Any pod of a replicated queue passes them on to the primary.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { maxKeyLength } from "../../../../runtime/pure/job-key.ts";
 import {
   jsonResponse,
   problemResponses,
@@ -15,14 +15,14 @@ import { sendProblem } from "../../../http/problems/problem.ts";
 import { untilClientGone } from "../../../http/server/client-gone.ts";
 import { afterOtherRequests } from "../../../http/server/request-batching.ts";
 import { refusal, type Result } from "../../../refusals/refusal.ts";
-import { itemStates } from "../../core/item.ts";
-import { noItems, totalOf } from "../../items/kinds.ts";
-import { maxFilterTickets } from "../../items/item-filter.ts";
+import { jobStates } from "../../core/job.ts";
+import { noJobs, totalOf } from "../../jobs/kinds.ts";
+import { maxFilterTickets } from "../../jobs/job-filter.ts";
 import type { Bulk, BulkResult, WorkService } from "../../service/work-service.ts";
 import { bulkCall, sliceOf } from "../../wire/call-messages.ts";
 import { parseWait } from "./add-options.ts";
-import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
-import { countsSchema, coveredPodSchema, restartSchema, ticketSchema } from "./item-schemas.ts";
+import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./job-filter.ts";
+import { countsSchema, coveredPodSchema, restartSchema, ticketSchema } from "./job-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 const tag = { tags: ["Work, administration"] } as const;
@@ -59,42 +59,42 @@ const changeFields = {
     minItems: 1,
     maxItems: maxFilterTickets,
     items: ticketSchema,
-    description: "Only these items.",
+    description: "Only these jobs.",
   },
   all: {
     type: "boolean",
     description: "Confirms an empty filter, `kind` or `fairnessKey`, which is refused otherwise.",
   },
-  limit: { ...count, description: "The most items that this call changes. Default: no limit." },
+  limit: { ...count, description: "The most jobs that this call changes. Default: no limit." },
   ...sliceFields,
 } as const;
 
 const redriveResponse = {
   skipped: {
     ...count,
-    description: "Items that stay dead, because their unique key has a newer request.",
+    description: "Jobs that stay dead, because their unique key has a newer request.",
   },
   isFull: {
     type: "boolean",
-    description: "Items stay dead for lack of room in the queue. Repeat the call later.",
+    description: "Jobs stay dead for lack of room in the queue. Repeat the call later.",
   },
 } as const;
 
 const changes = {
   cancel: {
-    summary: "Cancels the open items that match a filter.",
+    summary: "Cancels the open jobs that match a filter.",
     description:
       "Workers that have one are told to stop. With only `batch` and no `limit`, it first seals " +
       "that batch, so that its parent adds no more.",
   },
   redrive: {
-    summary: "Tries the dead items again that match a filter.",
+    summary: "Tries the dead jobs again that match a filter.",
     description:
-      "With the state `delayed`, it runs the items now that wait for a retry. A producer's " +
+      "With the state `delayed`, it runs the jobs now that wait for a retry. A producer's " +
       "delay and a sleep are not cut.",
   },
   discard: {
-    summary: "Deletes the dead items that match a filter.",
+    summary: "Deletes the dead jobs that match a filter.",
     description:
       "Their requests and outcomes are deleted too. Their tickets then answer `OUTCOME_DROPPED`.",
   },
@@ -112,7 +112,7 @@ async function runBulk(
   if (!wait.ok) return wait;
   const { signal } = untilClientGone(reply);
   const untilMs = work.clocks().nowMs + (wait.value ?? Infinity);
-  const sum = { counts: noItems(), skipped: 0, isFull: false };
+  const sum = { counts: noJobs(), skipped: 0, isFull: false };
   let { cursor, limit } = input;
   for (;;) {
     const { all, restart } = input;
@@ -120,11 +120,11 @@ async function runBulk(
     const slice = await work.call(bulkCall(demand, bulk));
     if (!slice.ok) {
       const changed = action === "count" ? 0 : totalOf(sum.counts);
-      const detail = `${slice.refusal.detail} Items that the call had changed: ${changed}.`;
+      const detail = `${slice.refusal.detail} Jobs that the call had changed: ${changed}.`;
       return changed === 0 ? slice : { ok: false, refusal: { ...slice.refusal, detail } };
     }
     const { counts, skipped, isFull, next } = sliceOf(slice.value);
-    for (const state of itemStates) sum.counts[state] += counts[state];
+    for (const state of jobStates) sum.counts[state] += counts[state];
     sum.skipped += skipped;
     sum.isFull ||= isFull;
     if (limit !== undefined) limit -= totalOf(counts);
@@ -136,7 +136,7 @@ async function runBulk(
   }
 }
 
-/** The schema would turn `null` into the empty text, which selects items without a kind or key. */
+/** The schema would turn `null` into the empty text, which selects jobs without a kind or key. */
 async function refuseNulls({ body }: FastifyRequest, reply: FastifyReply) {
   const [fieldPath] = Object.entries(body ?? {}).find(([, value]) => value === null) ?? [];
   if (fieldPath === undefined || !Object.hasOwn(changeFields, fieldPath)) return undefined;
@@ -152,19 +152,19 @@ function changeRoute(app: FastifyInstance, { node }: WorkContext, action: keyof 
     bodyLimit: maxFilterTickets * apiLimits.tokenLength + apiLimits.smallBodyBytes,
     schema: {
       ...tag,
-      operationId: `${action}Items`,
+      operationId: `${action}Jobs`,
       summary: changes[action].summary,
       description:
-        `${changes[action].description} It covers the items that existed when it began, the ` +
+        `${changes[action].description} It covers the jobs that existed when it began, the ` +
         `oldest first, and the queue goes on meanwhile. ${onePodNote}`,
       params: demandParams,
       body: closedObject({ ...changeFields, ...(isRedrive && { restart: restartSchema }) }),
       response: {
         200: jsonResponse(
           isRedrive
-            ? "`changed` counts the items. Those in `skipped` have a newer request of their " +
-                "unique key. With `isFull`, items stay dead for lack of room."
-            : "`changed` counts the items.",
+            ? "`changed` counts the jobs. Those in `skipped` have a newer request of their " +
+                "unique key. With `isFull`, jobs stay dead for lack of room."
+            : "`changed` counts the jobs.",
           {
             type: "object",
             required: ["changed"],
@@ -196,9 +196,9 @@ function countsRoute(app: FastifyInstance, { node }: WorkContext): void {
     url: "/v1/demands/:demand/counts",
     schema: {
       ...tag,
-      operationId: "countItems",
-      summary: "Counts the items that match a filter, by state.",
-      description: `Ended items count while their outcome is retained. ${onePodNote}`,
+      operationId: "countJobs",
+      summary: "Counts the jobs that match a filter, by state.",
+      description: `Ended jobs count while their outcome is retained. ${onePodNote}`,
       params: demandParams,
       querystring: closedObject({ ...filterFields, ...sliceFields }),
       response: {
@@ -221,7 +221,7 @@ function countsRoute(app: FastifyInstance, { node }: WorkContext): void {
 
 const pauses = {
   pause: {
-    summary: "Stops the queue from granting items. Adds and running items go on.",
+    summary: "Stops the queue from granting jobs. Adds and running jobs go on.",
     description: "The pause survives a failover.",
   },
   resume: {
@@ -262,7 +262,7 @@ function pauseRoute(app: FastifyInstance, { node }: WorkContext, action: keyof t
 const batchSchema = responseObject({
   id: { type: "string" },
   pages: count,
-  added: { ...count, description: "Each of these items is in one of the next five counts." },
+  added: { ...count, description: "Each of these jobs is in one of the next five counts." },
   open: count,
   done: count,
   dead: { ...count, description: "They are dead, or were discarded." },
@@ -285,7 +285,7 @@ function getBatchRoute(app: FastifyInstance, { node }: WorkContext): void {
       ...tag,
       operationId: "getBatch",
       summary: "Shows the counts of a batch, which a parent has added to this Demand.",
-      description: "It has ended when it `isSealed` and no item is `open`. Percent-encode the id.",
+      description: "It has ended when it `isSealed` and no job is `open`. Percent-encode the id.",
       params: closedObject({ demand: nameSchema, id: batchIdSchema }, ["demand", "id"]),
       response: {
         200: jsonResponse("The batch.", batchSchema),
@@ -307,7 +307,7 @@ function getBatchRoute(app: FastifyInstance, { node }: WorkContext): void {
 }
 
 function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
-  const description = "Only this key. The empty string means the items without one. Default: all.";
+  const description = "Only this key. The empty string means the jobs without one. Default: all.";
   app.route<DemandRoute & { Body: { readonly fairnessKey?: string } }>({
     method: "POST",
     url: "/v1/demands/:demand/lift-holds",

@@ -18,7 +18,7 @@ import {
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema } from "../../../http/bodies/schemas.ts";
 import type { Result } from "../../../refusals/refusal.ts";
-import { itemStateSchema } from "./item-schemas.ts";
+import { jobStateSchema } from "./job-schemas.ts";
 
 interface BulkEntry {
   /** The unparsed JSON, as `parseBulkAddBody` leaves it. */
@@ -54,21 +54,21 @@ interface PendingEntry {
   readonly added: Promise<Result<Added>>;
 }
 
-/** Adds up to 1,000 items in order, and responds with a ticket or a problem for each. */
+/** Adds up to 1,000 jobs in order, and responds with a ticket or a problem for each. */
 export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
   const windows = new Map<string, Window>();
-  app.route<{ Params: { demand: string }; Body: { items: readonly BulkEntry[] } }>({
+  app.route<{ Params: { demand: string }; Body: { jobs: readonly BulkEntry[] } }>({
     method: "POST",
-    url: "/v1/demands/:demand/items/bulk",
+    url: "/v1/demands/:demand/jobs/bulk",
     bodyLimit: apiLimits.jsonBodyBytes,
     schema: {
       tags: ["Work, producer side"],
       operationId: "addJobs",
-      summary: "Adds several items, in order. Each gets its own ticket or error.",
+      summary: "Adds several jobs, in order. Each gets its own ticket or error.",
       params: closedObject({ demand: nameSchema }, ["demand"]),
       body: closedObject(
         {
-          items: {
+          jobs: {
             type: "array",
             minItems: 1,
             maxItems: apiLimits.maxBulkEntries,
@@ -78,20 +78,20 @@ export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
             ),
           },
         },
-        ["items"],
+        ["jobs"],
       ),
       response: {
         200: jsonResponse(
-          "One entry for each item, in order.",
+          "One entry for each job, in order.",
           responseObject({
-            items: {
+            jobs: {
               type: "array",
               items: {
                 type: "object",
                 description: "Has `ticket` and `state`, or `problem`.",
                 properties: {
                   ticket: { type: "string" },
-                  state: itemStateSchema,
+                  state: jobStateSchema,
                   problem: { type: "object" },
                 },
               },
@@ -108,7 +108,7 @@ export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
       const window = windows.get(demand) ?? { adds: 0, bytes: 0 };
       windows.set(demand, window);
       const target = { demand, codec: contract.value.request, window };
-      return reply.send({ items: await addEntries(context, reply, target, request.body.items) });
+      return reply.send({ jobs: await addEntries(context, reply, target, request.body.jobs) });
     },
   });
 }
@@ -124,7 +124,7 @@ async function addEntries(
   target: Target,
   entries: readonly BulkEntry[],
 ): Promise<EntryResponse[]> {
-  const items: EntryResponse[] = [];
+  const jobs: EntryResponse[] = [];
   const pending: PendingEntry[] = [];
   let isDisconnected = false;
   onClientGone(reply, () => {
@@ -137,17 +137,17 @@ async function addEntries(
   const finish = async ({ wait, added }: PendingEntry): Promise<void> => {
     const result = await addWithTimeout(context, reply.request.socket, wait, () => added);
     pending.shift();
-    items.push(result.ok ? result.value : { problem: problemBody(result.refusal) });
+    jobs.push(result.ok ? result.value : { problem: problemBody(result.refusal) });
   };
   for (const [index, entry] of entries.entries()) {
     while (pending[0] !== undefined && !fits(target.window, entry)) await finish(pending[0]);
-    // Items that were already added stay in the queue.
+    // Jobs that were already added stay in the queue.
     if (isDisconnected) break;
     const wait = new AbortController();
     pending.push({ wait, added: addEntry(context, target, { ...entry, index }, wait.signal) });
   }
   while (pending[0] !== undefined) await finish(pending[0]);
-  return items;
+  return jobs;
 }
 
 function fits({ adds, bytes }: Window, { request }: BulkEntry): boolean {
@@ -160,7 +160,7 @@ function addEntry(
   entry: BulkEntry & { readonly index: number },
   signal: AbortSignal,
 ): PendingEntry["added"] {
-  const at = `items[${String(entry.index)}]`;
+  const at = `jobs[${String(entry.index)}]`;
   const options = addOptionsOfJson(entry.options ?? {}, `${at}.options`);
   if (!options.ok) return Promise.resolve(options);
   const payload = payloadFromJson(codec, entry.request, `${at}.request`);

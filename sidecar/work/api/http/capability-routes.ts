@@ -1,4 +1,4 @@
-/** The routes with which a worker gets items: Capabilities, pull and presence. */
+/** The routes with which a worker gets jobs: Capabilities, pull and presence. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { PayloadFailure, ResolvedContract } from "../../../contract/contract.ts";
 import { parseWait } from "./add-options.ts";
@@ -20,7 +20,7 @@ import {
   yieldIfLarge,
   redactedDetail,
 } from "../../../http/bodies/payload.ts";
-import type { PulledItem } from "../../service/work-service.ts";
+import type { PulledJob } from "../../service/work-service.ts";
 import type { Refusal } from "../../../refusals/refusal.ts";
 import {
   bodyWithSettle,
@@ -55,7 +55,7 @@ const capabilitySchema = {
     slots: number,
     freeSeconds: {
       ...number,
-      description: "For how long the application has asked for more items than it has got.",
+      description: "For how long the application has asked for more jobs than it has got.",
     },
     demands: {
       type: "array",
@@ -67,9 +67,9 @@ const capabilitySchema = {
           state: text,
           score: number,
           rttMs: number,
-          lastItemSeconds: {
+          lastJobSeconds: {
             ...number,
-            description: "The time since the application last got an item of this queue.",
+            description: "The time since the application last got a job of this queue.",
           },
           reason: text,
         },
@@ -141,13 +141,13 @@ interface PullRoute {
 }
 
 const pullBody = bodyWithSettle({
-  max: { type: "integer", minimum: 1, maximum: apiLimits.pullItems, default: 1 },
+  max: { type: "integer", minimum: 1, maximum: apiLimits.pullJobs, default: 1 },
   wait: {
     ...text,
     maxLength: 64,
     default: "30s",
     description:
-      "Longest time to wait, at most 5m. Even with 0s you get an item that is ready, which may " +
+      "Longest time to wait, at most 5m. Even with 0s you get a job that is ready, which may " +
       "take up to 1 s.",
   },
 });
@@ -155,19 +155,19 @@ const pullBody = bodyWithSettle({
 const pullSchema = {
   ...tag,
   operationId: "pull",
-  summary: "Takes up to `max` items. It waits up to `wait` for the first one.",
+  summary: "Takes up to `max` jobs. It waits up to `wait` for the first one.",
   description:
     "With `settle`, it first settles these leases as `POST /v1/leases/settle` does, and the " +
-    "answer has `settled`. If an entry is refused or its item was cancelled, `wait` counts " +
+    "answer has `settled`. If an entry is refused or its job was cancelled, `wait` counts " +
     "as 0s. If the pull itself is refused after that, for example with `DRAINING`, the " +
-    "answer is 200 without items, and the next pull without settlements gets the error.\n\n" +
-    "With `Accept: application/x-protobuf` you get one item at most, and cannot use `settle`. " +
+    "answer is 200 without jobs, and the next pull without settlements gets the error.\n\n" +
+    "With `Accept: application/x-protobuf` you get one job at most, and cannot use `settle`. " +
     "The body is the request " +
     "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
     "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
     "`Spillway-Kind`, `Spillway-Batch`, `Spillway-Generation`, `Spillway-Checkpoint-Bytes`, " +
     "`Spillway-Created-At`, `Spillway-Contract` and `traceparent`. Status 204 means that there " +
-    "was no item.",
+    "was no job.",
   params: capabilityParams,
   headers: {
     type: "object",
@@ -182,12 +182,12 @@ const pullSchema = {
   },
   body: pullBody.schema,
   response: {
-    200: jsonResponse("The items. The list is empty if none came in time.", {
+    200: jsonResponse("The jobs. The list is empty if none came in time.", {
       type: "object",
-      required: ["items"],
+      required: ["jobs"],
       properties: {
         settled: settledListSchema,
-        items: {
+        jobs: {
           type: "array",
           items: {
             type: "object",
@@ -198,7 +198,7 @@ const pullSchema = {
               attempt: number,
               isLastAttempt: {
                 type: "boolean",
-                description: "True if the item is dead when this attempt fails. Otherwise absent.",
+                description: "True if the job is dead when this attempt fails. Otherwise absent.",
               },
               request: { description: "The request message." },
               deadline: { ...text, description: "Time until the deadline." },
@@ -215,7 +215,7 @@ const pullSchema = {
         },
       },
     }),
-    204: { description: "No item came in time. Only with `Accept: application/x-protobuf`." },
+    204: { description: "No job came in time. Only with `Accept: application/x-protobuf`." },
     ...problemResponses(
       "UNKNOWN_CAPABILITY",
       "UNKNOWN_PRESENCE",
@@ -227,7 +227,7 @@ const pullSchema = {
   },
 } as const;
 
-/** Leases items to a worker. Register it among the routes whose bodies have the list `settle`. */
+/** Leases jobs to a worker. Register it among the routes whose bodies have the list `settle`. */
 export function pullRoute(
   app: FastifyInstance,
   context: WorkContext,
@@ -251,7 +251,7 @@ export function pullRoute(
       const refusal = refusalForProtobuf(request, contract.value);
       if (refusal !== undefined) return sendProblem(reply, refusal);
       const taken: string[] = [];
-      // If the response does not reach the client, its items are released without an attempt.
+      // If the response does not reach the client, its jobs are released without an attempt.
       const releaseTaken = (): void => {
         for (const lease of taken) release(context, presences, lease, unreadReason);
       };
@@ -275,8 +275,8 @@ export function pullRoute(
       );
       // An error response would hide the results of the settlements.
       if (!pulled.ok && (settled?.length ?? 0) === 0) return sendProblem(reply, pulled.refusal);
-      const items = pulled.ok ? pulled.value : [];
-      for (const { lease } of items) {
+      const jobs = pulled.ok ? pulled.value : [];
+      for (const { lease } of jobs) {
         taken.push(lease);
         if (presence !== undefined) presences.granted(presence, lease);
       }
@@ -284,7 +284,7 @@ export function pullRoute(
       if (taken.length > 0) reply.raw.once("finish", () => unread.watch(socket, releaseTaken));
       // The contract may have changed during the wait.
       const current = context.node.work.contractOf("capability", capability) ?? contract.value;
-      return sendPulled(context, { request, reply, contract: current, presences, settled }, items);
+      return sendPulled(context, { request, reply, contract: current, presences, settled }, jobs);
     },
   });
 }
@@ -299,7 +299,7 @@ function refusalForProtobuf(
   const { max = 1, settle } = request.body;
   const subject = "A pull with `Accept: application/x-protobuf`";
   if (max > 1) {
-    const detail = `${subject} takes one item only. Set \`max\` to 1.`;
+    const detail = `${subject} takes one job only. Set \`max\` to 1.`;
     return { code: "INVALID_ARGUMENT", detail, fieldPath: "max", bound: 1 };
   }
   if (settle === undefined) return undefined;
@@ -307,7 +307,7 @@ function refusalForProtobuf(
   return { code: "INVALID_ARGUMENT", detail, fieldPath: "settle" };
 }
 
-const unreadReason = "the application disconnected before it got the item";
+const unreadReason = "the application disconnected before it got the job";
 
 function release(
   context: WorkContext,
@@ -333,82 +333,82 @@ interface Exchange {
 
 const comma = Buffer.from(",");
 
-/** A second call resumes at the item that did not fit, so no item is rejected or released twice. */
+/** A second call resumes at the job that did not fit, so no job is rejected or released twice. */
 function pullRenderer(
   context: WorkContext,
   { contract, presences, settled }: Exchange,
-  items: readonly PulledItem[],
+  jobs: readonly PulledJob[],
 ): RenderBody {
   const chunks: Buffer[] = [];
   let sizeBytes = 0;
   let doneCount = 0;
   return async (maxBytes) => {
-    for (const item of items.slice(doneCount)) {
+    for (const job of jobs.slice(doneCount)) {
       if (sizeBytes > apiLimits.pullJsonLength) {
-        release(context, presences, item.lease, "the answer of the pull had no room for it");
+        release(context, presences, job.lease, "the answer of the pull had no room for it");
         continue;
       }
-      for (const json of pulledJson(context, contract, item)) {
+      for (const json of pulledJson(context, contract, job)) {
         const text = encodeJson(json);
         if (sizeBytes + text.length > maxBytes) return undefined;
         chunks.push(text);
         sizeBytes += text.length;
       }
       doneCount += 1;
-      await yieldIfLarge(item.request);
+      await yieldIfLarge(job.request);
     }
     const listed = chunks
       .splice(0)
       .flatMap((text) => [comma, text])
       .slice(1);
     const end = settled === undefined ? "]}" : `],"settled":${JSON.stringify(settled)}}`;
-    return Buffer.concat([Buffer.from('{"items":['), ...listed, Buffer.from(end)]);
+    return Buffer.concat([Buffer.from('{"jobs":['), ...listed, Buffer.from(end)]);
   };
 }
 
 async function sendPulled(
   context: WorkContext,
   exchange: Exchange,
-  items: readonly PulledItem[],
+  jobs: readonly PulledJob[],
 ): Promise<FastifyReply> {
   const { request, reply, contract } = exchange;
   const protobufType = preferredProtobufType(request);
   if (protobufType === undefined) {
-    const requestBytes = items.reduce(
+    const requestBytes = jobs.reduce(
       (sum, it) => sum + it.request.length + (it.checkpoint?.length ?? 0),
       0,
     );
     const expectedBytes = Math.min(requestBytes, apiLimits.pullJsonLength);
     void reply.type(`${jsonMediaType}; charset=utf-8`);
-    return sendWithinBudget(reply, context, expectedBytes, pullRenderer(context, exchange, items));
+    return sendWithinBudget(reply, context, expectedBytes, pullRenderer(context, exchange, jobs));
   }
-  const [item] = items;
-  if (item === undefined) return reply.code(204).send();
+  const [job] = jobs;
+  if (job === undefined) return reply.code(204).send();
   return reply
-    .headers({ ...deliveryHeaders(item), "spillway-contract": versionOf(contract) })
+    .headers({ ...deliveryHeaders(job), "spillway-contract": versionOf(contract) })
     .type(protobufType)
-    .send(item.request);
+    .send(job.request);
 }
 
-/** Rejects an item that has no JSON form. */
-function rejectPayload(context: WorkContext, item: PulledItem, failure: PayloadFailure): void {
+/** Rejects a job that has no JSON form. */
+function rejectPayload(context: WorkContext, job: PulledJob, failure: PayloadFailure): void {
   const refusal = invalidPayload(failure);
   const message = redactedDetail(refusal);
   const error = { code: refusal.code, message, retryable: false, details: "" };
-  void context.node.work.settle(item.lease, { kind: "reject", error }).catch((err: unknown) => {
-    context.logger.error({ ticket: item.ticket, err }, "an item could not be rejected");
+  void context.node.work.settle(job.lease, { kind: "reject", error }).catch((err: unknown) => {
+    context.logger.error({ ticket: job.ticket, err }, "a job could not be rejected");
   });
 }
 
-/** The item as JSON. An item whose payload has no JSON form is rejected and left out. */
-function pulledJson(context: WorkContext, contract: ResolvedContract, item: PulledItem): object[] {
-  const decoded = contract.request.decodeToJson(item.request);
+/** The job as JSON. A job whose payload has no JSON form is rejected and left out. */
+function pulledJson(context: WorkContext, contract: ResolvedContract, job: PulledJob): object[] {
+  const decoded = contract.request.decodeToJson(job.request);
   if (!decoded.ok) {
-    rejectPayload(context, item, decoded.failure);
+    rejectPayload(context, job, decoded.failure);
     return [];
   }
-  const checkpoint = item.checkpoint && Buffer.from(item.checkpoint).toString("base64");
-  return [{ ...deliveryFields(item), checkpoint, request: decoded.value }];
+  const checkpoint = job.checkpoint && Buffer.from(job.checkpoint).toString("base64");
+  return [{ ...deliveryFields(job), checkpoint, request: decoded.value }];
 }
 
 function presenceRoute(
@@ -424,7 +424,7 @@ function presenceRoute(
       operationId: "openPresence",
       summary: "Opens a stream that renews leases, so that you need no heartbeats.",
       description:
-        "The first event is `presence` with `{presence}`. Send this id as `Spillway-Presence` with each pull. The event `lease-ended` with `{lease, reason}` means that an item was cancelled or its lease has ended. Stop the work and call `release`, so that you can get a new item. The answer `STALE_LEASE` is normal here. When you close the stream, its leases end.",
+        "The first event is `presence` with `{presence}`. Send this id as `Spillway-Presence` with each pull. The event `lease-ended` with `{lease, reason}` means that a job was cancelled or its lease has ended. Stop the work and call `release`, so that you can get a new job. The answer `STALE_LEASE` is normal here. When you close the stream, its leases end.",
       params: capabilityParams,
       response: {
         200: {

@@ -23,7 +23,7 @@ const contractSchema = responseObject({
   },
 });
 
-/** Identifies the contract's current messages. A pulled item has it in `Spillway-Contract`. */
+/** Identifies the contract's current messages. A pulled job has it in `Spillway-Contract`. */
 export function versionOf(contract: ResolvedContract): string {
   return Buffer.from(contract.hash).toString("hex");
 }

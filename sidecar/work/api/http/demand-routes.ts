@@ -1,13 +1,13 @@
-/** The routes that show this node's Demands, and list their items. */
+/** The routes that show this node's Demands, and list their jobs. */
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { DemandReport } from "../../../reports/demand-report.ts";
 import type { WorkContext } from "./work-context.ts";
-import { limitNames } from "../../items/limiter.ts";
-import { cursorAfter, listedBytes } from "../../service/item-pages.ts";
-import { encodeItemJson } from "./item-json.ts";
+import { limitNames } from "../../jobs/limiter.ts";
+import { cursorAfter, listedBytes } from "../../service/job-pages.ts";
+import { encodeJobJson } from "./job-json.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { paginate, type PageQuery } from "../../../http/bodies/page.ts";
-import type { ItemsPage } from "../../service/work-service.ts";
+import type { JobsPage } from "../../service/work-service.ts";
 import { jsonMediaType } from "../../../http/bodies/media-type.ts";
 import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { sendProblem } from "../../../http/problems/problem.ts";
@@ -17,8 +17,8 @@ import {
   problemResponses,
 } from "../../../http/bodies/response-schemas.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
-import { countsSchema, itemSchema, coveredPodSchema } from "./item-schemas.ts";
-import { filterFields, type FilterInput, parseFilter } from "./item-filter.ts";
+import { countsSchema, jobSchema, coveredPodSchema } from "./job-schemas.ts";
+import { filterFields, type FilterInput, parseFilter } from "./job-filter.ts";
 import { listCall } from "../../wire/call-messages.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
@@ -34,11 +34,11 @@ const scheduleSchema = {
     name: text,
     cron: text,
     timeZone: text,
-    added: { ...number, description: "The times that added an item." },
+    added: { ...number, description: "The times that added a job." },
     skipped: {
       ...number,
       description:
-        "The times that added none, because the item before was waiting or running, or a later " +
+        "The times that added none, because the job before was waiting or running, or a later " +
         "time was due too. After more than 100 missed times in a row, this is a lower bound.",
     },
     last: {
@@ -46,7 +46,7 @@ const scheduleSchema = {
       description: "The last time that was added or skipped, or a later change of the expression.",
     },
     next: time,
-    ticket: { ...text, description: "The ticket of its latest item." },
+    ticket: { ...text, description: "The ticket of its latest job." },
   },
 } as const;
 
@@ -60,7 +60,7 @@ const demandSchema = {
     counts: {
       type: "object",
       description:
-        "The items in each state. Absent, like the other numbers, while the primary of a " +
+        "The jobs in each state. Absent, like the other numbers, while the primary of a " +
         "replicated queue does not respond.",
       additionalProperties: { type: "integer" },
     },
@@ -77,18 +77,18 @@ const demandSchema = {
     },
     progress: {
       type: "object",
-      description: "The latest `progress` of the item that has been worked on longest.",
+      description: "The latest `progress` of the job that has been worked on longest.",
       required: ["ticket", "runningSeconds", "text", "ageSeconds"],
       properties: { ticket: text, runningSeconds: number, text, ageSeconds: number },
     },
     fullRefusals: {
       ...text,
-      description: "How many items were refused in the last 5 minutes because the queue was full.",
+      description: "How many jobs were refused in the last 5 minutes because the queue was full.",
     },
     failing: {
       type: "object",
       description:
-        "Only while attempts keep failing: the most common `code`, and the number of items that " +
+        "Only while attempts keep failing: the most common `code`, and the number of jobs that " +
         "wait for a retry. `failed` counts up to 100 retried attempts of the last minute, and " +
         "`done` the results since the first of them.",
       required: ["code", "retrying", "failed", "done"],
@@ -96,20 +96,20 @@ const demandSchema = {
     },
     lastDead: {
       type: "object",
-      description: "The item that was given up last, if that was in the last 5 minutes.",
+      description: "The job that was given up last, if that was in the last 5 minutes.",
       required: ["ticket", "code", "ageSeconds"],
       properties: { ticket: text, code: text, ageSeconds: number },
     },
     deadDropped: {
       ...text,
       description:
-        "How many dead items were deleted in the last 5 minutes because too many were kept.",
+        "How many dead jobs were deleted in the last 5 minutes because too many were kept.",
     },
     droppedInSeconds: {
       ...number,
       description:
         "The Demand was removed, or no longer selects this program. Its queue has stopped. Its " +
-        "items are deleted after this time, unless the manifest is back before.",
+        "jobs are deleted after this time, unless the manifest is back before.",
     },
     database: {
       type: "object",
@@ -144,20 +144,20 @@ const demandSchema = {
     },
     limited: {
       type: "object",
-      description: "The ready items that limits or held keys stop now, and which ones do.",
-      required: ["items", "by"],
-      properties: { items: number, by: { type: "array", items: { ...text, enum: limitNames } } },
+      description: "The ready jobs that limits or held keys stop now, and which ones do.",
+      required: ["jobs", "by"],
+      properties: { jobs: number, by: { type: "array", items: { ...text, enum: limitNames } } },
     },
     schedules: { type: "array", items: scheduleSchema },
     usesKeys: {
       type: "boolean",
       description:
-        "Items with an idempotency, ordering or unique key were added in the last 5 minutes.",
+        "Jobs with an idempotency, ordering or unique key were added in the last 5 minutes.",
     },
     recent: {
       type: "object",
       description:
-        "Done items and failed attempts per second, over the last 30 to 60 s. `trend` has their " +
+        "Done jobs and failed attempts per second, over the last 30 to 60 s. `trend` has their " +
         "sum in up to 30 steps of 30 s. The last step began at `lastStepAtMs`, in Unix time.",
       required: ["donePerSecond", "failedPerSecond", "trend", "lastStepAtMs"],
       properties: {
@@ -176,25 +176,25 @@ const demandSchema = {
     kinds: {
       type: "array",
       description:
-        "The first 100 kinds, and `other` for the rest. `doneItems` and `failedAttempts` count " +
+        "The first 100 kinds, and `other` for the rest. `doneJobs` and `failedAttempts` count " +
         "from the start of this primary.",
       items: responseObject({
         name: text,
         counts: countsSchema,
-        doneItems: number,
+        doneJobs: number,
         failedAttempts: number,
       }),
     },
     unknownKinds: {
       type: "array",
       description:
-        "The kinds whose items workers have given back for a minute, because they lack the code. " +
-        "The empty name stands for items without a kind.",
+        "The kinds whose jobs workers have given back for a minute, because they lack the code. " +
+        "The empty name stands for jobs without a kind.",
       items: text,
     },
     runnableSeconds: {
       ...number,
-      description: "For how long, without a break, it has had items that a free worker could get.",
+      description: "For how long, without a break, it has had jobs that a free worker could get.",
     },
     stalledBatches: {
       type: "array",
@@ -265,8 +265,7 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
     schema: {
       ...tag,
       operationId: "getDemand",
-      summary:
-        "Shows a Demand: its contract, the number of items in each state, and its providers.",
+      summary: "Shows a Demand: its contract, the number of jobs in each state, and its providers.",
       params: demandParams,
       response: {
         200: jsonResponse("The Demand.", demandSchema),
@@ -281,22 +280,22 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-interface ItemsRoute {
+interface JobsRoute {
   Params: { demand: string };
   Querystring: PageQuery & FilterInput;
 }
 
-function itemsRoute(app: FastifyInstance, context: WorkContext): void {
-  app.route<ItemsRoute>({
+function jobsRoute(app: FastifyInstance, context: WorkContext): void {
+  app.route<JobsRoute>({
     method: "GET",
-    url: "/v1/demands/:demand/items",
+    url: "/v1/demands/:demand/jobs",
     schema: {
       ...tag,
-      operationId: "listItems",
-      summary: "Lists the items of a Demand that match a filter.",
+      operationId: "listJobs",
+      summary: "Lists the jobs of a Demand that match a filter.",
       description:
-        "Items that were added at the same pod are listed together, the oldest first. Ended items " +
-        "are listed while their outcome is kept. Open and dead items have their `request`. A " +
+        "Jobs that were added at the same pod are listed together, the oldest first. Ended jobs " +
+        "are listed while their outcome is kept. Open and dead jobs have their `request`. A " +
         "page may have fewer than `limit` if payloads are large. With `Memory` and `Disk`, the " +
         "list covers only the queue of this pod.",
       params: demandParams,
@@ -304,9 +303,9 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       response: {
         200: jsonResponse("One page of the list.", {
           type: "object",
-          required: ["items"],
+          required: ["jobs"],
           properties: {
-            items: { type: "array", items: itemSchema },
+            jobs: { type: "array", items: jobSchema },
             next: text,
             pod: coveredPodSchema,
           },
@@ -322,7 +321,7 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
       const found = await context.node.work.call(call);
       if (!found.ok) return sendProblem(reply, found.refusal);
       const page = { ...found.value, pod: found.pod };
-      const resultBytes = page.items.reduce((sum, item) => sum + listedBytes(item), 0);
+      const resultBytes = page.jobs.reduce((sum, job) => sum + listedBytes(job), 0);
       void reply.type(`${jsonMediaType}; charset=utf-8`);
       return sendWithinBudget(reply, context, resultBytes, (maxBytes) =>
         encodePage(page, context, Math.min(maxBytes, apiLimits.pageJsonBytes)),
@@ -332,28 +331,24 @@ function itemsRoute(app: FastifyInstance, context: WorkContext): void {
 }
 
 /**
- * Encodes the items one at a time, because a decoded result of 4 KiB can take megabytes. The page
+ * Encodes the jobs one at a time, because a decoded result of 4 KiB can take megabytes. The page
  * ends early if the JSON becomes too long.
  */
-function encodePage(
-  { items, more, pod }: ItemsPage,
-  context: WorkContext,
-  maxBytes: number,
-): Buffer {
+function encodePage({ jobs, more, pod }: JobsPage, context: WorkContext, maxBytes: number): Buffer {
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for (const item of items) {
+  for (const job of jobs) {
     if (bytes > maxBytes) break;
-    const text = encodeItemJson(item, context.node.work);
+    const text = encodeJobJson(job, context.node.work);
     chunks.push(text);
     bytes += text.length;
   }
-  const last = more || chunks.length < items.length ? items[chunks.length - 1] : undefined;
+  const last = more || chunks.length < jobs.length ? jobs[chunks.length - 1] : undefined;
   const next = last && cursorAfter(last);
   const rest = JSON.stringify({ next, pod });
   const comma = Buffer.from(",");
   return Buffer.concat([
-    Buffer.from('{"items":['),
+    Buffer.from('{"jobs":['),
     ...chunks.flatMap((text, index) => (index === 0 ? [text] : [comma, text])),
     Buffer.from(rest === "{}" ? "]}" : `],${rest.slice(1)}`),
   ]);
@@ -362,5 +357,5 @@ function encodePage(
 export function demandRoutes(app: FastifyInstance, context: WorkContext): void {
   listDemandsRoute(app, context, "demand");
   getDemandRoute(app, context);
-  itemsRoute(app, context);
+  jobsRoute(app, context);
 }

@@ -57,7 +57,7 @@ export function completeRoute(app: FastifyInstance, settler: Settler): void {
     schema: {
       ...tag,
       operationId: "complete",
-      summary: "Completes an item. The body is the response message.",
+      summary: "Completes a job. The body is the response message.",
       params: leaseParams,
       body: { content: payloadContent },
       response: responses,
@@ -71,11 +71,11 @@ export function completeRoute(app: FastifyInstance, settler: Settler): void {
 }
 
 const summaries = [
-  ["fail", "Says that the attempt failed. The item is tried again, unless `retryable` is false."],
-  ["reject", "Gives an item up, because the work can never succeed. Its state is then `dead`."],
+  ["fail", "Says that the attempt failed. The job is tried again, unless `retryable` is false."],
+  ["reject", "Gives a job up, because the work can never succeed. Its state is then `dead`."],
   [
     "release",
-    "Gives an item back, for another worker or for a later time. This does not count as an attempt.",
+    "Gives a job back, for another worker or for a later time. This does not count as an attempt.",
   ],
   ["heartbeat", "Renews the lease. You can also say how far the work is."],
 ] as const;
@@ -113,12 +113,12 @@ export function checkpointRoutes(app: FastifyInstance, { node }: WorkContext): v
     schema: {
       ...tag,
       operationId: "saveCheckpoint",
-      summary: "Replaces the item's checkpoint with the body, which has 1 byte to 64 KiB.",
+      summary: "Replaces the job's checkpoint with the body, which has 1 byte to 64 KiB.",
       description:
         "It responds once the queue has stored it, and every later delivery has it. Wait for " +
         "that before you save again or settle. The call also counts as a heartbeat, and a new " +
         "checkpoint restarts `lease.maxRuntime`. `QUEUE_FULL` means that the queue lacks the " +
-        "memory: release the item with `sleep`, for the time in `Retry-After`.",
+        "memory: release the job with `sleep`, for the time in `Retry-After`.",
       params: leaseParams,
       body: { content: checkpointContent },
       response: {
@@ -141,14 +141,14 @@ export function checkpointRoutes(app: FastifyInstance, { node }: WorkContext): v
     schema: {
       ...tag,
       operationId: "getCheckpoint",
-      summary: "Returns the item's checkpoint.",
+      summary: "Returns the job's checkpoint.",
       description:
         "Call it if a delivery has the header `Spillway-Checkpoint-Bytes`. A pull in JSON has " +
         "the checkpoint itself.",
       params: leaseParams,
       response: {
         200: { description: "The last one that was saved.", content: checkpointContent },
-        204: emptyResponse("The item has none."),
+        204: emptyResponse("The job has none."),
         ...problemResponses("UNKNOWN_LEASE", "STALE_LEASE"),
       },
     },

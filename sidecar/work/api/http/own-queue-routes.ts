@@ -10,18 +10,18 @@ import { sendProblem } from "../../../http/problems/problem.ts";
 import { sendWithinBudget } from "../../../http/server/program-budget.ts";
 import { notConfigured, type Result } from "../../../refusals/refusal.ts";
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
-import { maxKeyLength } from "../../../../runtime/pure/item-key.ts";
+import { maxKeyLength } from "../../../../runtime/pure/job-key.ts";
 import { maxExcerptBytes } from "../../core/limits.ts";
-import { historyLayout } from "../../items/queue-history.ts";
+import { historyLayout } from "../../jobs/queue-history.ts";
 import {
-  type ItemAction,
-  itemActions,
+  type JobAction,
+  jobActions,
   type OwnQueueService,
   type RowQuery,
 } from "../../service/own-queue-service.ts";
-import { filterFields } from "./item-filter.ts";
-import { payloadBytesOf } from "./item-json.ts";
-import { ticketSchema } from "./item-schemas.ts";
+import { filterFields } from "./job-filter.ts";
+import { payloadBytesOf } from "./job-json.ts";
+import { ticketSchema } from "./job-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 export interface OwnQueuesContext extends WorkContext {
@@ -32,14 +32,14 @@ export interface OwnQueuesContext extends WorkContext {
 /** A person reads these payloads, so the rest is cut off. */
 const maxPayloadTextBytes = 1_048_576;
 
-const maxChangedItems = 100;
+const maxChangedJobs = 100;
 
 const text = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
 const ticketRoute = { schema: { params: closedObject({ ticket: ticketSchema }, ["ticket"]) } };
 
 type TicketRoute = { Params: { ticket: string } };
 
-/** It gives numbers, error codes and node ids, but nothing of an item. So it needs no token. */
+/** It gives numbers, error codes and node ids, but nothing of a job. So it needs no token. */
 export function activityRoute(app: FastifyInstance, context: OwnQueuesContext): void {
   const querystring = {
     ...closedObject({ demand: nameSchema, steps: { type: "boolean" } }),
@@ -58,7 +58,7 @@ export function activityRoute(app: FastifyInstance, context: OwnQueuesContext): 
 }
 
 /** Register these only where a token is required. */
-export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): void {
+export function ownJobRoutes(app: FastifyInstance, context: OwnQueuesContext): void {
   const { olderThan: _asText, ...filter } = filterFields;
   const querystring = closedObject({
     ...pageQuerySchema.properties,
@@ -70,12 +70,12 @@ export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): 
     search: text,
   });
   app.get<{ Querystring: RowQuery }>(
-    "/v1/queues/items",
+    "/v1/queues/jobs",
     { schema: { querystring } },
     ({ query }, reply) => respond(context, reply, (queues) => queues.list(query)),
   );
-  app.get<TicketRoute>("/v1/queues/items/:ticket", ticketRoute, ({ params }, reply) =>
-    respond(context, reply, (queues) => queues.item(params.ticket)),
+  app.get<TicketRoute>("/v1/queues/jobs/:ticket", ticketRoute, ({ params }, reply) =>
+    respond(context, reply, (queues) => queues.job(params.ticket)),
   );
   payloadsRoute(app, context);
   app.get<{ Querystring: { demand: string } }>(
@@ -87,9 +87,9 @@ export function ownItemRoutes(app: FastifyInstance, context: OwnQueuesContext): 
         value: { messages: queues.errorMessages(query.demand) },
       })),
   );
-  const action = { type: "string", enum: itemActions };
-  const tickets = { type: "array", maxItems: maxChangedItems, items: ticketSchema };
-  app.post<{ Body: { action: ItemAction; tickets: string[] } }>(
+  const action = { type: "string", enum: jobActions };
+  const tickets = { type: "array", maxItems: maxChangedJobs, items: ticketSchema };
+  app.post<{ Body: { action: JobAction; tickets: string[] } }>(
     "/v1/queues/changes",
     { schema: { body: closedObject({ action, tickets }, ["action", "tickets"]) } },
     ({ body }, reply) =>
@@ -105,7 +105,7 @@ function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
   const querystring = closedObject({ only: { type: "string", enum: ["checkpoint"] } });
   const options = { schema: { ...ticketRoute.schema, querystring } };
   type Route = TicketRoute & { Querystring: { only?: "checkpoint" } };
-  app.get<Route>("/v1/queues/items/:ticket/payloads", options, async (call, reply) => {
+  app.get<Route>("/v1/queues/jobs/:ticket/payloads", options, async (call, reply) => {
     const { work, ownQueues } = context.node;
     const found = await ownQueues?.withPayloads(call.params.ticket);
     if (found?.ok !== true) return sendProblem(reply, found?.refusal ?? notConfigured);

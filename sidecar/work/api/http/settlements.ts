@@ -26,7 +26,7 @@ import type {
   Settlement,
   SettlementResult,
 } from "../../service/work-service.ts";
-import { applicationErrorSchema, itemStateSchema } from "./item-schemas.ts";
+import { applicationErrorSchema, jobStateSchema } from "./job-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
 import { parseSleep, unknownKind } from "./releases.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
@@ -52,9 +52,9 @@ export const settlementSchemas = {
       type: "string",
       maxLength: 64,
       description:
-        "No item with this item's fairness key starts for this long, such as 30s, and a " +
-        "retryable attempt is not counted. Use it for a 429 of another API. Items without a " +
-        "fairness key share one. Without `durability: Replicated`, only the item's queue holds it.",
+        "No job with this job's fairness key starts for this long, such as 30s, and a " +
+        "retryable attempt is not counted. Use it for a 429 of another API. Jobs without a " +
+        "fairness key share one. Without `durability: Replicated`, only the job's queue holds it.",
     },
     error: applicationErrorSchema,
   }),
@@ -65,12 +65,12 @@ export const settlementSchemas = {
       type: "string",
       maxLength: 64,
       description:
-        "The item comes back after this time, such as 1h, at most 168h. It keeps its ordering key.",
+        "The job comes back after this time, such as 1h, at most 168h. It keeps its ordering key.",
     },
     unknownKind: {
       type: "boolean",
       description:
-        "The program has no code for the item's `kind`. The item comes back after a backoff, and " +
+        "The program has no code for the job's `kind`. The job comes back after a backoff, and " +
         "`spillway status` names the kind after a minute.",
     },
   }),
@@ -124,10 +124,10 @@ export const settledSchema = {
   type: "object",
   required: ["state", "cancelled"],
   properties: {
-    state: itemStateSchema,
+    state: jobStateSchema,
     cancelled: {
       type: "boolean",
-      description: "If true, the producer has cancelled the item. Stop the work.",
+      description: "If true, the producer has cancelled the job. Stop the work.",
     },
   },
 } as const;

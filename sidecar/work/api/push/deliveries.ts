@@ -12,7 +12,7 @@ interface Running {
   readonly delivery: PushDelivery;
 }
 
-/** The grace period for items in flight when a delivery is removed or changed. */
+/** The grace period for jobs in flight when a delivery is removed or changed. */
 const changeGraceMs = 10_000;
 
 /** Runs one push delivery for each Capability that has `deliver`. */
@@ -49,7 +49,7 @@ export class Deliveries {
     }
   }
 
-  /** Stops pulling, and gives the items in flight `graceMs` to finish. */
+  /** Stops pulling, and gives the jobs in flight `graceMs` to finish. */
   async close(graceMs: number): Promise<void> {
     const running = [...this.#running.values()];
     this.#running.clear();

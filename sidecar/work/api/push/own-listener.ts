@@ -1,6 +1,6 @@
 /**
  * Checks that a loopback connection was accepted by a program of this user. On a shared machine,
- * any user can listen on the port of a program that has not started yet, and would get its items.
+ * any user can listen on the port of a program that has not started yet, and would get its jobs.
  */
 import type { Socket } from "node:net";
 import { socketLookup, tcpState } from "../../../../runtime/loopback-sockets.ts";

@@ -1,28 +1,28 @@
 /**
- * Push delivery, for programs that are plain HTTP servers. The sidecar pulls the items of a
+ * Push delivery, for programs that are plain HTTP servers. The sidecar pulls the jobs of a
  * Capability as a worker would, and posts each to the program's port. The response becomes the
- * item's settlement (push-settlement.ts). A presence renews the leases meanwhile. An exchange has
+ * job's settlement (push-settlement.ts). A presence renews the leases meanwhile. An exchange has
  * no time limit of its own: the queue ends the lease after `maxRuntime`, which a save restarts.
  *
  * **States.**
  * - *Probing.* The port is probed with exponential backoff until the program is ready
  *   (push-probe.ts). Nothing is pulled, so the Capability has no credit and no Demand sends it
- *   items. The reason is reported to the Demands, for `explain`.
- * - *Delivering.* Up to `concurrency` items are in flight, each on its own connection. A refused
- *   connection releases its item and leads back to probing.
+ *   jobs. The reason is reported to the Demands, for `explain`.
+ * - *Delivering.* Up to `concurrency` jobs are in flight, each on its own connection. A refused
+ *   connection releases its job and leads back to probing.
  * - *Route missing.* The path has responded with 404 or 405, and never with 2xx. The path may be
- *   wrong, or the status may only concern that item. So the item is released, and one item at a
+ *   wrong, or the status may only concern that job. So the job is released, and one job at a
  *   time is tried until the response is different. After a first 2xx, these statuses reject the
- *   item.
- * - *Closing.* Nothing more is pulled. Items in flight get a grace period, and are then aborted and
+ *   job.
+ * - *Closing.* Nothing more is pulled. Jobs in flight get a grace period, and are then aborted and
  *   released.
  *
- * **Invariants.** Each pulled item is settled exactly once. Neither an unreachable port nor a wrong
- * path uses up an item's attempts. An item is only pulled if the largest possible request fits the
+ * **Invariants.** Each pulled job is settled exactly once. Neither an unreachable port nor a wrong
+ * path uses up a job's attempts. A job is only pulled if the largest possible request fits the
  * budget.
  *
  * **Failures.** A connection that is lost before the response is complete counts as a failed
- * attempt, because the program may have started the work. If the item is cancelled or its lease is
+ * attempt, because the program may have started the work. If the job is cancelled or its lease is
  * lost, the sidecar closes the connection.
  */
 import { ByteBudget } from "../../../../runtime/byte-budget.ts";
@@ -34,14 +34,14 @@ import { contractOf, type WorkContext } from "../http/work-context.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { jsonMediaType, protobufMediaType } from "../../../http/bodies/media-type.ts";
 import { invalidPayload, yieldIfLarge, redactedDetail } from "../../../http/bodies/payload.ts";
-import type { NotReadyReason, Settlement, PulledItem } from "../../service/work-service.ts";
+import type { NotReadyReason, Settlement, PulledJob } from "../../service/work-service.ts";
 import { exchange, type PushResponse, type PushMemory, type PushRequest } from "./push-exchange.ts";
 import { noRoute, notListening, notReady, probePort } from "./push-probe.ts";
 import { isMissingRoute, settlementOfResponse } from "./push-settlement.ts";
 import { backoffCeilingMs } from "../../../../runtime/pure/backoff.ts";
 import { deliveryHeaders } from "../../service/delivery-fields.ts";
 
-/** Where the items of a Capability are posted. */
+/** Where the jobs of a Capability are posted. */
 export interface PushTarget {
   readonly capability: string;
   /** On 127.0.0.1. */
@@ -52,7 +52,7 @@ export interface PushTarget {
    * A path that responds with 2xx when the application is ready. If empty, a TCP connect is enough.
    */
   readonly readyPath: string;
-  /** The limit of items in flight, at least 1. */
+  /** The limit of jobs in flight, at least 1. */
   readonly concurrency: number;
 }
 
@@ -94,9 +94,9 @@ const pullWaitMs = 30_000;
 /** The delay between two failed probes. It doubles each time, with jitter. */
 const probeBackoff = { initialMs: 100, maxMs: 5_000 } as const;
 /**
- * While the route is missing, the items try it one after the other, because a 404 may only concern
- * one item. An item that no other worker takes is delayed in proportion to the number of tries, so
- * that the items behind it are tried too. Tries are only throttled after enough of them for a full
+ * While the route is missing, the jobs try it one after the other, because a 404 may only concern
+ * one job. A job that no other worker takes is delayed in proportion to the number of tries, so
+ * that the jobs behind it are tried too. Tries are only throttled after enough of them for a full
  * queue.
  */
 const missingRoute = {
@@ -107,7 +107,7 @@ const missingRoute = {
   maxDelayMs: 300_000,
 };
 
-/** Frees the slot of an item whose lease ended before its exchange did. */
+/** Frees the slot of a job whose lease ended before its exchange did. */
 const endedRelease: Settlement = { kind: "release", reason: "the lease had ended" };
 
 /** Retryable, because another worker may not hit the same bug. */
@@ -121,7 +121,7 @@ const failedByBug: Settlement = {
   },
 };
 
-/** Delivers the items of one Capability until it is closed. */
+/** Delivers the jobs of one Capability until it is closed. */
 export class PushDelivery {
   readonly #target: PushTarget;
   readonly #components: PushComponents;
@@ -130,20 +130,20 @@ export class PushDelivery {
   readonly #closing = new AbortController();
   /** The deliveries in flight, each with the controller that aborts it. */
   readonly #deliveries = new Map<Promise<void>, AbortController>();
-  /** Aborts the pull when the application stops accepting items. Replaced after each good probe. */
+  /** Aborts the pull when the application stops accepting jobs. Replaced after each good probe. */
   #accepting = new AbortController();
   #presence: { readonly id: string; readonly close: () => void } | undefined;
-  /** Undefined while the application accepts items. */
+  /** Undefined while the application accepts jobs. */
   #notReady: NotReadyReason | undefined;
   /** The number of consecutive probes and deliveries that found no listener or no route. */
   #failures = 0;
-  /** The path has responded with 2xx, so a later 404 concerns its item and not the route. */
+  /** The path has responded with 2xx, so a later 404 concerns its job and not the route. */
   #routeWorked = false;
   /**
-   * Set while the route is missing. One item at a time tries it until the response is different.
+   * Set while the route is missing. One job at a time tries it until the response is different.
    */
   #missingRoute: NotReadyReason | undefined;
-  /** The ticket of the last item that was released because the route was missing. */
+  /** The ticket of the last job that was released because the route was missing. */
   #lastReleased = "";
   #running: Promise<void> | undefined;
   #onSlotFree: (() => void) | undefined;
@@ -157,7 +157,7 @@ export class PushDelivery {
     this.#notReady = notReady(port, `application not probed yet on port ${String(port)}`);
   }
 
-  /** The number of items in flight. */
+  /** The number of jobs in flight. */
   get runningCount(): number {
     return this.#deliveries.size;
   }
@@ -169,8 +169,8 @@ export class PushDelivery {
   }
 
   /**
-   * Stops pulling and lets the items in flight finish.
-   * @param graceMs after this time, the remaining items are aborted and released.
+   * Stops pulling and lets the jobs in flight finish.
+   * @param graceMs after this time, the remaining jobs are aborted and released.
    */
   async close(graceMs: number): Promise<void> {
     this.#closing.abort();
@@ -242,30 +242,30 @@ export class PushDelivery {
         await (free <= 0 ? this.#untilSlotIsFree(stop) : this.#pause(1_000));
         continue;
       }
-      // The size of an item is not known before it is pulled, so the largest one must fit.
+      // The size of a job is not known before it is pulled, so the largest one must fit.
       const { limitBytes, usedBytes } = this.#budgets.requests;
       const max = Math.min(free, Math.floor((limitBytes - usedBytes) / apiLimits.payloadBytes));
-      await (max > 0 ? this.#pull(max, presence, stop) : this.#untilItemFits(stop));
+      await (max > 0 ? this.#pull(max, presence, stop) : this.#untilJobFits(stop));
     }
   }
 
-  async #untilItemFits(stop: AbortSignal): Promise<void> {
+  async #untilJobFits(stop: AbortSignal): Promise<void> {
     const holder = this.#budgets.requests.open();
     await holder.reserve(apiLimits.payloadBytes, stop);
     holder.close();
   }
 
   /**
-   * A separate function, because a variable in the loop would retain the items until the next pull.
+   * A separate function, because a variable in the loop would retain the jobs until the next pull.
    */
   async #pull(max: number, presence: string, stop: AbortSignal): Promise<void> {
     const { node, logger } = this.#components;
     const { capability } = this.#target;
     const pulled = await node.work.pull(capability, { max, waitMs: pullWaitMs, presence }, stop);
     if (pulled.ok) {
-      for (const item of pulled.value) {
-        this.#startDelivery(item);
-        await yieldIfLarge(item.request);
+      for (const job of pulled.value) {
+        this.#startDelivery(job);
+        await yieldIfLarge(job.request);
       }
       return;
     }
@@ -284,12 +284,12 @@ export class PushDelivery {
   }
 
   /** The callbacks must capture only the ticket and the lease, because the request may be large. */
-  #startDelivery(item: PulledItem): void {
-    const { ticket, lease } = item;
+  #startDelivery(job: PulledJob): void {
+    const { ticket, lease } = job;
     const controller = new AbortController();
     const { requests, responses } = this.#budgets;
     const memory = { request: requests.open(), response: responses.open(apiLimits.jsonBodyBytes) };
-    const work = this.#deliver(item, { memory, signal: controller.signal });
+    const work = this.#deliver(job, { memory, signal: controller.signal });
     const delivery = this.#settle({ ticket, lease }, work, controller)
       .catch((err: unknown) => {
         this.#components.logger.error({ ticket, err }, "a delivery failed because of a bug");
@@ -306,12 +306,12 @@ export class PushDelivery {
   }
 
   async #settle(
-    { ticket, lease }: Pick<PulledItem, "ticket" | "lease">,
+    { ticket, lease }: Pick<PulledJob, "ticket" | "lease">,
     work: Promise<Settlement>,
     controller: AbortController,
   ): Promise<void> {
     const { node, metrics, logger } = this.#components;
-    // A cancelled item or a lost lease closes the connection.
+    // A cancelled job or a lost lease closes the connection.
     let isHeld = true;
     const unsubscribe = node.work.onLeaseEnded(lease, () => {
       isHeld = false;
@@ -335,19 +335,19 @@ export class PushDelivery {
     }
   }
 
-  /** Posts the item. It must not await the response itself, which would retain the request. */
-  async #deliver(item: PulledItem, context: ExchangeContext): Promise<Settlement> {
+  /** Posts the job. It must not await the response itself, which would retain the request. */
+  async #deliver(job: PulledJob, context: ExchangeContext): Promise<Settlement> {
     const contract = contractOf(this.#components.node.work, "capability", this.#target.capability);
     if (!contract.ok) return { kind: "release", reason: contract.refusal.detail };
     const { request, response: codec } = contract.value;
     const holder = context.memory.request;
     const render = () => {
-      const json = request.decodeToJson(item.request);
+      const json = request.decodeToJson(job.request);
       holder.resize(json.ok ? json.value.length : 0);
       return json;
     };
     // Other Capabilities may have pulled at the same time, and the JSON may be far larger.
-    const body = await holder.withEstimate(item.request.length, render, context.signal);
+    const body = await holder.withEstimate(job.request.length, render, context.signal);
     if (body === undefined) return { kind: "release", reason: "the sidecar is ending" };
     if (!body.ok) {
       const refusal = invalidPayload(body.failure);
@@ -355,8 +355,8 @@ export class PushDelivery {
       const { code } = refusal;
       return { kind: "reject", error: { code, message, retryable: false, details: "" } };
     }
-    const pending = this.#post(item, body.value, codec, context);
-    return this.#toSettlement(item.ticket, pending, codec);
+    const pending = this.#post(job, body.value, codec, context);
+    return this.#toSettlement(job.ticket, pending, codec);
   }
 
   async #toSettlement(
@@ -377,7 +377,7 @@ export class PushDelivery {
   }
 
   /**
-   * Releases an item for other workers. If it comes straight back, it is delayed behind the others.
+   * Releases a job for other workers. If it comes straight back, it is delayed behind the others.
    */
   #releaseForMissingRoute(ticket: string, reason: string): Settlement {
     const cameBack = this.#lastReleased === ticket;
@@ -397,7 +397,7 @@ export class PushDelivery {
   }
 
   #post(
-    item: PulledItem,
+    job: PulledJob,
     body: Buffer,
     codec: PayloadCodec,
     context: ExchangeContext,
@@ -408,7 +408,7 @@ export class PushDelivery {
       "content-length": String(body.length),
       accept: codec.encoding === "json" ? jsonMediaType : `${jsonMediaType}, ${protobufMediaType}`,
       connection: "close",
-      ...deliveryHeaders(item),
+      ...deliveryHeaders(job),
     };
     const push = {
       method: "POST",

@@ -17,7 +17,7 @@ export interface PushProbe {
 
 const probeTimeoutMs = 2_000;
 
-/** @returns why the application cannot accept items, or undefined if it can. */
+/** @returns why the application cannot accept jobs, or undefined if it can. */
 export async function probePort(
   probe: PushProbe,
   timers: Timers,
@@ -87,7 +87,7 @@ export function notListening(port: number): NotReadyReason {
   return { kind: "notListening", port, detail };
 }
 
-/** The listener belongs to another user, and must not get the items. */
+/** The listener belongs to another user, and must not get the jobs. */
 function foreignListener(port: number): NotReadyReason {
   const detail =
     `a program of another user listens on port ${String(port)}; stop it, or give yours ` +

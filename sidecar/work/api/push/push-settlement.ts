@@ -1,10 +1,10 @@
 /**
- * Maps the application's response to a pushed item to a settlement.
- * - The header `Spillway-Sleep` or `Spillway-Unknown-Kind` gives the item back, with any status.
- * - 2xx completes the item.
+ * Maps the application's response to a pushed job to a settlement.
+ * - The header `Spillway-Sleep` or `Spillway-Unknown-Kind` gives the job back, with any status.
+ * - 2xx completes the job.
  * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
- *   `Spillway-Hold-Key`, it also holds the item's fairness key.
- * - Every other status rejects the item.
+ *   `Spillway-Hold-Key`, it also holds the job's fairness key.
+ * - Every other status rejects the job.
  * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */
 import type { PayloadCodec } from "../../../contract/contract.ts";
@@ -29,7 +29,7 @@ const maxDelayMs = 24 * 3_600_000;
 const retryableStatuses: ReadonlySet<number> = new Set([408, 425, 429]);
 
 /**
- * A response that says something about the item, because the sidecar did not abort the exchange.
+ * A response that says something about the job, because the sidecar did not abort the exchange.
  */
 export type FinishedResponse = Exclude<PushResponse, { readonly kind: "aborted" }>;
 
@@ -80,7 +80,7 @@ function settlementOfStatus(
   const { status, sleep, isUnknownKind } = response;
   if (isUnknownKind) return unknownKind;
   if (sleep !== undefined) {
-    // The work is not finished, so a wrong value must not complete the item.
+    // The work is not finished, so a wrong value must not complete the job.
     const parsed = parseSleep(sleep, "Spillway-Sleep");
     if (parsed.ok) return parsed.value;
     return { kind: "reject", error: errorOf(parsed.refusal.code, parsed.refusal.detail, false) };

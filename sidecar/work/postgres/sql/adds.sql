@@ -23,48 +23,48 @@ create function spillway.earlier_add(d int, given jsonb)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
 begin
   return query select i.id, i.secret, spillway.added_state(i.state, ready_at > recorded_at)
-  from spillway.items i where demand = d and receipt = given ->> 'receipt';
+  from spillway.jobs i where demand = d and receipt = given ->> 'receipt';
   if found then return; end if;
   -- JSON and a sidecar's bytes have different digests.
   return query select i.id, i.secret, case
     when digest = given ->> 'digest' or (contract_tag is null) <> (given ->> 'contractTag' is null)
     then spillway.added_state(i.state, ready_at > recorded_at) else 'conflict' end
-  from spillway.items i where demand = d and idempotency_key = given #>> '{options, idempotencyKey}'
+  from spillway.jobs i where demand = d and idempotency_key = given #>> '{options, idempotencyKey}'
     and coalesce(kind, '') = coalesce(given #>> '{options, kind}', '');
 end $$;
 
--- Inserts the item of a program, unless its idempotency key has one. The caller has set the times.
+-- Inserts the job of a program, unless its idempotency key has one. The caller has set the times.
 -- The result has the id and the secret of its row. It is null if the key was used for another request.
-create function spillway.insert_item(item spillway.items) returns spillway.items
+create function spillway.insert_job(job spillway.jobs) returns spillway.jobs
 language plpgsql as $$
 declare
   earlier record;
 begin
-  item.id := nextval('spillway.ids');
-  item.position := case when num_nonnulls(item.ordering_key, item.unique_key) > 0 then item.id end;
-  item.secret := spillway.new_secret();
-  item.state := case when item.ready_at > item.recorded_at then 'delayed' else 'ready' end;
-  item.state_at := case when item.state = 'delayed' then item.ready_at end;
-  if item.unique_key is not null then
-    item.state := 'unmerged';
-    item.state_at := item.recorded_at;
+  job.id := nextval('spillway.ids');
+  job.position := case when num_nonnulls(job.ordering_key, job.unique_key) > 0 then job.id end;
+  job.secret := spillway.new_secret();
+  job.state := case when job.ready_at > job.recorded_at then 'delayed' else 'ready' end;
+  job.state_at := case when job.state = 'delayed' then job.ready_at end;
+  if job.unique_key is not null then
+    job.state := 'unmerged';
+    job.state_at := job.recorded_at;
   end if;
-  if num_nonnulls(item.idempotency_key, item.unique_key) > 0 then
-    item.added_at := item.recorded_at;
+  if num_nonnulls(job.idempotency_key, job.unique_key) > 0 then
+    job.added_at := job.recorded_at;
   end if;
   -- The row that was in the way may have been deleted since.
   for attempt in 1 .. 5 loop
-    insert into spillway.items values (item.*) on conflict do nothing;
-    if found then return item; end if;
-    select * into earlier from spillway.earlier_add(item.demand, jsonb_build_object(
-      'digest', item.digest,
-      'options', jsonb_build_object('idempotencyKey', item.idempotency_key, 'kind', item.kind)));
+    insert into spillway.jobs values (job.*) on conflict do nothing;
+    if found then return job; end if;
+    select * into earlier from spillway.earlier_add(job.demand, jsonb_build_object(
+      'digest', job.digest,
+      'options', jsonb_build_object('idempotencyKey', job.idempotency_key, 'kind', job.kind)));
     continue when not found;
-    item.id := earlier.id;
-    item.secret := earlier.secret;
-    return case when earlier.state <> 'conflict' then item end;
+    job.id := earlier.id;
+    job.secret := earlier.secret;
+    return case when earlier.state <> 'conflict' then job end;
   end loop;
-  raise 'the id % is in use. Set the sequence spillway.ids above the ids of spillway.items', item.id;
+  raise 'the id % is in use. Set the sequence spillway.ids above the ids of spillway.jobs', job.id;
 end $$;
 
 create function spillway.refuse(code text, detail text) returns void language plpgsql as $$
@@ -82,7 +82,7 @@ begin
   end if;
 end $$;
 
--- Adds an item to a Demand, as a part of the caller's transaction, and returns its ticket.
+-- Adds a job to a Demand, as a part of the caller's transaction, and returns its ticket.
 -- A refusal has the SQLSTATE 22023, and a message that begins with its code.
 create function spillway.add(
   demand text,
@@ -102,21 +102,21 @@ create function spillway.add(
 ) returns text language plpgsql as $$
 declare
   target spillway.demands;
-  item spillway.items;
+  job spillway.jobs;
 begin
   select * into target from spillway.demands d where d.name = add.demand;
-  item.recorded_at := clock_timestamp();
-  item.ready_at := greatest(item.recorded_at, run_at, item.recorded_at + delay);
-  item.request := convert_to(request::text, 'UTF8');
+  job.recorded_at := clock_timestamp();
+  job.ready_at := greatest(job.recorded_at, run_at, job.recorded_at + delay);
+  job.request := convert_to(request::text, 'UTF8');
   if target.id is null then
     perform spillway.refuse('UNKNOWN_DEMAND', format('No sidecar has registered the Demand %L in '
       'this database. Check its name, and that a pod of it runs with durability Postgres. '
       'Without a sidecar, run `spillway postgres schema --from 1 --demand NAME | psql`.', demand));
   elsif request is null then
     perform spillway.refuse('INVALID_PAYLOAD', 'The request is null. Pass JSON, such as ''{}''.');
-  elsif octet_length(item.request) > 16646144 then
+  elsif octet_length(job.request) > 16646144 then
     perform spillway.refuse('PAYLOAD_TOO_LARGE', format('The request has %s bytes, but at most '
-      '16646144 are allowed. Send less.', octet_length(item.request)));
+      '16646144 are allowed. Send less.', octet_length(job.request)));
   elsif priority not between 0 and 9 then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('priority is %s. It must be a whole number from 0 to 9.', priority));
@@ -126,7 +126,7 @@ begin
   elsif max_attempts not between 1 and 100 then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('max_attempts is %s. It must be a whole number from 1 to 100.', max_attempts));
-  elsif run_at not between 'epoch' and item.recorded_at + interval '366 days' then
+  elsif run_at not between 'epoch' and job.recorded_at + interval '366 days' then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('run_at is %s. It must be after 1970, and at most 366 days from now.', run_at));
   elsif delay not between '0' and '366 days' then
@@ -134,48 +134,48 @@ begin
       format('delay is %s. It must be from 0 to 366 days.', delay));
   elsif num_nonnulls(run_at, delay) = 2 then
     perform spillway.refuse('INVALID_ARGUMENT',
-      'An item cannot have both run_at and delay. Leave one out.');
+      'A job cannot have both run_at and delay. Leave one out.');
   elsif if_exists not in ('replace', 'keep') then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('if_exists is %s. It must be replace or keep.', to_json(left(if_exists, 80))));
   elsif if_exists is not null and unique_key is null then
     perform spillway.refuse('INVALID_ARGUMENT',
-      'if_exists needs a unique_key, by which the existing item is found.');
+      'if_exists needs a unique_key, by which the existing job is found.');
   elsif num_nonnulls(unique_key, ordering_key) = 2 then
-    perform spillway.refuse('INVALID_ARGUMENT', 'An item cannot have both unique_key and '
-      'ordering_key. Leave out ordering_key: items of one unique key run one at a time too.');
-  elsif deadline_at <= item.ready_at or deadline_at > item.ready_at + interval '168 hours' then
+    perform spillway.refuse('INVALID_ARGUMENT', 'A job cannot have both unique_key and '
+      'ordering_key. Leave out ordering_key: jobs of one unique key run one at a time too.');
+  elsif deadline_at <= job.ready_at or deadline_at > job.ready_at + interval '168 hours' then
     perform spillway.refuse('INVALID_ARGUMENT', format('deadline_at is %s. It must be after %s, '
-      'when the item can start, and by at most 7 days.', deadline_at, item.ready_at));
+      'when the job can start, and by at most 7 days.', deadline_at, job.ready_at));
   end if;
   perform spillway.check_key(k.name, k.key) from (values
     ('fairness_key', fairness_key), ('ordering_key', ordering_key), ('unique_key', unique_key),
     ('idempotency_key', idempotency_key)) k (name, key)
   where k.key is not null;
-  item.demand := target.id;
-  item.priority := coalesce(priority, 4);
-  item.run_at := run_at;
-  item.deadline_at := coalesce(deadline_at, item.ready_at + target.default_deadline);
-  item.fairness_key := coalesce(fairness_key, '');
-  item.ordering_key := ordering_key;
-  item.idempotency_key := idempotency_key;
-  item.unique_key := unique_key;
-  item.keeps_existing := if_exists = 'keep';
-  item.kind := kind;
+  job.demand := target.id;
+  job.priority := coalesce(priority, 4);
+  job.run_at := run_at;
+  job.deadline_at := coalesce(deadline_at, job.ready_at + target.default_deadline);
+  job.fairness_key := coalesce(fairness_key, '');
+  job.ordering_key := ordering_key;
+  job.idempotency_key := idempotency_key;
+  job.unique_key := unique_key;
+  job.keeps_existing := if_exists = 'keep';
+  job.kind := kind;
   -- Tracing never fails an add. The sidecar of the worker checks the rest of the format.
   if traceparent collate "C" !~ '^[!-~]{1,128}$' then traceparent := null; end if;
-  item.options := nullif(jsonb_strip_nulls(
+  job.options := nullif(jsonb_strip_nulls(
     jsonb_build_object('traceparent', traceparent, 'maxAttempts', max_attempts)), '{}');
-  if idempotency_key is not null then item.digest := encode(sha256(item.request), 'base64'); end if;
-  item := spillway.insert_item(item);
-  if item.id is null then
+  if idempotency_key is not null then job.digest := encode(sha256(job.request), 'base64'); end if;
+  job := spillway.insert_job(job);
+  if job.id is null then
     perform spillway.refuse('IDEMPOTENCY_CONFLICT',
       'The idempotency key was already used for another request. Use a new key for new work.');
   end if;
-  return spillway.ticket(demand, item.id, item.secret);
+  return spillway.ticket(demand, job.id, job.secret);
 end $$;
 
--- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its item,
+-- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its job,
 -- or `conflict`. The field `at` of an add is the index of its Demand, from 0.
 create function spillway.insert_adds(demands int[], adds jsonb, requests bytea, of_batch text)
 returns table (id bigint, secret bytea, state text) language plpgsql as $$
@@ -193,7 +193,7 @@ declare
 begin
   if cardinality(deadlines) < cardinality(demands) then raise 'a Demand was dropped'; end if;
   with inserted as (
-    insert into spillway.items as i (id, demand, secret, position, state, state_at, recorded_at,
+    insert into spillway.jobs as i (id, demand, secret, position, state, state_at, recorded_at,
       added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
       idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
     select ids[n], demands[at + 1], substr(sha256(seed || int8send(n)), 1, 8),

@@ -1,5 +1,5 @@
 
--- sidecar/work/items/batches.ts explains batches. Pages and looks need no primary.
+-- sidecar/work/jobs/batches.ts explains batches. Pages and looks need no primary.
 --
 -- A page inserts its rows first, and takes the record of its batch last. So the primary, whose
 -- writes count the ends in that record, waits only for the page's commit. A page that finds the
@@ -10,7 +10,7 @@
 create function spillway.has_open_rows(d int, wanted text) returns boolean
 language plpgsql stable as $$
 begin
-  return (select id from spillway.items where demand = d and batch = wanted and state < 'done'
+  return (select id from spillway.jobs where demand = d and batch = wanted and state < 'done'
     order by id + 0 desc limit 1) is not null;
 end $$;
 
@@ -25,17 +25,17 @@ return case when spillway.has_open_rows(d, wanted)
 create function spillway.ancestor_key(d int, ancestor bigint, adds jsonb) returns text
 language plpgsql stable as $$
 declare
-  item record;
+  job record;
 begin
   for level in 1 .. 4 loop
-    select demand, ordering_key, batch into item from spillway.items where id = ancestor;
-    exit when not found or item.demand <> d;
+    select demand, ordering_key, batch into job from spillway.jobs where id = ancestor;
+    exit when not found or job.demand <> d;
     if adds @> jsonb_build_array(
-      jsonb_build_object('options', jsonb_build_object('orderingKey', item.ordering_key)))
+      jsonb_build_object('options', jsonb_build_object('orderingKey', job.ordering_key)))
     then
-      return item.ordering_key;
+      return job.ordering_key;
     end if;
-    ancestor := (select parent from spillway.batches where demand = d and id = item.batch);
+    ancestor := (select parent from spillway.batches where demand = d and id = job.batch);
   end loop;
   return null;
 end $$;

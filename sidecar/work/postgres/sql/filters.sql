@@ -10,17 +10,17 @@ create function spillway.rare_rows(d int, states spillway.state[], of_kind text)
 language plpgsql as $$
 declare
   ids bigint[] := array(
-    (select id from spillway.items where demand = d and state = 'ready' and 'ready' = any (states))
+    (select id from spillway.jobs where demand = d and state = 'ready' and 'ready' = any (states))
     union all
-    (select id from spillway.items
+    (select id from spillway.jobs
       where demand = d and state = 'delayed' and 'delayed' = any (states))
     union all
-    (select id from unnest(states) s, lateral (select id from spillway.items
+    (select id from unnest(states) s, lateral (select id from spillway.jobs
       where demand = d and state = s and state not in ('ready', 'delayed') offset 0) i)
     limit 10000);
 begin
   if cardinality(ids) = 10000 and of_kind <> '' then
-    ids := array(select id from unnest(states) s, lateral (select id from spillway.items
+    ids := array(select id from unnest(states) s, lateral (select id from spillway.jobs
       where demand = d and kind = of_kind and state = s
         and state between 'ready' and 'expired' offset 0) i limit 10000);
   end if;
@@ -35,17 +35,17 @@ declare
   ids bigint[];
 begin
   if filter ->> 'idempotencyKey' is not null then
-    ids := array(select id from spillway.items
+    ids := array(select id from spillway.jobs
       where demand = d and idempotency_key = filter ->> 'idempotencyKey' limit 10000);
   elsif filter ->> 'uniqueKey' is not null then
-    ids := array(select id from unnest(states) s, lateral (select id from spillway.items
+    ids := array(select id from unnest(states) s, lateral (select id from spillway.jobs
       where demand = d and unique_key = filter ->> 'uniqueKey' and state = s offset 0) i limit 10000);
   elsif filter ->> 'orderingKey' is not null then
     ids := array(
-      (select id from spillway.items where demand = d and ordering_key = filter ->> 'orderingKey'
+      (select id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
         and state < 'done' and 'done' > any (states))
       union all
-      (select id from spillway.items where demand = d and ordering_key = filter ->> 'orderingKey'
+      (select id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
         and state >= 'done' and 'done' <= any (states) order by position)
       limit 10000);
   end if;
@@ -60,12 +60,12 @@ create function spillway.find(d int, filter jsonb, states spillway.state[], name
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
   direction text := case when jsonb_exists(filter, 'isDescending') then 'desc' else 'asc' end;
-  of_batch text := '(select id + 0 as rank, * from spillway.items
+  of_batch text := '(select id + 0 as rank, * from spillway.jobs
     where demand = $1 and batch = $8 and state %1$s ''done'' and ''done'' %2$s any ($2)
       and id + 0 > $4 and id + 0 <= $5 order by id + 0 %3$s limit 100000)';
-  of_named text := 'select id as rank, * from spillway.items
+  of_named text := 'select id as rank, * from spillway.jobs
     where id = any ($3) and id > $4 and id <= $5';
-  source text := 'select id + 0 as rank, * from spillway.items
+  source text := 'select id + 0 as rank, * from spillway.jobs
     where demand + 0 = $1 and id + 0 > $4 and id + 0 <= $5';
   adds bigint[];
   result jsonb;
@@ -76,7 +76,7 @@ begin
     if cardinality(adds) > 0 then return jsonb_build_object('through', high, 'addIds', adds); end if;
   end if;
   if named is not null then
-    named := array(select coalesce(merged_into, id) from spillway.items where id = any (named)
+    named := array(select coalesce(merged_into, id) from spillway.jobs where id = any (named)
       and spillway.ticket((select name from spillway.demands where id = d), id, secret)
         = any (array(select jsonb_array_elements_text(filter -> 'tickets'))));
   end if;

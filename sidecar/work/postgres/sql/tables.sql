@@ -1,7 +1,7 @@
 -- Spillway's queues. Only the function spillway.add is public: the rest may change in any release.
 
 -- The open states come first. A `dropped` row has only its keys left. An add with a unique key is
--- `unmerged` at first. Then it becomes an item, or is `merged` into one.
+-- `unmerged` at first. Then it becomes a job, or is `merged` into one.
 create type spillway.state as enum ('unmerged', 'ready', 'delayed', 'blocked', 'leased',
   'done', 'dead', 'cancelled', 'expired', 'merged', 'dropped');
 
@@ -26,17 +26,17 @@ create table spillway.terms (
   server_start timestamptz
 ) with (fillfactor = 10);
 
--- Holds, pauses and schedules. `item` is the last one that a schedule has added.
+-- Holds, pauses and schedules. `job` is the last one that a schedule has added.
 create table spillway.records (
   demand int references spillway.demands on delete cascade,
   sequence bigint,
   recorded_at timestamptz not null,
-  item bigint,
+  job bigint,
   record bytea not null,
   primary key (demand, sequence)
 );
 
--- `parent` is the row of the item that adds the batch, if that is of the same Demand.
+-- `parent` is the row of the job that adds the batch, if that is of the same Demand.
 create table spillway.batches (
   demand int references spillway.demands on delete cascade,
   id text collate "C",
@@ -60,12 +60,12 @@ create table spillway.batches (
 create index by_move on spillway.batches (demand, is_saved, moved_at) where moved_at is not null;
 
 -- There is no foreign key, because each add would lock its Demand's row.
-create table spillway.items (
+create table spillway.jobs (
   id bigint primary key,
   -- Its place within its ordering key, which is 0 once it has had a lease. Or its place within its
   -- unique key, which is null once it is superseded.
   position bigint,
-  merged_into bigint, -- the item of a merged add, which is never merged itself
+  merged_into bigint, -- the job of a merged add, which is never merged itself
   sequence bigint, -- the primary's number for it, at the last change
   ready_at timestamptz not null,
   state_at timestamptz, -- delayed: when it is due. dropped: when it is deleted. Else its last change
@@ -95,7 +95,7 @@ create table spillway.items (
   code text collate "C", -- of its failure, or with a `pattern` of that failure's message group
   pattern text,
   request bytea check (octet_length(request) <= 16646144),
-  record bytea -- a spillway.queues.v1.Item. Null until the first change
+  record bytea -- a spillway.queues.v1.Job. Null until the first change
 ) with (
   autovacuum_vacuum_scale_factor = 0.02,
   autovacuum_vacuum_threshold = 20000,
@@ -104,31 +104,31 @@ create table spillway.items (
 );
 
 -- Tools that repair sequences after logical replication find them by their columns.
-alter sequence spillway.ids owned by spillway.items.id;
+alter sequence spillway.ids owned by spillway.jobs.id;
 
-create index by_lane on spillway.items (demand, priority, fairness_key, ready_at, id)
+create index by_lane on spillway.jobs (demand, priority, fairness_key, ready_at, id)
   where state = 'ready';
-create index by_due on spillway.items (demand, coalesce(unserved_kind, ''), priority, state_at)
+create index by_due on spillway.jobs (demand, coalesce(unserved_kind, ''), priority, state_at)
   where state = 'delayed';
-create index by_state on spillway.items (demand, state, state_at)
+create index by_state on spillway.jobs (demand, state, state_at)
   where state not in ('ready', 'delayed');
-create index by_order on spillway.items (demand, ordering_key, position)
+create index by_order on spillway.jobs (demand, ordering_key, position)
   where ordering_key is not null and state < 'done';
-create index by_ended_order on spillway.items (demand, ordering_key, position)
+create index by_ended_order on spillway.jobs (demand, ordering_key, position)
   where ordering_key is not null and state >= 'done';
-create index by_unique_key on spillway.items (demand, unique_key, state, position)
+create index by_unique_key on spillway.jobs (demand, unique_key, state, position)
   where unique_key is not null;
-create index by_deadline on spillway.items (demand, deadline_at)
+create index by_deadline on spillway.jobs (demand, deadline_at)
   where deadline_at is not null and state < 'leased';
-create index by_kind on spillway.items (demand, kind, state)
+create index by_kind on spillway.jobs (demand, kind, state)
   where kind is not null and state between 'ready' and 'expired';
 -- With a plain `id`, the planner could take the order from the primary key, and scan all rows. With
 -- a plain `demand`, it could use this index for any statement.
-create index by_demand on spillway.items ((demand + 0), (id + 0));
-create index by_open_batch on spillway.items (demand, batch, (id + 0))
+create index by_demand on spillway.jobs ((demand + 0), (id + 0));
+create index by_open_batch on spillway.jobs (demand, batch, (id + 0))
   where batch is not null and state < 'done';
-create index by_ended_batch on spillway.items (demand, batch, (id + 0))
+create index by_ended_batch on spillway.jobs (demand, batch, (id + 0))
   where batch is not null and state >= 'done';
-create unique index by_key on spillway.items (demand, idempotency_key, coalesce(kind, ''))
+create unique index by_key on spillway.jobs (demand, idempotency_key, coalesce(kind, ''))
   where idempotency_key is not null;
-create unique index by_receipt on spillway.items (demand, receipt) where receipt is not null;
+create unique index by_receipt on spillway.jobs (demand, receipt) where receipt is not null;

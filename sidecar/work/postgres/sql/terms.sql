@@ -30,7 +30,7 @@ declare
 begin
   perform spillway.commit_durably();
   -- New rows with lower ids would overtake their ordering keys, and lists would miss the old rows.
-  perform from spillway.items
+  perform from spillway.jobs
     where id > (select last_value - (not is_called)::int from spillway.ids) order by id limit 1;
   if found then raise 'the sequence spillway.ids is behind its rows' using errcode = 'SW003'; end if;
   insert into spillway.demands (name, owner, queue_id)

@@ -1,9 +1,9 @@
 
 -- sidecar/work/window/merges.ts explains unique keys. These functions only read and store.
 
--- Reads the rows of the unique keys that the rows `ids` have: for each key its dead item unless that
--- is superseded, its open items, and then its first unmerged adds. It reads all items of a key or
--- none, and has room for `max_bytes`, or for the items and one add of the first key.
+-- Reads the rows of the unique keys that the rows `ids` have: for each key its dead job unless that
+-- is superseded, its open jobs, and then its first unmerged adds. It reads all jobs of a key or
+-- none, and has room for `max_bytes`, or for the jobs and one add of the first key.
 --
 -- Each key is looked up once, because a lookup crosses the old versions of its rows. It takes no
 -- lock, so a primary that freezes before it has read the response holds up no other.
@@ -12,32 +12,32 @@ returns setof spillway.loaded language plpgsql stable as $$
 declare
   key record;
   r spillway.loaded;
-  last_item spillway.loaded;
+  last_job spillway.loaded;
   bytes bigint := 0;
 begin
   for key in select named.unique_key, named.kind, ceil(most_adds::float8 / count(*) over ()) as adds
     from unnest(ids) with ordinality wanted (id, rank), lateral (
-      select unique_key, coalesce(kind, '') as kind from spillway.items where id = wanted.id limit 1
+      select unique_key, coalesce(kind, '') as kind from spillway.jobs where id = wanted.id limit 1
     ) named group by 1, 2 order by min(rank)
   loop
-    last_item := null;
-    for r in select item.*
+    last_job := null;
+    for r in select job.*
       from unnest('{ready, delayed, blocked, leased, dead}'::spillway.state[]) s, lateral (
         select * from spillway.loaded
         where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
-          and state = s and position > 0 offset 0) item
+          and state = s and position > 0 offset 0) job
       order by state <> 'dead', position
     loop
       return next r;
       bytes := bytes + r.size;
-      last_item := r;
+      last_job := r;
     end loop;
     for r in select * from spillway.loaded
       where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
         and state = 'unmerged' order by position limit key.adds
     loop
-      if last_item.state = 'leased' or last_item.released_at > r.added_at then
-        r.running_id := last_item.id;
+      if last_job.state = 'leased' or last_job.released_at > r.added_at then
+        r.running_id := last_job.id;
       end if;
       return next r;
       bytes := bytes + r.size;
@@ -47,24 +47,24 @@ begin
   end loop;
 end $$;
 
--- Turns adds into pointers to their items. An item takes the columns of the add that has last
--- replaced its request. The rest of that add is in the item's record, which the caller writes next.
+-- Turns adds into pointers to their jobs. A job takes the columns of the add that has last
+-- replaced its request. The rest of that add is in the job's record, which the caller writes next.
 create function spillway.write_merges(merges jsonb) returns void language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   m record;
-  newest spillway.items;
+  newest spillway.jobs;
 begin
   for m in select * from jsonb_to_recordset(merges)
-    as given ("itemId" bigint, "addIds" bigint[], "requestId" bigint)
+    as given ("jobId" bigint, "addIds" bigint[], "requestId" bigint)
   loop
-    select * into newest from spillway.items where id = m."requestId";
+    select * into newest from spillway.jobs where id = m."requestId";
     if found then
-      update spillway.items set request = newest.request, contract_tag = newest.contract_tag,
+      update spillway.jobs set request = newest.request, contract_tag = newest.contract_tag,
         deadline_at = newest.deadline_at, ready_at = least(ready_at, t)
-      where id = m."itemId";
+      where id = m."jobId";
     end if;
-    update spillway.items set state = 'merged', state_at = t, merged_into = m."itemId",
+    update spillway.jobs set state = 'merged', state_at = t, merged_into = m."jobId",
       unique_key = null, request = null, options = null
     where id = any (m."addIds");
   end loop;
@@ -75,10 +75,10 @@ create function spillway.unmerged_rows(d int, key text, high bigint) returns big
 language plpgsql stable as $$
 begin
   if key is null then
-    return array(select id from spillway.items
+    return array(select id from spillway.jobs
       where demand = d and state = 'unmerged' and id + 0 <= high order by state_at limit 500);
   end if;
-  return array(select id from spillway.items
+  return array(select id from spillway.jobs
     where demand = d and unique_key = key and state = 'unmerged' and position <= high
     order by position limit 500);
 end $$;

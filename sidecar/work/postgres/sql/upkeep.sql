@@ -1,7 +1,7 @@
 
 -- Deletes up to `max_rows` of each end state that are past their retention, and as many batches,
 -- and returns the most of one sort. A row stays without its outcome while its key or its receipt may
--- be asked for. A merged add stays while its item does. It is tested again when its age has doubled.
+-- be asked for. A merged add stays while its job does. It is tested again when its age has doubled.
 create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
   saved_ms float8, unsaved_ms float8, max_rows int default 5000) returns int
 language plpgsql as $$
@@ -17,7 +17,7 @@ begin
     ('done', outcomes_ms), ('cancelled', outcomes_ms), ('expired', outcomes_ms), ('dead', dead_ms),
     ('merged', outcomes_ms), ('dropped', 0)) s (state, age_ms)
   loop
-    old := array(select id from spillway.items
+    old := array(select id from spillway.jobs
       where demand = d and state = ended.state and state not in ('ready', 'delayed')
         and state_at <= ended.before
       order by state_at limit max_rows for update skip locked);
@@ -25,16 +25,16 @@ begin
     continue when cardinality(old) = 0;
     if ended.state = 'merged' then
       with postponed as (
-        update spillway.items i set state_at = t + least(t - added_at, '1 day'),
+        update spillway.jobs i set state_at = t + least(t - added_at, '1 day'),
           idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end
         where id = any (old)
-          and (select state from spillway.items where id = i.merged_into) <> 'dropped'
+          and (select state from spillway.jobs where id = i.merged_into) <> 'dropped'
         returning id)
       select array(select unnest(old) except select id from postponed) into old;
     end if;
-    delete from spillway.items i where id = any (old)
+    delete from spillway.jobs i where id = any (old)
       and greatest(spillway.key_until(i, keys_ms), spillway.receipt_until(i), t) = t;
-    update spillway.items i set state = 'dropped',
+    update spillway.jobs i set state = 'dropped',
       state_at = case when spillway.key_until(i, keys_ms) > t
         then spillway.key_until(i, keys_ms) else spillway.receipt_until(i) end,
       idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end,
@@ -57,11 +57,11 @@ begin
   return most;
 end $$;
 
-create function spillway.key_until(i spillway.items, keys_ms float8) returns timestamptz
+create function spillway.key_until(i spillway.jobs, keys_ms float8) returns timestamptz
 language sql stable
 return case when i.idempotency_key is not null then i.added_at + spillway.ms(keys_ms) end;
 
-create function spillway.receipt_until(i spillway.items) returns timestamptz language sql stable
+create function spillway.receipt_until(i spillway.jobs) returns timestamptz language sql stable
 return case when i.receipt is not null then i.added_at + interval '10 minutes' end;
 
 -- `free` counts the ready rows whose fairness key is not among `blocked_keys`.
@@ -70,26 +70,26 @@ language plpgsql as $$
 begin
   return (select jsonb_build_object('ready', count(*),
     'free', count(*) filter (where fairness_key not in (select unnest(blocked_keys))),
-    'blocked', (select count(*) from spillway.items where demand = d and state = 'blocked'),
-    'delayed', (select count(*) from spillway.items where demand = d and state = 'delayed'))
-  from spillway.items where demand = d and state = 'ready');
+    'blocked', (select count(*) from spillway.jobs where demand = d and state = 'blocked'),
+    'delayed', (select count(*) from spillway.jobs where demand = d and state = 'delayed'))
+  from spillway.jobs where demand = d and state = 'ready');
 end $$;
 
 create function spillway.count_ended(d int) returns jsonb language plpgsql as $$
 begin
   return jsonb_build_object(
-    'done', (select count(*) from spillway.items where demand = d and state = 'done'),
-    'dead', (select count(*) from spillway.items where demand = d and state = 'dead'),
-    'cancelled', (select count(*) from spillway.items where demand = d and state = 'cancelled'),
-    'expired', (select count(*) from spillway.items where demand = d and state = 'expired'),
+    'done', (select count(*) from spillway.jobs where demand = d and state = 'done'),
+    'dead', (select count(*) from spillway.jobs where demand = d and state = 'dead'),
+    'cancelled', (select count(*) from spillway.jobs where demand = d and state = 'cancelled'),
+    'expired', (select count(*) from spillway.jobs where demand = d and state = 'expired'),
     'failures', (select coalesce(jsonb_agg(g), '[]') from (
       select state, code, pattern, count(*),
         spillway.in_ms(clock_timestamp() - max(least(recorded_at, state_at))) as "ageMs"
       from (
-        select state, code, pattern, recorded_at, state_at from spillway.items
+        select state, code, pattern, recorded_at, state_at from spillway.jobs
         where demand = d and state = 'delayed' and is_retry
         union all
-        select state, code, pattern, recorded_at, state_at from spillway.items
+        select state, code, pattern, recorded_at, state_at from spillway.jobs
         where demand = d and state = 'dead') failed
       where code is not null
       group by state, code, pattern order by count(*) desc limit 2000) g));
@@ -104,7 +104,7 @@ begin
     'kinds', (select coalesce(jsonb_agg(g), '[]') from (
       select case when rank <= most then kind end as name, state, sum(count) as count from (
         select kind, state, count(*), dense_rank() over (order by kind <> all (known), kind) as rank
-        from spillway.items where demand = d and kind is not null
+        from spillway.jobs where demand = d and kind is not null
           and state between 'ready' and 'expired' group by kind, state) ranked
       group by 1, 2 order by min(rank)) g),
     'stalledBatches', (select coalesce(jsonb_agg(g), '[]') from (
@@ -120,7 +120,7 @@ end $$;
 create function spillway.row_before(wanted bigint) returns bigint language sql
 return (select case when ordering_key is not null and state < 'leased'
     then nullif(spillway.first_of_key(demand, ordering_key), id) end
-  from spillway.items where id = wanted);
+  from spillway.jobs where id = wanted);
 
 -- How long the oldest transaction with a snapshot has been open. Vacuum waits for it. The owner of
 -- the schema sees those of other roles only with pg_read_all_stats.

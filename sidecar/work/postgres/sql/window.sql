@@ -5,8 +5,8 @@
 -- clock_timestamp() would keep the planner from using the order of an index through this view.
 create view spillway.loaded as select
   id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
-  true as has_item,
-  -- The item of such a row is read by `key_rows`, together with the others of its unique key.
+  true as has_job,
+  -- The job of such a row is read by `key_rows`, together with the others of its unique key.
   unique_key is not null and position is not null and (state < 'done' or state = 'dead') as is_of_key,
   unique_key, keeps_existing, merged_into, added_at, released_at, null::bigint as running_id,
   spillway.in_ms(recorded_at - added_at) as added_ms_ago,
@@ -19,12 +19,12 @@ create view spillway.loaded as select
   spillway.in_ms(deadline_at - recorded_at) as deadline_in_ms,
   date_part('epoch', run_at) * 1000 as run_at_ms,
   sequence, contract_tag, idempotency_key, kind, batch, options, request, record
-from spillway.items;
+from spillway.jobs;
 
-create function spillway.without_item(r spillway.loaded) returns spillway.loaded
+create function spillway.without_job(r spillway.loaded) returns spillway.loaded
 language plpgsql as $$
 begin
-  r.has_item := false;
+  r.has_job := false;
   r.request := null;
   r.record := null;
   return r;
@@ -51,7 +51,7 @@ returns setof spillway.loaded language plpgsql as $$
 begin
   return query select * from spillway.loaded where demand = d and state = 'leased';
   return query select l.* from spillway.records r
-    join spillway.loaded l on l.id = any (array[r.item]) where r.demand = d and l.state < 'leased';
+    join spillway.loaded l on l.id = any (array[r.job]) where r.demand = d and l.state < 'leased';
   return query select l.* from (
     select id, state_at, sum(size) over (order by state_at desc, id) as total from (
       (select id, state_at, size from spillway.loaded where demand = d and state = 'done'
@@ -94,17 +94,17 @@ begin
       end if;
       if r.id <> first then
         r.state := 'blocked';
-        return next spillway.without_item(r);
+        return next spillway.without_job(r);
         continue;
       end if;
     elsif r.is_of_key then
-      return next spillway.without_item(r);
+      return next spillway.without_job(r);
       continue;
     end if;
     if (bytes = 0 and has_room_for_one) or bytes + r.size <= max_bytes then
       return next r;
     else
-      return next spillway.without_item(r);
+      return next spillway.without_job(r);
     end if;
     bytes := bytes + r.size;
   end loop;
@@ -112,7 +112,7 @@ end $$;
 
 create function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
 begin
-  return (select id from spillway.items
+  return (select id from spillway.jobs
     where demand = d and ordering_key = key and state < 'done' order by position limit 1);
 end $$;
 
@@ -128,13 +128,13 @@ begin
   perform set_config('lock_timeout', lock_ms::text, true);
   perform spillway.fence(d, held, true);
   select array_agg(ordering_key), array_agg(last) into keys, positions from (
-    select ordering_key, max(position) as last from spillway.items where id = any (behind)
+    select ordering_key, max(position) as last from spillway.jobs where id = any (behind)
     group by ordering_key) k;
   behind := behind || array(select next.id from unnest(keys, positions) k (key, last), lateral (
-    select id from spillway.items
+    select id from spillway.jobs
     where demand = d and ordering_key = k.key and state < 'done' and position > k.last
     order by position limit followers / cardinality(keys)) next);
-  update spillway.items i set state = 'blocked', state_at = clock_timestamp()
+  update spillway.jobs i set state = 'blocked', state_at = clock_timestamp()
     where i.id = any (behind) and i.state::text = 'ready';
 end $$;
 
@@ -157,18 +157,18 @@ begin
       pointer := r;
       select * into r from spillway.loaded where id = pointer.merged_into;
       continue when not found or r.state = 'dropped';
-      return next spillway.without_item(pointer);
+      return next spillway.without_job(pointer);
       continue when r.id = any (followed);
       followed := followed || r.id;
     end if;
     if r.is_of_key or (at > cardinality(ids) and r.state < 'done') then
-      return next spillway.without_item(r);
+      return next spillway.without_job(r);
       continue;
     end if;
     if bytes = 0 or bytes + r.size <= max_bytes then
       return next r;
     else
-      return next spillway.without_item(r);
+      return next spillway.without_job(r);
     end if;
     bytes := bytes + r.size;
   end loop;
@@ -195,7 +195,7 @@ begin
   end loop;
   if cardinality(ids) = 0 then return to_jsonb(results); end if;
   for own in with updated as (
-    update spillway.items i set
+    update spillway.jobs i set
       state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
       recorded_at = t, is_retry = c.is_retry,
       unserved_kind = case when c.move = 'unserved' then coalesce(i.kind, '*') end,
@@ -224,7 +224,7 @@ begin
       i.demand, i.batch, i.state, c.move,
       -- A subquery sees the row as it was before this statement.
       case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
-        then (select o.state from spillway.items o where o.id = i.id) end as old_state
+        then (select o.state from spillway.jobs o where o.id = i.id) end as old_state
   )
   select demand, array_position(demands, demand) as at,
     count(*) filter (where move is distinct from 'superseded') as changed,
@@ -244,7 +244,7 @@ begin
   end loop;
   -- The sweep may delete a dead row while the window has it for the sake of its unique key.
   if changed < cardinality(ids) - cardinality(array_positions(moves, 'superseded')) then
-    raise 'a row of the queue was deleted while its item was in use' using errcode = 'SW001';
+    raise 'a row of the queue was deleted while its job was in use' using errcode = 'SW001';
   end if;
   return to_jsonb(results);
 end $$;
@@ -256,7 +256,7 @@ declare
   result jsonb;
 begin
   with freed as (
-    update spillway.items i set state = 'ready'
+    update spillway.jobs i set state = 'ready'
     where i.id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
       and i.state::text = 'blocked'
     returning i.priority, i.fairness_key, i.ready_at
@@ -277,7 +277,7 @@ declare
   news spillway.state[];
   changed bigint;
 begin
-  insert into spillway.items
+  insert into spillway.jobs
     (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
       kind, contract_tag, request)
   select a.id, d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
@@ -286,9 +286,9 @@ begin
   from jsonb_to_recordset(rare -> 'added') as a (id bigint, secret text, priority int,
     "runAtEpochMs" float8, "deadlineMs" float8, kind text, request text);
   perform spillway.write_merges(rare -> 'merges');
-  -- A discarded item counts as dead, also if it is discarded before its death was written.
+  -- A discarded job counts as dead, also if it is discarded before its death was written.
   with discarded as (
-    delete from spillway.items i
+    delete from spillway.jobs i
     where i.id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
     returning i.batch, i.state, i.ordering_key
   )
@@ -301,8 +301,8 @@ begin
     delete from spillway.records where demand = d and sequence = changed;
   end loop;
   insert into spillway.records
-  select d, s.sequence, t, s.item, decode(s.record, 'base64')
-  from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, item bigint, record text)
+  select d, s.sequence, t, s.job, decode(s.record, 'base64')
+  from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, job bigint, record text)
   where s.record is not null;
   return jsonb_build_object('spareRows', spillway.spare_rows(jsonb_array_length(rare -> 'added')));
 end $$;
@@ -315,11 +315,11 @@ declare
   due bigint[];
 begin
   due := array(select id from generate_series(9, 0, -1) p, lateral (
-    select id from spillway.items
+    select id from spillway.jobs
     where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
       and priority = p and state_at <= t
     order by state_at for update skip locked) i limit most);
-  if cardinality(due) > 0 then update spillway.items set state = 'ready' where id = any (due); end if;
+  if cardinality(due) > 0 then update spillway.jobs set state = 'ready' where id = any (due); end if;
   return cardinality(due);
 end $$;
 
@@ -327,14 +327,14 @@ end $$;
 create function spillway.wake(d int, most int, unserved text[], probes int) returns int
 language plpgsql as $$
 declare
-  of_kind text := (select coalesce(unserved_kind, '') from spillway.items
+  of_kind text := (select coalesce(unserved_kind, '') from spillway.jobs
     where demand = d and state = 'delayed' order by 1 limit 1);
   woken int := 0;
 begin
   while of_kind is not null and woken < most loop
     woken := woken + spillway.wake_kind(d, of_kind,
       case when of_kind = any (array_replace(unserved, '', '*')) then probes else most - woken end);
-    select coalesce(unserved_kind, '') into of_kind from spillway.items
+    select coalesce(unserved_kind, '') into of_kind from spillway.jobs
     where demand = d and state = 'delayed' and coalesce(unserved_kind, '') > of_kind
     order by 1 limit 1;
   end loop;
@@ -347,19 +347,19 @@ declare
   t timestamptz := clock_timestamp();
 begin
   return array(select d from unnest(demands) d where coalesce(
-    (select true from spillway.items where demand = d and state = 'ready'
+    (select true from spillway.jobs where demand = d and state = 'ready'
       order by priority desc limit 1),
-    (select true from spillway.items where demand = d and state = 'unmerged'
+    (select true from spillway.jobs where demand = d and state = 'unmerged'
       order by state_at limit 1),
-    (select true from spillway.items where demand = d and deadline_at <= t and state < 'leased'
+    (select true from spillway.jobs where demand = d and deadline_at <= t and state < 'leased'
       order by deadline_at limit 1),
     -- Rows of unserved kinds are last in this order, and only a survey knows which are probed.
     (select unserved_kind is not null or exists (select from generate_series(0, 9) p, lateral (
-        select from spillway.items
+        select from spillway.jobs
         where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = ''
           and priority = p and state_at <= t
         order by state_at limit 1) due)
-      from spillway.items where demand = d and state = 'delayed'
+      from spillway.jobs where demand = d and state = 'delayed'
       order by coalesce(unserved_kind, '') desc limit 1)));
 end $$;
 
@@ -383,7 +383,7 @@ begin
   for level in select * from jsonb_to_recordset(cursors)
     as c (priority smallint, key text, "untilUs" bigint)
     -- Most priorities have no rows. A lookup from the end crosses few dead ones.
-    where (select true from spillway.items where demand = d and state = 'ready'
+    where (select true from spillway.jobs where demand = d and state = 'ready'
       and priority = c.priority order by fairness_key desc, ready_at desc limit 1)
   loop
     until := coalesce(spillway.from_us(level."untilUs"), 'infinity');
@@ -392,7 +392,7 @@ begin
     for count in 1 .. most loop
       round := '{}';
       if after is not null then
-        select fairness_key, ready_at into lane from spillway.items
+        select fairness_key, ready_at into lane from spillway.jobs
         where demand = d and state = 'ready' and priority = level.priority and fairness_key > after
           and ready_at <= until
         order by fairness_key, ready_at limit 1;
@@ -402,7 +402,7 @@ begin
         exit when level.key is null and first is not null;
         until := 'infinity';
         round := jsonb_build_object('roundUs', spillway.to_us(t));
-        select fairness_key, ready_at into lane from spillway.items
+        select fairness_key, ready_at into lane from spillway.jobs
         where demand = d and state = 'ready' and priority = level.priority
         order by fairness_key, ready_at limit 1;
       end if;
@@ -415,7 +415,7 @@ begin
   end loop;
   return jsonb_build_object('lanes', lanes, 'addIds', adds,
     'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueIds', array(
-      select id from spillway.items where demand = d and deadline_at <= t and state < 'leased'
+      select id from spillway.jobs where demand = d and deadline_at <= t and state < 'leased'
       order by deadline_at limit 500),
     'tookMs', spillway.in_ms(clock_timestamp() - t));
 end $$;

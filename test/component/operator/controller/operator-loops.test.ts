@@ -132,7 +132,7 @@ describe("a Demand whose contract cannot be fetched", () => {
   );
 });
 
-describe("a Demand whose only provider takes no items", () => {
+describe("a Demand whose only provider takes no jobs", () => {
   test("is not ready, and names the pod and the reason", async () => {
     const { web, report } = putQueue(rig);
     const capability = shopCapability("thumbnailer");
@@ -143,7 +143,7 @@ describe("a Demand whose only provider takes no items", () => {
     rig.sidecars.reports(worker, uid, create(ReportSchema, { capabilities: [pool] }));
     await rig.lead();
     const status = () => JSON.stringify(rig.server.get(`${demands}/thumbnails`));
-    const wanted = "The application of pod worker-0 takes no items: not listening.";
+    const wanted = "The application of pod worker-0 takes no jobs: not listening.";
     await rig.until(() => status().includes(wanted), wanted);
   });
 });

@@ -76,15 +76,15 @@ describe("metrics", () => {
   test("collect mirrored gauges on each scrape, and drop series that are gone", async () => {
     const metrics = createMetrics();
     const declared = declareMetrics("r", {
-      items: { kind: "gauge", name: "spillway_items", help: "h", labels: ["demand"] },
+      jobs: { kind: "gauge", name: "spillway_jobs", help: "h", labels: ["demand"] },
     });
-    const { items } = metrics.register(declared);
+    const { jobs } = metrics.register(declared);
     let demands = ["a", "b"];
     metrics.onCollect(() => {
-      items.reset();
-      for (const demand of demands) items.set({ demand }, 1);
+      jobs.reset();
+      for (const demand of demands) jobs.set({ demand }, 1);
     });
-    expect(await metrics.expose()).toContain('spillway_items{demand="b"} 1');
+    expect(await metrics.expose()).toContain('spillway_jobs{demand="b"} 1');
     demands = ["a"];
     expect(await metrics.expose()).not.toContain('demand="b"');
   });

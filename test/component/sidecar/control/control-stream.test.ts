@@ -222,13 +222,13 @@ describe("a control stream", () => {
     const operator = await operatorOf();
     const { stream, ends } = await attached(operator);
     const far = await eventually(() => operator.stream("pod-a"));
-    for (let deadItems = 1; deadItems <= 300; deadItems++) {
-      const value = { queues: [{ deadItems }] };
+    for (let deadJobs = 1; deadJobs <= 300; deadJobs++) {
+      const value = { queues: [{ deadJobs }] };
       stream.send(create(AttachRequestSchema, { kind: { case: "queueStatuses", value } }));
     }
     expect(ends).toEqual([]);
     const first = await eventually(() => far.all("queueStatuses")[0]);
-    expect(first.queues).toMatchObject([{ deadItems: 300 }]);
+    expect(first.queues).toMatchObject([{ deadJobs: 300 }]);
   });
 
   it("calls no handler after it is closed", async () => {

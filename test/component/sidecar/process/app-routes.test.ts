@@ -4,12 +4,12 @@ import { apiFixture } from "../../../support/api-fixture.ts";
 
 /** Every route, a path that reaches it, and the pattern that must have handled it. */
 const routes = [
-  ["POST", "/v1/demands/pictures/items", "/v1/demands/:demand/items"],
-  ["POST", "/v1/demands/pictures/items/bulk", "/v1/demands/:demand/items/bulk"],
-  ["GET", "/v1/items/t1", "/v1/items/:ticket"],
-  ["GET", "/v1/items/t1/explain", "/v1/items/:ticket/explain"],
-  ["DELETE", "/v1/items/t1", "/v1/items/:ticket"],
-  ["POST", "/v1/items/t1/redrive", "/v1/items/:ticket/redrive"],
+  ["POST", "/v1/demands/pictures/jobs", "/v1/demands/:demand/jobs"],
+  ["POST", "/v1/demands/pictures/jobs/bulk", "/v1/demands/:demand/jobs/bulk"],
+  ["GET", "/v1/jobs/t1", "/v1/jobs/:ticket"],
+  ["GET", "/v1/jobs/t1/explain", "/v1/jobs/:ticket/explain"],
+  ["DELETE", "/v1/jobs/t1", "/v1/jobs/:ticket"],
+  ["POST", "/v1/jobs/t1/redrive", "/v1/jobs/:ticket/redrive"],
   ["POST", "/v1/demands/pictures/redrive", "/v1/demands/:demand/redrive"],
   ["POST", "/v1/demands/pictures/lift-holds", "/v1/demands/:demand/lift-holds"],
   ["POST", "/v1/demands/pictures/discard", "/v1/demands/:demand/discard"],
@@ -20,7 +20,7 @@ const routes = [
   ["GET", "/v1/demands/pictures/batches/1.t1.0.a", "/v1/demands/:demand/batches/:id"],
   ["GET", "/v1/demands", "/v1/demands"],
   ["GET", "/v1/demands/pictures", "/v1/demands/:demand"],
-  ["GET", "/v1/demands/pictures/items", "/v1/demands/:demand/items"],
+  ["GET", "/v1/demands/pictures/jobs", "/v1/demands/:demand/jobs"],
   ["GET", "/v1/capabilities", "/v1/capabilities"],
   ["GET", "/v1/capabilities/resizer", "/v1/capabilities/:capability"],
   ["POST", "/v1/capabilities/resizer/pull", "/v1/capabilities/:capability/pull"],
@@ -128,7 +128,7 @@ const body = fc.oneof(
   fc
     .record(
       {
-        items: fc.array(fc.record({ request: fc.jsonValue(), options: fc.jsonValue() })),
+        jobs: fc.array(fc.record({ request: fc.jsonValue(), options: fc.jsonValue() })),
         max: fc.jsonValue(),
         wait: fc.constantFrom("0s", "1ms", 5, null),
         retryable: fc.jsonValue(),

@@ -65,10 +65,10 @@ describe("the ops listener", () => {
     expect(node.drains).toBe(1);
   });
 
-  test("does not serve items without a token, by ticket or as a list", async () => {
+  test("does not serve jobs without a token, by ticket or as a list", async () => {
     const { node, call } = opsServer();
     await node.add("pictures", new Uint8Array(), {});
-    for (const path of ["/v1/items/t1", "/v1/demands/pictures/items"]) {
+    for (const path of ["/v1/jobs/t1", "/v1/demands/pictures/jobs"]) {
       expect((await call(path)).json()).toMatchObject({ code: "UNKNOWN_ROUTE" });
     }
   });
@@ -81,15 +81,15 @@ describe("the ops listener", () => {
   });
 
   test.each(["Idempotency-Key", "Spillway-Unique-Key", "Spillway-Ordering-Key"])(
-    "refuses the header %s, which could reach another client's item",
+    "refuses the header %s, which could reach another client's job",
     async (name) => {
       const { call } = opsServer();
-      const answer = await call("/v1/demands/pictures/items", { [name]: "order-17" }, "POST", {});
+      const answer = await call("/v1/demands/pictures/jobs", { [name]: "order-17" }, "POST", {});
       expect(answer.json()).toMatchObject({ status: 400, fieldPath: `headers.${name}` });
     },
   );
 
-  test("names another item in an explanation only with a token", async () => {
+  test("names another job in an explanation only with a token", async () => {
     const { node, call, withToken } = opsServer();
     const reason = {
       code: "UNIQUE_KEY_BLOCKED",
@@ -98,8 +98,8 @@ describe("the ops listener", () => {
     } as const;
     const value = { state: "ready", nodeId: "web-0", reasons: [reason] } as const;
     vi.spyOn(node, "explain").mockResolvedValue({ ok: true, value });
-    expect((await call("/v1/items/t1/explain")).body).not.toContain("bob");
-    expect((await call("/v1/items/t1/explain", withToken)).json()).toEqual(value);
+    expect((await call("/v1/jobs/t1/explain")).body).not.toContain("bob");
+    expect((await call("/v1/jobs/t1/explain", withToken)).json()).toEqual(value);
   });
 
   test("on a port, names tickets in the list of demands only with a token", async () => {
@@ -155,23 +155,23 @@ describe("the ops listener", () => {
     expect(node.drains).toBe(1);
   });
 
-  test("adds an item and explains it", async () => {
+  test("adds a job and explains it", async () => {
     const { call } = opsServer();
-    const added = await call("/v1/demands/pictures/items", {}, "POST", { url: "a" });
+    const added = await call("/v1/demands/pictures/jobs", {}, "POST", { url: "a" });
     expect(added.statusCode).toBe(202);
     expect(added.json()).toEqual({ ticket: "t1", state: "ready" });
-    expect((await call("/v1/items/t1/explain")).json()).toEqual({
+    expect((await call("/v1/jobs/t1/explain")).json()).toEqual({
       state: "ready",
       nodeId: "web-0",
       reasons: [{ code: "NO_PROVIDER", message: "no provider", facts: {} }],
     });
-    const wrong = await call("/v1/demands/pictures/items", {}, "POST", { url: 1 });
+    const wrong = await call("/v1/demands/pictures/jobs", {}, "POST", { url: 1 });
     expect(wrong.json()).toMatchObject({ code: "INVALID_PAYLOAD" });
   });
 
   test("administers a Demand only with a token", async () => {
     const { node, call, withToken } = opsServer();
-    const routes = opsRoutes.filter(({ path }) => /^\/v1\/demands\/.*\/(?!items)/.test(path));
+    const routes = opsRoutes.filter(({ path }) => /^\/v1\/demands\/.*\/(?!jobs)/.test(path));
     expect(routes).toHaveLength(8);
     for (const { method, path } of routes) {
       const url = path.replace("{demand}", "pictures").replace("{id}", "1.t1.0.a");
@@ -192,13 +192,13 @@ describe("the ops listener", () => {
   test("returns NOT_CONFIGURED for work until it is configured, but serves peers and drain", async () => {
     const { node, call } = opsServer();
     node.configured = false;
-    for (const path of ["/v1/items/t1/explain", "/v1/demands", "/v1/capabilities"]) {
+    for (const path of ["/v1/jobs/t1/explain", "/v1/demands", "/v1/capabilities"]) {
       const answer = await call(path);
       expect(answer.statusCode).toBe(503);
       expect(answer.headers["retry-after"]).toBe("1");
       expect(answer.json()).toMatchObject({ code: "NOT_CONFIGURED" });
     }
-    const added = await call("/v1/demands/pictures/items", {}, "POST", {});
+    const added = await call("/v1/demands/pictures/jobs", {}, "POST", {});
     expect(added.json()).toMatchObject({ code: "NOT_CONFIGURED" });
     expect((await call("/v1/peers")).statusCode).toBe(200);
     expect((await call("/v1/drain", {}, "POST")).statusCode).toBe(200);

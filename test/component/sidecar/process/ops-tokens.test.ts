@@ -41,7 +41,7 @@ async function sidecar(clock = new FakeClock()) {
 
 const search = "POST /v1/tiers/web/search";
 
-test("exactly the routes of items and of search refuse a call without a token", async () => {
+test("exactly the routes of jobs and of search refuse a call without a token", async () => {
   const { token, call } = await sidecar();
   const lines = opsRoutes.map(
     ({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, "x")}`,
@@ -54,9 +54,9 @@ test("exactly the routes of items and of search refuse a call without a token", 
     "GET /v1/demands/x/batches/x",
     "GET /v1/demands/x/counts",
     "GET /v1/queues/error-messages",
-    "GET /v1/queues/items",
-    "GET /v1/queues/items/x",
-    "GET /v1/queues/items/x/payloads",
+    "GET /v1/queues/jobs",
+    "GET /v1/queues/jobs/x",
+    "GET /v1/queues/jobs/x/payloads",
     "POST /v1/demands/x/cancel",
     "POST /v1/demands/x/discard",
     "POST /v1/demands/x/lift-holds",

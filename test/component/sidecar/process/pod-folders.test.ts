@@ -61,7 +61,7 @@ describe("a volume for queues that outlive their pod", () => {
       mkdirSync(join(volume, "spillway"));
       for (const folder of [volume, join(volume, "spillway")]) plant(folder);
       const queues = new LazyWriteAheadLog({ stateFolder, stateBytes: 0n }, silentLogger);
-      await queues.open().write("thumbs", { items: [], isSnapshot: true }, 0);
+      await queues.open().write("thumbs", { jobs: [], isSnapshot: true }, 0);
       await queues.close();
       expect(readFileSync(join(state, "key"), "utf8")).toBe("secret");
       expect(readdirSync(state)).toEqual(["key"]);

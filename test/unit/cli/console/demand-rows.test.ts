@@ -78,7 +78,7 @@ function queuesWith(...reports: readonly object[]): PodQueue[] {
 
 const kind = (name: string, ready = 0) => ({ name, counts: { ...counts, ready, leased: 0 } });
 
-test("kinds are summed over the queues, and the items without one have a row", () => {
+test("kinds are summed over the queues, and the jobs without one have a row", () => {
   const second = { kinds: [kind("b", 2), kind("a", 1)], unknownKinds: ["b"] };
   expect(kindRows(queuesWith({ kinds: [kind("b", 1)] }, second))).toMatchObject([
     { name: "a", isUnknown: false, counts: { ready: 1 } },

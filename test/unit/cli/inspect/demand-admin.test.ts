@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
-  bulkItems,
+  bulkJobs,
   type OpsResult,
   readBatch,
   setPaused,
@@ -29,18 +29,18 @@ function ok(body: object, status = 200): OpsResult {
 const silent: OpsResult = { ok: false, reason: "nobody there" };
 const elsewhere = ok({ code: "UNKNOWN_DEMAND", detail: "This pod has no Demand thumbs." }, 404);
 
-/** A queue that changes 10 items in each call. Without a pod's name it is replicated. */
-function queueOf(items: number, name?: string) {
+/** A queue that changes 10 jobs in each call. Without a pod's name it is replicated. */
+function queueOf(jobs: number, name?: string) {
   const queue = {
     changed: 0,
     respond: ({ limit = Infinity, cursor = "0" }: Body): OpsResult => {
-      const changed = Math.min(10, limit, items - Number(cursor));
+      const changed = Math.min(10, limit, jobs - Number(cursor));
       const end = Number(cursor) + changed;
       queue.changed += changed;
       return ok({
         changed,
         pod: name,
-        next: end < items && changed < limit ? `${end}` : undefined,
+        next: end < jobs && changed < limit ? `${end}` : undefined,
       });
     },
   };
@@ -52,8 +52,8 @@ describe("a bulk call", () => {
     const queues = [queueOf(25, "a"), queueOf(25, "b"), queueOf(25, "c")];
     const pods = [pod("worker", () => elsewhere), ...queues.map((it) => pod("web", it.respond))];
     const progress: number[] = [];
-    const outcome = await bulkItems(pods, { ...request, limit: 37 }, (it) => progress.push(it));
-    expect(outcome).toMatchObject({ items: 37, problems: [] });
+    const outcome = await bulkJobs(pods, { ...request, limit: 37 }, (it) => progress.push(it));
+    expect(outcome).toMatchObject({ jobs: 37, problems: [] });
     expect(queues.map((it) => it.changed)).toEqual([25, 12, 0]);
     expect(progress).toEqual([10, 20, 25, 35, 37]);
   });
@@ -62,7 +62,7 @@ describe("a bulk call", () => {
     const queue = queueOf(25);
     const failing = pod("a", (body) => (body.cursor === undefined ? queue.respond(body) : silent));
     const pods = [failing, pod("b", queue.respond), pod("c", queue.respond)];
-    expect(await bulkItems(pods, request)).toMatchObject({ items: 25, problems: [] });
+    expect(await bulkJobs(pods, request)).toMatchObject({ jobs: 25, problems: [] });
     expect(queue.changed).toBe(25);
   });
 
@@ -70,20 +70,20 @@ describe("a bulk call", () => {
     const last = queueOf(25, "c");
     const losing = pod("b", ({ limit }) => (limit === 0 ? ok({ changed: 0, pod: "b" }) : silent));
     const pods = [pod("a", () => silent), losing, pod("c", last.respond)];
-    const { problems } = await bulkItems(pods, { ...request, limit: 5 });
+    const { problems } = await bulkJobs(pods, { ...request, limit: 5 });
     expect(problems.map((it) => it[0])).toEqual(["a", "b"]);
     expect(last.changed).toBe(0);
   });
 
-  test("adds up counts, skipped items and full queues", async () => {
+  test("adds up counts, skipped jobs and full queues", async () => {
     const counting = pod("a", () => ok({ counts: { ready: 2, dead: 1 }, pod: "a" }));
-    const counted = await bulkItems([counting, counting], { ...request, action: "count" });
-    expect(counted).toMatchObject({ items: 6, counts: { ready: 4, dead: 2 } });
+    const counted = await bulkJobs([counting, counting], { ...request, action: "count" });
+    expect(counted).toMatchObject({ jobs: 6, counts: { ready: 4, dead: 2 } });
     const pods = [true, false].map((isFull) =>
       pod("a", () => ok({ changed: 1, skipped: 3, isFull, pod: "a" })),
     );
-    const redriven = await bulkItems(pods, { ...request, action: "redrive" });
-    expect(redriven).toMatchObject({ items: 2, skipped: 6, isFull: true });
+    const redriven = await bulkJobs(pods, { ...request, action: "redrive" });
+    expect(redriven).toMatchObject({ jobs: 2, skipped: 6, isFull: true });
   });
 
   test.each([
@@ -92,11 +92,11 @@ describe("a bulk call", () => {
     [[ok({ code: "INVALID_ARGUMENT", detail: "No." }, 400)], "INPUT_REFUSED"],
   ])("fails if no queue accepts it: %#", async (responses, code) => {
     const pods = responses.map((it) => pod("a", () => it));
-    await expect(bulkItems(pods, request)).rejects.toMatchObject({ code });
+    await expect(bulkJobs(pods, request)).rejects.toMatchObject({ code });
   });
 
   test("refuses a broken ticket in place of a Demand", async () => {
-    const asked = bulkItems([pod("a", () => silent)], { ...request, demand: "ChNwcm9k" });
+    const asked = bulkJobs([pod("a", () => silent)], { ...request, demand: "ChNwcm9k" });
     await expect(asked).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
   });
 });

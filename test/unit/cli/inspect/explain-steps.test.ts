@@ -35,12 +35,12 @@ test.for([
   expect(step).not.toHaveProperty("counts");
 });
 
-test("a batch without open items has not ended until it is sealed", async () => {
+test("a batch without open jobs has not ended until it is sealed", async () => {
   const progress = await read({ steps: [entry] }, withBody({ ...record, isSealed: false }));
   expect(progress?.steps).toMatchObject([{ state: "adding", counts }]);
 });
 
-test("an item waits only for batches without a result, and for sleeps that have not ended", async () => {
+test("a job waits only for batches without a result, and for sleeps that have not ended", async () => {
   const ended = { ...entry, name: "ended", result: record };
   const failed = { ...entry, name: "failed", failure: { code: "BAD", message: "" } };
   const sleeps = [

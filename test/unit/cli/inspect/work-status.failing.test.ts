@@ -16,6 +16,6 @@ test("failing work is one problem, with the sums of all pods and the most common
   const { problems } = workStatus([sidecar("a", "RARE", 5), sidecar("b", "DOWN", 12)], "-n shop");
   const command = "spillway redrive -n shop thumbs --state delayed";
   expect(problems).toEqual([
-    { code: "ATTEMPTS_FAILING", text: withFacts("DOWN", "20 of the last 22", "17 items", command) },
+    { code: "ATTEMPTS_FAILING", text: withFacts("DOWN", "20 of the last 22", "17 jobs", command) },
   ]);
 });

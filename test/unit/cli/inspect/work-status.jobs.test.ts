@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { workStatus } from "../../../../cli/inspect/index.ts";
 import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
-import { noItems } from "../../../../sidecar/work/items/kinds.ts";
+import { noJobs } from "../../../../sidecar/work/jobs/kinds.ts";
 import { DemandRig } from "../../../support/demand-rig.ts";
 import { withFacts } from "../../../support/message-facts.ts";
 
@@ -40,11 +40,11 @@ test("the kinds that workers lack are named once for all queues", () => {
   expect(problemsOf({ unknownKinds: ["$(reboot)"] })[0]?.text).not.toContain("spillway");
 });
 
-test("a stalled batch is a problem, unless its items only wait for their times", () => {
+test("a stalled batch is a problem, unless its jobs only wait for their times", () => {
   const batch = { id: "1.CgYIARIB.0.send", open: 3, idleSeconds: 720 };
   const [waiting, sleeping] = [
-    { ...noItems(), ready: 3 },
-    { ...noItems(), delayed: 3 },
+    { ...noJobs(), ready: 3 },
+    { ...noJobs(), delayed: 3 },
   ];
   expect(problemsOf({ counts: waiting, stalledBatches: [batch] })).toEqual([
     {

@@ -1,4 +1,4 @@
-/** Complete nodes on fake time: a queue with ten items, and workers with four slots. */
+/** Complete nodes on fake time: a queue with ten jobs, and workers with four slots. */
 import { expect, test, vi } from "vitest";
 import { workStatus } from "../../../../cli/inspect/index.ts";
 import { ReleaseCause } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -9,9 +9,9 @@ import { withFacts } from "../../../support/message-facts.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
 interface Program {
-  /** It stops pulling when it has got this many items. */
+  /** It stops pulling when it has got this many jobs. */
   readonly takes?: number;
-  /** Without it, items run for ever. */
+  /** Without it, jobs run for ever. */
   readonly settlement?: Settlement;
   readonly pauseMs?: number;
   readonly losesCredit?: boolean;
@@ -37,9 +37,9 @@ async function rig(more: object = {}, options: AddOptions = {}) {
     const work = worker.work;
     const pull = async (left: number): Promise<void> => {
       const pulled = await work.pull("work", { max: Math.min(left, 4), waitMs: 5_000 });
-      const items = pulled.ok ? pulled.value : [];
-      for (const { lease } of items) if (settlement) void work.settle(lease, settlement);
-      if (left > items.length) time.after(pauseMs, () => void pull(left - items.length));
+      const jobs = pulled.ok ? pulled.value : [];
+      for (const { lease } of jobs) if (settlement) void work.settle(lease, settlement);
+      if (left > jobs.length) time.after(pauseMs, () => void pull(left - jobs.length));
     };
     void pull(takes);
     await time.elapse(1_000);
@@ -68,7 +68,7 @@ function dropCredit({ node }: ClusterNode): void {
   });
 }
 
-test("items that could run beside a free worker are a problem after a minute", async () => {
+test("jobs that could run beside a free worker are a problem after a minute", async () => {
   const { startWorker, stallsAfter } = await rig();
   await startWorker({});
   await startWorker({ losesCredit: true, pauseMs: 3_000 });
@@ -97,7 +97,7 @@ test.each<{ when: string; more?: object; options?: AddOptions; programs?: Progra
   },
   { when: "the worker lacks their kind", programs: [{ settlement: lacksKind }] },
   { when: "maxProviders keeps the worker out", more: { maxProviders: 1 }, programs: [{}, {}] },
-])("waiting items are no stall if $when", async ({ more, options, programs = [{}] }) => {
+])("waiting jobs are no stall if $when", async ({ more, options, programs = [{}] }) => {
   const { startWorker, stallsAfter } = await rig(more, options);
   for (const program of programs) await startWorker(program);
   expect(await stallsAfter(70_000)).toEqual([]);

@@ -61,7 +61,7 @@ function demand(over: object = {}): object {
   };
 }
 
-test("the queues of a Demand are summed, with the oldest item and the slowest round trip", () => {
+test("the queues of a Demand are summed, with the oldest job and the slowest round trip", () => {
   const counts = { ready: 1, leased: 2, delayed: 3, done: 4, dead: 0 };
   const providers = (rttMs: number) => [{ id: "p", rttMs, leased: 1, credit: 2 }];
   const status = folderStatus(record, [
@@ -173,20 +173,20 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [withFacts("Demand thumbs", "1 of 3", "providers")],
   ],
   [
-    "a queue of several that refuses items",
+    "a queue of several that refuses jobs",
     [
       observed("a", { demands: [demand()] }),
-      observed("b", { demands: [demand({ fullRefusals: "the last item was refused 2 s ago" })] }),
+      observed("b", { demands: [demand({ fullRefusals: "the last job was refused 2 s ago" })] }),
     ],
-    [withFacts("Demand thumbs", "full", "the last item was refused 2 s ago")],
+    [withFacts("Demand thumbs", "full", "the last job was refused 2 s ago")],
   ],
   [
-    "a pause, and nothing of items that died long ago, which are counted",
+    "a pause, and nothing of jobs that died long ago, which are counted",
     [observed("a", { demands: [demand({ paused: true, counts: { ...none, dead: 2 } })] })],
     [withFacts("Demand thumbs", "paused")],
   ],
   [
-    "items that died lately, with the last one over all queues",
+    "jobs that died lately, with the last one over all queues",
     [2, 7].map((ageSeconds) =>
       observed("a", {
         demands: [
@@ -199,7 +199,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ),
     [
       withFacts(
-        "2 items",
+        "2 jobs",
         "thumbs",
         "dead",
         "E2",
@@ -209,12 +209,12 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     ],
   ],
   [
-    "dead items that cannot be redriven",
+    "dead jobs that cannot be redriven",
     [observed("a", { demands: [demand({ deadDropped: "the last one 2s ago" })] })],
     [withFacts("Demand thumbs", "deleted", "2s ago")],
   ],
   [
-    "a removed demand with unfinished items, and not that it has no provider, or dead items",
+    "a removed demand with unfinished jobs, and not that it has no provider, or dead jobs",
     [
       observed("a", {
         demands: [
@@ -230,7 +230,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [withFacts("Demand thumbs", "removed", "10", "9 min", "manifest")],
   ],
   [
-    "nothing of a removed demand whose items have finished",
+    "nothing of a removed demand whose jobs have finished",
     [observed("a", { demands: [demand({ droppedInSeconds: 500, providers: [] })] })],
     [],
   ],
@@ -399,9 +399,9 @@ test("the text output shows each section and the problems", () => {
   `);
 });
 
-test("a demand shows the progress of the item that runs longest, over all of its queues", () => {
+test("a demand shows the progress of the job that runs longest, over all of its queues", () => {
   const queue = (runningSeconds: number, ageSeconds: number) => {
-    const text = `item of ${runningSeconds} s`;
+    const text = `job of ${runningSeconds} s`;
     return { demands: [demand({ progress: { ticket: "t", runningSeconds, text, ageSeconds } })] };
   };
   const rowOf = (...queues: Parts[]): string => {
@@ -410,7 +410,7 @@ test("a demand shows the progress of the item that runs longest, over all of its
     return /thumbs .*/.exec(text)?.[0] ?? "";
   };
   expect(rowOf({ demands: [demand()] }, queue(40, 3.2), queue(7, 0))).toMatch(
-    / {2}progress 3 s ago: item of 40 s$/,
+    / {2}progress 3 s ago: job of 40 s$/,
   );
   expect(rowOf(queue(900, 150))).toContain("progress 2 min ago");
 });
@@ -467,7 +467,7 @@ const pair = { term: 2, primary: "a-0.abc", backup: "b-0.abc" };
 const served = { counts: { ...none, ready: 7 }, providers: [{ id: "p", leased: 0, credit: 1 }] };
 
 test("a replicated queue shows its primary's numbers, and forwarders are not a problem", () => {
-  const limited = { items: 5, by: ["rateLimit.demand"] };
+  const limited = { jobs: 5, by: ["rateLimit.demand"] };
   const times = { added: 3, skipped: 1, next: "2027-01-02T00:00:00.000Z" };
   const schedules = [{ name: "nightly", cron: "@daily", timeZone: "UTC", ...times }];
   const { text, problems } = replicated(

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { withItemLosses, withSessionLoss } from "../../../../operator/reconcile/losses.ts";
+import { withJobLosses, withSessionLoss } from "../../../../operator/reconcile/losses.ts";
 import type { QueueIncarnation } from "../../../../operator/reconcile/observed.ts";
 import type { DemandStatus, SessionTierStatus } from "../../../../resources/index.ts";
 import { withFacts } from "../../../support/message-facts.ts";
@@ -9,8 +9,8 @@ const quiet = { actions: [], status: { conditions: [] }, events: [], requeueAfte
 
 function queue(over: Partial<QueueIncarnation>): QueueIncarnation {
   const pod = { start: "a/1", podUid: "a", podName: "web-0", state: "connected" } as const;
-  const items = { unsavedItems: 1_400, isOnDisk: false };
-  return { ...pod, ...items, sinceMs: startMs, ...over };
+  const jobs = { unsavedJobs: 1_400, isOnDisk: false };
+  return { ...pod, ...jobs, sinceMs: startMs, ...over };
 }
 
 const other = (over: Partial<QueueIncarnation> = {}) =>
@@ -20,10 +20,10 @@ function decide(queues: readonly QueueIncarnation[], afterMs: number, previous?:
   const connected = queues.filter(({ state }) => state === "connected");
   const connectedPodUids = new Set(connected.map(({ podUid }) => podUid));
   const context = { name: "thumbs", previous, connectedPodUids, nowMs: startMs + afterMs };
-  return withItemLosses(quiet, queues, context);
+  return withJobLosses(quiet, queues, context);
 }
 
-describe("lost items", () => {
+describe("lost jobs", () => {
   test.each([
     ["a sidecar restarts", { state: "SidecarRestarted" }],
     ["a pod terminates", { state: "PodEnded" }],
@@ -32,15 +32,15 @@ describe("lost items", () => {
     const queues = [queue(over), other()];
     expect(decide(queues, 1_000)).toEqual({ ...quiet, requeueAfterMs: 9_000 });
     const { status, events } = decide(queues, 10_000);
-    expect(status.losses).toMatchObject([{ pod: "web-0", items: 1_400, cause: over.state }]);
+    expect(status.losses).toMatchObject([{ pod: "web-0", jobs: 1_400, cause: over.state }]);
     expect(events).toEqual([
-      { type: "Warning", reason: "ItemsLost", note: withFacts("thumbs", "1,400", "web-0") },
+      { type: "Warning", reason: "JobsLost", note: withFacts("thumbs", "1,400", "web-0") },
     ]);
     expect(decide(queues, 11_000, status)).toMatchObject({ status, events: [] });
   });
 
   test.each([
-    ["a queue that has finished its items", [queue({ state: "PodEnded", unsavedItems: 0 })]],
+    ["a queue that has finished its jobs", [queue({ state: "PodEnded", unsavedJobs: 0 })]],
     ["a queue on a disk after a crash", [queue({ state: "SidecarRestarted", isOnDisk: true })]],
     ["a ready pod that cannot reach the operator", [queue({ state: "disconnected" })]],
   ])("are not reported for %s", (_name, queues) => {
@@ -49,9 +49,9 @@ describe("lost items", () => {
   });
 
   test("are reported without a number for a pod that never reported, until it does", () => {
-    const silent = queue({ start: "a/0", state: "PodUnreachable", unsavedItems: undefined });
+    const silent = queue({ start: "a/0", state: "PodUnreachable", unsavedJobs: undefined });
     const { status, events } = decide([silent], 40_000);
-    expect(events).toMatchObject([{ reason: "ItemsUnreachable", note: withFacts("unknown") }]);
+    expect(events).toMatchObject([{ reason: "JobsUnreachable", note: withFacts("unknown") }]);
     expect(decide([queue({})], 41_000, status).status.losses).toBeUndefined();
     const counted = decide([queue({ state: "PodUnreachable" })], 40_000).status;
     expect(decide([silent], 41_000, counted)).toMatchObject({ status: counted, events: [] });
@@ -85,13 +85,13 @@ describe("lost items", () => {
     const away = [queue({ state: "PodUnreachable" })];
     expect(decide(away, 29_000).events).toEqual([]);
     const { status, events } = decide(away, 30_000);
-    expect(events).toMatchObject([{ reason: "ItemsUnreachable", note: withFacts("1,400") }]);
+    expect(events).toMatchObject([{ reason: "JobsUnreachable", note: withFacts("1,400") }]);
     expect(decide([queue({})], 90_000, status)).toEqual(quiet);
     expect(decide([queue({ start: "a/2", isOnDisk: true })], 90_000, status)).toEqual(quiet);
     expect(decide([queue({ start: "a/2" })], 90_000, status).status).toEqual(status);
     const ended = decide([queue({ state: "PodEnded" })], 400_000, status);
-    expect(ended.events).toMatchObject([{ reason: "ItemsLost" }]);
-    expect(ended.status.losses).toMatchObject([{ cause: "PodEnded", items: 1_400 }]);
+    expect(ended.events).toMatchObject([{ reason: "JobsLost" }]);
+    expect(ended.status.losses).toMatchObject([{ cause: "PodEnded", jobs: 1_400 }]);
   });
 
   test("are not reported repeatedly when there are more pods than the status can list", () => {

@@ -9,7 +9,7 @@ import {
 import type { StoredCapability } from "../../../../resources/index.ts";
 import type { Json } from "../../../support/manifests.ts";
 import {
-  items,
+  jobs,
   pod,
   queue,
   readable,
@@ -68,35 +68,35 @@ describe("the scaler of a route", () => {
 });
 
 describe("the work of a route", () => {
-  const limits = { maxItems: 100, maxProviders: 10 };
+  const limits = { maxJobs: 100, maxProviders: 10 };
   const busy: QueuePod = {
-    ...reporting("a", queue({ items: items({ ready: 3, leased: 2, delayed: 9, dead: 1 }) })),
+    ...reporting("a", queue({ jobs: jobs({ ready: 3, leased: 2, delayed: 9, dead: 1 }) })),
     ...limits,
   };
   const nowMs = startMs + 100_000;
 
-  test("is the sum of ready and leased items", () => {
+  test("is the sum of ready and leased jobs", () => {
     const work = workOfRoute([busy], nowMs);
     expect(work).toMatchObject({
-      items: 5,
+      jobs: 5,
       unreported: [],
       changesAfterMs: Number.POSITIVE_INFINITY,
     });
   });
 
   test("uses the last report of a disconnected sidecar", () => {
-    const away = reporting("a", queue({ items: items({ ready: 3 }) }), { connected: false });
-    expect(workOfRoute([{ ...away, ...limits }], nowMs).items).toBe(3);
+    const away = reporting("a", queue({ jobs: jobs({ ready: 3 }) }), { connected: false });
+    expect(workOfRoute([{ ...away, ...limits }], nowMs).jobs).toBe(3);
   });
 
-  test("caps a pod's reported items at the capacity of its queue", () => {
-    const liar = reporting("b", queue({ items: items({ ready: 9_000, leased: 9_000 }) }));
-    expect(workOfRoute([busy, { ...liar, ...limits }], nowMs).items).toBe(105);
+  test("caps a pod's reported jobs at the capacity of its queue", () => {
+    const liar = reporting("b", queue({ jobs: jobs({ ready: 9_000, leased: 9_000 }) }));
+    expect(workOfRoute([busy, { ...liar, ...limits }], nowMs).jobs).toBe(105);
   });
 
   test("excludes a pod that was removed after it reported", () => {
     expect(workOfRoute([{ ...busy, removedAtMs: nowMs }], nowMs)).toMatchObject({
-      items: 0,
+      jobs: 0,
       unreported: [],
     });
   });

@@ -10,14 +10,14 @@ interface Told extends WritableStatus {
 }
 
 const ready = { type: "Ready", status: "True", reason: "Serving", observedGeneration: 1 };
-const base: Told = { observedGeneration: 1, items: { ready: 5, dead: 0 }, conditions: [ready] };
+const base: Told = { observedGeneration: 1, jobs: { ready: 5, dead: 0 }, conditions: [ready] };
 
 test.each<[string, Told | undefined, string]>([
   ["nothing", undefined, "urgent"],
   ["the same", structuredClone(base), "none"],
-  ["the same without what is 0", { ...base, items: { ready: 5 } }, "counts"],
-  ["another count", { ...base, items: { ready: 6, dead: 0 } }, "counts"],
-  ["a count that is 0 now", { ...base, items: { ready: 5, dead: 1 } }, "urgent"],
+  ["the same without what is 0", { ...base, jobs: { ready: 5 } }, "counts"],
+  ["another count", { ...base, jobs: { ready: 6, dead: 0 } }, "counts"],
+  ["a count that is 0 now", { ...base, jobs: { ready: 5, dead: 1 } }, "urgent"],
   ["another generation", { ...base, observedGeneration: 2 }, "urgent"],
   ["a removed time", { ...base, since: "2026-01-01T00:00:00Z" }, "urgent"],
   ["another message", { ...base, conditions: [{ ...ready, message: "other" } as never] }, "counts"],

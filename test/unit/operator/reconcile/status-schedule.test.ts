@@ -9,12 +9,12 @@ import { ReferenceStatusSchedule } from "../../../support/reference-status-sched
 import { startMs } from "../../../support/reconcile-rig.ts";
 
 interface Counted {
-  readonly items?: { readonly ready: number };
+  readonly jobs?: { readonly ready: number };
   readonly conditions: WritableStatus["conditions"];
 }
 
 function status(ready: number, ready2 = "True"): Counted {
-  return { items: { ready }, conditions: [{ type: "Ready", status: ready2, reason: "Serving" }] };
+  return { jobs: { ready }, conditions: [{ type: "Ready", status: ready2, reason: "Serving" }] };
 }
 
 function spokenOf(observedGeneration: number): Counted {
@@ -32,7 +32,7 @@ function expectNone(due: readonly unknown[]): void {
   if (due.length > 0) throw new Error("nothing was to be taken");
 }
 
-/** A schedule in which `a` stands with 5 ready items, written at the start. */
+/** A schedule in which `a` stands with 5 ready jobs, written at the start. */
 function written(): StatusSchedule<Counted> {
   const schedule = new StatusSchedule<Counted>();
   schedule.setDesired("a", status(5), { nowMs: startMs });

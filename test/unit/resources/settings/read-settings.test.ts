@@ -20,13 +20,13 @@ const demandDefaults = {
   maxProviders: 10,
   lease: { durationMs: 45_000, maxRuntimeMs: 600_000 },
   retry: { maxAttempts: 35, backoff: { initialMs: 200, maxMs: 600_000, factor: 2 } },
-  queue: { maxItems: 100_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
+  queue: { maxJobs: 100_000, maxBytes: 268_435_456, overflow: "refuse", durability: "memory" },
   deadLetter: { maxAgeMs: 86_400_000 },
   retention: {
-    maxItems: 10_000,
+    maxJobs: 10_000,
     maxBytes: 67_108_864,
     maxAgeMs: 3_600_000,
-    keys: { maxItems: 100_000, maxAgeMs: 86_400_000 },
+    keys: { maxJobs: 100_000, maxAgeMs: 86_400_000 },
   },
   schedules: [],
   paused: false,
@@ -45,16 +45,16 @@ describe.each(["manifest", "options"] as const)("settings in %s form", (form) =>
   });
 
   test("treat null, YAML's empty value, as omitted", () => {
-    const written = { maxProviders: null, lease: null, queue: { maxItems: null } };
+    const written = { maxProviders: null, lease: null, queue: { maxJobs: null } };
     expect(read(demandSettings, written, form)).toStrictEqual(demandDefaults);
     expect(read(capabilitySettings, { deliver: null }, form)).not.toHaveProperty("deliver");
   });
 
   test("ignore unknown fields and report their paths", () => {
-    const written = { colour: 1, queue: { maxItems: 7, shape: {} } };
+    const written = { colour: 1, queue: { maxJobs: 7, shape: {} } };
     expect(readSettings(demandSettings, written, form)).toEqual({
       ok: true,
-      value: { ...demandDefaults, queue: { ...demandDefaults.queue, maxItems: 7 } },
+      value: { ...demandDefaults, queue: { ...demandDefaults.queue, maxJobs: 7 } },
       ignored: ["colour", "queue.shape"],
     });
   });
@@ -77,18 +77,15 @@ describe.each(["manifest", "options"] as const)("settings in %s form", (form) =>
     [{ retry: { maxAttempts: 101 } }, "retry.maxAttempts is 101; it must be a whole number from 1"],
     [{ retry: { backoff: { factor: 0.5 } } }, "factor is 0.5; it must be a number from 1 to 10"],
     [{ retry: { backoff: { factor: 10.1 } } }, "factor is 10.1; it must be a number from 1 to 10"],
-    [
-      { queue: { maxItems: 0 } },
-      "queue.maxItems is 0; it must be a whole number from 1 to 1000000",
-    ],
-    [{ queue: { maxItems: 1.5 } }, "queue.maxItems is 1.5"],
+    [{ queue: { maxJobs: 0 } }, "queue.maxJobs is 0; it must be a whole number from 1 to 1000000"],
+    [{ queue: { maxJobs: 1.5 } }, "queue.maxJobs is 1.5"],
     [
       { queue: { maxBytes: Number.NaN } },
       "queue.maxBytes is NaN; it must be a whole number from 1",
     ],
     [{ queue: { overflow: "drop" } }, 'queue.overflow is "drop"; it must be refuse or wait'],
-    [{ deadLetter: { maxItems: -1 } }, "deadLetter.maxItems is -1"],
-    [{ retention: { maxItems: 1_000_001 } }, "retention.maxItems is 1000001"],
+    [{ deadLetter: { maxJobs: -1 } }, "deadLetter.maxJobs is -1"],
+    [{ retention: { maxJobs: 1_000_001 } }, "retention.maxJobs is 1000001"],
     [{ paused: "no" }, 'paused is "no"; it must be true or false'],
   ])("refuse a Demand of %j, naming field, value and limit", (written, says) => {
     expect(read(demandSettings, written, form)).toContain(says);

@@ -19,7 +19,7 @@ function capture(options: LoggerOptions = {}): {
 describe("the logger", () => {
   test("writes one JSON line with time, level, component, fields and message", () => {
     const { lines, root } = capture({ fields: { node: "web-0" } });
-    root.forComponent("sidecar:work").info({ ticket: "t1", demand: "d" }, "item added");
+    root.forComponent("sidecar:work").info({ ticket: "t1", demand: "d" }, "job added");
     expect(lines).toHaveLength(1);
     expect(lines[0]).toMatchObject({
       level: "info",
@@ -27,7 +27,7 @@ describe("the logger", () => {
       node: "web-0",
       ticket: "t1",
       demand: "d",
-      msg: "item added",
+      msg: "job added",
     });
     expect(String(lines[0]?.["time"])).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/);
   });

@@ -58,16 +58,16 @@ describe("the status of a node", () => {
     });
   });
 
-  it("counts the items that wait for their ordering key", async () => {
+  it("counts the jobs that wait for their ordering key", async () => {
     const { cluster, producer } = await pair();
     for (const orderingKey of ["a", "a", "a", "b"]) {
       await cluster.add(producer, "echo", { orderingKey });
     }
     const [demand] = nodeStatus(producer.node, facts()).demands;
-    expect(demand).toMatchObject({ counts: { ready: 4 }, blockedItems: 2 });
+    expect(demand).toMatchObject({ counts: { ready: 4 }, blockedJobs: 2 });
   });
 
-  it("lists its capabilities with running items, credit, joined nodes and idle time", async () => {
+  it("lists its capabilities with running jobs, credit, joined nodes and idle time", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.add(producer, "echo");
     await cluster.pull(provider, "echo");

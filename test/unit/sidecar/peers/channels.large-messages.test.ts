@@ -9,7 +9,7 @@ result.set([0x0a, 0x80, 0x80, 0xc0, 0x07]);
 const small = { name: "small", concurrency: 400 };
 const large = { name: "large", concurrency: 4 };
 
-/** A producer, and a provider that holds so many items of each queue. */
+/** A producer, and a provider that holds so many jobs of each queue. */
 async function rig(delayMs: number, held: { readonly small: number; readonly large: number }) {
   const cluster = new NodeCluster();
   cluster.delayMs = delayMs;
@@ -25,8 +25,8 @@ async function rig(delayMs: number, held: { readonly small: number; readonly lar
     while (leases.length < held[name]) {
       const options = { max: held[name] - leases.length, waitMs: 5_000, presence };
       const pulled = provider.node.capabilities.pull(name, options);
-      const items = await cluster.after(pulled, 6_000);
-      if (items.ok) leases.push(...items.value.map(({ lease }) => lease));
+      const jobs = await cluster.after(pulled, 6_000);
+      if (jobs.ok) leases.push(...jobs.value.map(({ lease }) => lease));
     }
     return leases;
   };

@@ -55,9 +55,9 @@ describe("a resource that is sent to a sidecar", () => {
   });
 
   test("from a newer operator is accepted, and its unknown fields are listed as ignored", () => {
-    const spec = { colour: "red", queue: { maxItems: 5, shape: 1 } };
+    const spec = { colour: "red", queue: { maxJobs: 5, shape: 1 } };
     expect(parseResource(controlResource({ name: "a", spec }))).toMatchObject({
-      resource: { settings: { queue: { maxItems: 5 } } },
+      resource: { settings: { queue: { maxJobs: 5 } } },
       ignored: ["colour", "queue.shape"],
     });
   });

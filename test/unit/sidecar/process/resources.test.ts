@@ -124,7 +124,7 @@ describe("resources of a sidecar", () => {
     expect(both.applied).toEqual([Applied.ACTIVE, Applied.ACTIVE]);
   });
 
-  it("are refused if they deliver items to a port of the sidecar, naming its purpose", () => {
+  it("are refused if they deliver jobs to a port of the sidecar, naming its purpose", () => {
     const resources = new Resources("", new Map([[17_080, "operations"]]));
     const deliveringTo = (uid: string, port: number) => {
       const spec = { deliver: { port, path: "/v1/drain" } };
@@ -272,7 +272,7 @@ describe("tiers with `redis` in a pod", () => {
 it("a queue log of an unknown format is left as it is, and its Demands are refused", () => {
   const queueFolder = temporaryFolder();
   const path = join(queueFolder, "queues.00000001");
-  const frame = encodeFrame({ queue: "a/0", isSnapshot: true, items: [] }).fill(0x21, 8, 9);
+  const frame = encodeFrame({ queue: "a/0", isSnapshot: true, jobs: [] }).fill(0x21, 8, 9);
   const refusalsOf = (durability: string) => {
     const spec = { queue: { durability } };
     const resources = [controlResource({ kind: "Demand", name: "a", descriptorSet: hash, spec })];

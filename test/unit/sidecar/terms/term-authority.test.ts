@@ -112,7 +112,7 @@ test("the pod of a Kubernetes Job is named only for a newer replica, or if there
   expect([named(1, [pod("c")]), named(2, [pod("c")]), named(1, [])]).toEqual(["c", "job", "job"]);
 });
 
-test("a primary that has left while it had a backup may not have known of its items", () => {
+test("a primary that has left while it had a backup may not have known of its jobs", () => {
   const authority = authorityOf([pod("a")]);
   authority.heard(a, { report: { ...report, hasLeft: true } });
   expect(authority.decide(0, 200)).toEqual({

@@ -21,14 +21,14 @@ async function mirrored(spec: ClusterNodeSpec) {
 }
 
 describe("metrics of a demand", () => {
-  test("report the pending items and bytes, and their limits", async () => {
+  test("report the pending jobs and bytes, and their limits", async () => {
     const { cluster, web, values } = await mirrored({ demands: [{ name: "echo" }] });
     await cluster.add(web, "echo", { request: new Uint8Array(100) });
-    expect(await values("spillway_demand_pending_items")).toEqual([
-      'spillway_demand_pending_items{demand="echo"} 1',
+    expect(await values("spillway_demand_pending_jobs")).toEqual([
+      'spillway_demand_pending_jobs{demand="echo"} 1',
     ]);
-    expect(await values("spillway_demand_max_pending_items")).toEqual([
-      'spillway_demand_max_pending_items{demand="echo"} 100000',
+    expect(await values("spillway_demand_max_pending_jobs")).toEqual([
+      'spillway_demand_max_pending_jobs{demand="echo"} 100000',
     ]);
     expect(await values("spillway_demand_pending_bytes")).toEqual([
       'spillway_demand_pending_bytes{demand="echo"} 100',
@@ -47,13 +47,13 @@ describe("metrics of a demand", () => {
     ]);
   });
 
-  test("count the items of each kind, and each result once", async () => {
+  test("count the jobs of each kind, and each result once", async () => {
     const echo = [{ name: "echo" }];
     const { cluster, web, values } = await mirrored({ demands: echo, capabilities: echo });
     await cluster.after(web.work.add("echo", new Uint8Array(), { kind: "crop" }), 1_000);
     const labels = 'demand="echo",kind="crop"';
-    expect(await values("spillway_kind_items")).toContain(
-      `spillway_kind_items{${labels},state="ready"} 1`,
+    expect(await values("spillway_kind_jobs")).toContain(
+      `spillway_kind_jobs{${labels},state="ready"} 1`,
     );
     const { lease } = await cluster.pull(web, "echo");
     const complete = { kind: "complete", result: new Uint8Array() } as const;
@@ -61,16 +61,16 @@ describe("metrics of a demand", () => {
     expect(await values("spillway_kind_attempts_failed_total")).toEqual([
       `spillway_kind_attempts_failed_total{${labels}} 0`,
     ]);
-    expect(await values("spillway_kind_items_done_total")).toEqual([
-      `spillway_kind_items_done_total{${labels}} 1`,
+    expect(await values("spillway_kind_jobs_done_total")).toEqual([
+      `spillway_kind_jobs_done_total{${labels}} 1`,
     ]);
   });
 
   test("are deleted when the demand is removed", async () => {
     const { web, values } = await mirrored({ demands: [{ name: "echo" }] });
-    expect(await values("spillway_demand_pending_items")).toHaveLength(1);
+    expect(await values("spillway_demand_pending_jobs")).toHaveLength(1);
     web.configure({});
-    expect(await values("spillway_demand_pending_items")).toEqual([]);
-    expect(await values("spillway_demand_max_pending_items")).toEqual([]);
+    expect(await values("spillway_demand_pending_jobs")).toEqual([]);
+    expect(await values("spillway_demand_max_pending_jobs")).toEqual([]);
   });
 });

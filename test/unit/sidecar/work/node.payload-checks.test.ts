@@ -37,7 +37,7 @@ test.each([
   const fit = await cluster.add(producer, "echo");
   producer.configure({ demands: [{ name: "echo", version }] });
   expect(await cluster.pull(worker, "echo")).toMatchObject({ ticket: fit });
-  expect(producer.node.demands.item(unfit)).toMatchObject({
+  expect(producer.node.demands.job(unfit)).toMatchObject({
     value: { state: "dead", outcome: { error: { code: "INVALID_PAYLOAD" } } },
   });
 });

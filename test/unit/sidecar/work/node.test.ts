@@ -35,23 +35,23 @@ function sourcesOf({ node }: ClusterNode): (readonly string[])[] {
 const result = new Uint8Array([0x10, 0x05]);
 
 describe("a node", () => {
-  it("delivers an item to a statically configured peer, and gets its result", async () => {
+  it("delivers a job to a statically configured peer, and gets its result", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
-    const item = await cluster.pull(provider, "echo");
-    expect(item.ticket).toBe(ticket);
-    expect([...item.request]).toEqual([0x10, 0x07]);
+    const job = await cluster.pull(provider, "echo");
+    expect(job.ticket).toBe(ticket);
+    expect([...job.request]).toEqual([0x10, 0x07]);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
+      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
     expect(settled).toEqual({ ok: true, value: { state: "done", cancelled: false } });
-    const view = producer.node.demands.item(ticket);
+    const view = producer.node.demands.job(ticket);
     expect(view.ok && view.value.outcome).toEqual({ run: 1, kind: "result", result });
     expect(view.ok && view.value.provider).toBe("provider");
   });
 
-  it("delivers an item to a peer known only from the operator, with or without its demands", async () => {
+  it("delivers a job to a peer known only from the operator, with or without its demands", async () => {
     const demands = [summary];
     for (const told of [{}, { demands, incarnation: 1 }]) {
       const cluster = new NodeCluster();
@@ -59,8 +59,8 @@ describe("a node", () => {
       const provider = await cluster.start("provider", { capabilities: [capability] });
       provider.node.configureControlPeers([{ ...address, ...told }]);
       const ticket = await cluster.add(producer, "echo");
-      const item = await cluster.pull(provider, "echo");
-      expect(item.ticket).toBe(ticket);
+      const job = await cluster.pull(provider, "echo");
+      expect(job.ticket).toBe(ticket);
       expect(sourcesOf(provider)[0]).toContain("control");
     }
   });
@@ -123,13 +123,13 @@ describe("a node", () => {
     const cluster = new NodeCluster();
     const both = await cluster.start("both", { demands: [demand], capabilities: [capability] });
     const ticket = await cluster.add(both, "echo");
-    const item = await cluster.pull(both, "echo");
-    expect(item.ticket).toBe(ticket);
+    const job = await cluster.pull(both, "echo");
+    expect(job.ticket).toBe(ticket);
     await cluster.after(
-      both.node.capabilities.settle(item.lease, { kind: "complete", result }),
+      both.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
-    const view = both.node.demands.item(ticket);
+    const view = both.node.demands.job(ticket);
     expect(view.ok && view.value.state).toBe("done");
   });
 
@@ -138,7 +138,7 @@ describe("a node", () => {
     async (kept) => {
       const cluster = new NodeCluster();
       const producer = await cluster.start("producer", {
-        demands: [{ ...demand, retainedItems: kept }],
+        demands: [{ ...demand, retainedJobs: kept }],
       });
       const provider = await cluster.start("provider", {
         capabilities: [{ ...capability, concurrency: 100 }],
@@ -149,7 +149,7 @@ describe("a node", () => {
       const count = 100;
       const tickets: string[] = [];
       while (tickets.length < count) tickets.push(await cluster.add(producer, "echo"));
-      const waits = tickets.map((ticket) => producer.node.demands.waitForItem(ticket, 60_000));
+      const waits = tickets.map((ticket) => producer.node.demands.waitForJob(ticket, 60_000));
       const leases: string[] = [];
       while (leases.length < count) leases.push((await cluster.pull(provider, "echo")).lease);
       const verb = { kind: "complete", result } as const;
@@ -166,24 +166,24 @@ describe("a node", () => {
     const ticket = await cluster.add(producer, "echo");
     const presence = provider.node.capabilities.openPresence("echo");
     if (!presence.ok) throw new Error("no presence");
-    const item = await cluster.pull(provider, "echo", presence.value.id);
+    const job = await cluster.pull(provider, "echo", presence.value.id);
     cluster.network.cut("producer", "provider");
     await cluster.time.elapse(2_000);
     expect(providersOf(producer)).toEqual(["provider"]);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
+      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
       5_000,
     );
     expect(settled.ok).toBe(true);
-    const view = producer.node.demands.item(ticket);
+    const view = producer.node.demands.job(ticket);
     expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
-  it("redelivers an item at once to a restarted provider, and counts the attempt", async () => {
+  it("redelivers a job at once to a restarted provider, and counts the attempt", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
     await cluster.pull(provider, "echo");
-    // Until STARTED has arrived the item counts as never started.
+    // Until STARTED has arrived the job counts as never started.
     await cluster.time.elapse(5);
     await provider.kill();
     const again = await cluster.start("provider", {
@@ -191,9 +191,9 @@ describe("a node", () => {
       peers: ["producer"],
     });
     // Far less than the lease of 15 s: the newer incarnation ends the older one's leases.
-    const item = await cluster.pull(again, "echo");
-    expect(item.ticket).toBe(ticket);
-    expect(item.attempt).toBe(2);
+    const job = await cluster.pull(again, "echo");
+    expect(job.ticket).toBe(ticket);
+    expect(job.attempt).toBe(2);
   });
 
   it("applies added and removed demands at runtime", async () => {
@@ -208,18 +208,18 @@ describe("a node", () => {
   it("leaves running work alone when a configuration is applied again", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const item = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(provider, "echo");
     const spec = { capabilities: [capability], peers: ["producer"] };
     provider.configure(spec);
     producer.configure({ demands: [demand] });
     provider.configure({ ...spec, capabilities: [{ name: "echo", concurrency: 3 }] });
     await cluster.time.elapse(500);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
+      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
       2_000,
     );
     expect(settled.ok).toBe(true);
-    const view = producer.node.demands.item(ticket);
+    const view = producer.node.demands.job(ticket);
     expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
@@ -229,12 +229,12 @@ describe("a node", () => {
     producer.configure({ demands: [{ ...demand, ...changed }] });
     provider.configure({ capabilities: [{ ...capability, ...changed }], peers: ["producer"] });
     const ticket = await cluster.add(producer, "echo");
-    const item = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(provider, "echo");
     await cluster.after(
-      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
+      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
       2_000,
     );
-    const view = producer.node.demands.item(ticket);
+    const view = producer.node.demands.job(ticket);
     expect(view.ok && view.value.state).toBe("done");
   });
 
@@ -245,7 +245,7 @@ describe("a node", () => {
     expect(() => producer.configure({ demands: [{ name: "other" }, bad] })).toThrow(
       expect.objectContaining({ code: "CONTRACT_UNRESOLVED" }),
     );
-    expect(producer.node.demands.item(ticket).ok).toBe(true);
+    expect(producer.node.demands.job(ticket).ok).toBe(true);
     expect(producer.node.demands.demand("other").ok).toBe(false);
   });
 
@@ -264,35 +264,35 @@ describe("a node", () => {
   it("notifies listeners when a lease is cancelled", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const item = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(provider, "echo");
     const reasons: string[] = [];
-    provider.node.capabilities.onLeaseEnded(item.lease, (reason) => reasons.push(reason));
+    provider.node.capabilities.onLeaseEnded(job.lease, (reason) => reasons.push(reason));
     const cancelled = await cluster.after(producer.work.cancel(ticket), 1_000);
     expect(cancelled.ok && cancelled.value.state).toBe("cancelled");
     await cluster.time.elapse(50);
     expect(reasons).toHaveLength(1);
     const late: string[] = [];
-    provider.node.capabilities.onLeaseEnded(item.lease, (reason) => late.push(reason));
+    provider.node.capabilities.onLeaseEnded(job.lease, (reason) => late.push(reason));
     expect(late).toEqual(reasons);
   });
 
-  it("refuses new items and finishes held ones while it drains", async () => {
+  it("refuses new jobs and finishes held ones while it drains", async () => {
     const { cluster, producer, provider } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const item = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(provider, "echo");
     const drained = Promise.all([producer.node.drain(), provider.node.drain()]);
     const refused = await producer.work.add("echo", new Uint8Array(), {});
     expect(!refused.ok && refused.refusal.code).toBe("DRAINING");
     await cluster.after(
-      provider.node.capabilities.settle(item.lease, { kind: "complete", result }),
+      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
     await cluster.after(drained, 1_000);
-    const view = producer.node.demands.item(ticket);
+    const view = producer.node.demands.job(ticket);
     expect(view.ok && view.value.state).toBe("done");
   });
 
-  it("accepts items from its own application while the pod terminates", async () => {
+  it("accepts jobs from its own application while the pod terminates", async () => {
     const { cluster, producer, provider } = await pair();
     await producer.node.capabilities.drain();
     const ticket = await cluster.add(producer, "echo");

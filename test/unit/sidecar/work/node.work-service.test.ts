@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cursorAfter } from "../../../../sidecar/work/service/item-pages.ts";
+import { cursorAfter } from "../../../../sidecar/work/service/job-pages.ts";
 import { NodeCluster } from "../../../support/node-cluster.ts";
 
 test("a contract is resolved once, for the node and its API, over all configurations", async () => {
@@ -16,7 +16,7 @@ test("a contract is resolved once, for the node and its API, over all configurat
   expect(work.contractOf("demand", "answer")).toBeUndefined();
 });
 
-test("items are listed from the queue, page after page, and a foreign cursor is refused", async () => {
+test("jobs are listed from the queue, page after page, and a foreign cursor is refused", async () => {
   const cluster = new NodeCluster();
   const started = await cluster.start("node", { demands: [{ name: "ask" }, { name: "more" }] });
   const { work } = started;
@@ -25,27 +25,27 @@ test("items are listed from the queue, page after page, and a foreign cursor is 
     const ticket = await cluster.add(started, demand);
     if (demand === "ask") tickets.push(ticket);
   }
-  const first = await work.items("ask", { filter: {}, limit: 2 });
+  const first = await work.jobs("ask", { filter: {}, limit: 2 });
   expect(first).toMatchObject({ ok: true, value: { more: true } });
-  const told = first.ok ? first.value.items.map(({ ticket }) => ticket) : [];
+  const told = first.ok ? first.value.jobs.map(({ ticket }) => ticket) : [];
   expect(told).toEqual(tickets.slice(0, 2));
-  const [cursor] = first.ok ? first.value.items.slice(1).map(cursorAfter) : [];
-  const last = await work.items("ask", { filter: {}, limit: 2, cursor });
-  expect(last).toMatchObject({ value: { more: false, items: [{ ticket: tickets[2] }] } });
-  expect(await work.items("ask", { filter: { state: "dead" }, limit: 2 })).toMatchObject({
+  const [cursor] = first.ok ? first.value.jobs.slice(1).map(cursorAfter) : [];
+  const last = await work.jobs("ask", { filter: {}, limit: 2, cursor });
+  expect(last).toMatchObject({ value: { more: false, jobs: [{ ticket: tickets[2] }] } });
+  expect(await work.jobs("ask", { filter: { state: "dead" }, limit: 2 })).toMatchObject({
     ok: true,
-    value: { items: [], more: false },
+    value: { jobs: [], more: false },
     pod: "node",
   });
-  expect(await work.items("nothing", { filter: {}, limit: 2 })).toMatchObject({
+  expect(await work.jobs("nothing", { filter: {}, limit: 2 })).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });
-  expect(await work.items("ask", { filter: {}, limit: 2, cursor: "abc" })).toMatchObject({
+  expect(await work.jobs("ask", { filter: {}, limit: 2, cursor: "abc" })).toMatchObject({
     refusal: { code: "INVALID_ARGUMENT" },
   });
 });
 
-test("dead items are read with their request and errors, and redriven by ticket", async () => {
+test("dead jobs are read with their request and errors, and redriven by ticket", async () => {
   const cluster = new NodeCluster();
   const spec = { demands: [{ name: "ask" }], capabilities: [{ name: "answer" }] };
   const { work } = await cluster.start("node", spec);
@@ -57,7 +57,7 @@ test("dead items are read with their request and errors, and redriven by ticket"
   await cluster.time.elapse(1_000);
   const pulled = await pulling;
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
-  const waiting = work.waitForItem(ticket, 10_000);
+  const waiting = work.waitForJob(ticket, 10_000);
   const settled = work.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", {
     kind: "reject",
     error,
@@ -70,7 +70,7 @@ test("dead items are read with their request and errors, and redriven by ticket"
     lastAttempts: [{ code: "BAD", message: "not a question" }],
   };
   expect(await waiting).toMatchObject({ value: dead });
-  expect(await work.item(ticket)).toMatchObject({ value: dead });
+  expect(await work.job(ticket)).toMatchObject({ value: dead });
 
   const foreign = await cluster.add(other, "ask");
   const query = { action: "redrive", filter: { tickets: [ticket, foreign] } } as const;

@@ -4,10 +4,10 @@ import {
   excessGrants,
   type HistoryLine,
   historyOf,
-  itemsOutOfOrder,
+  jobsOutOfOrder,
   keysWithTwoTickets,
   type LeaseLine,
-  lostItems,
+  lostJobs,
   overlappingLeases,
   type ScheduleLine,
   scheduleViolations,
@@ -48,9 +48,9 @@ const correct: readonly HistoryLine[] = [
 function violationsOf(lines: readonly HistoryLine[]): string[] {
   const history = historyOf(lines);
   return [
-    ...lostItems(history),
+    ...lostJobs(history),
     ...keysWithTwoTickets(history),
-    ...itemsOutOfOrder(history),
+    ...jobsOutOfOrder(history),
     ...overlappingLeases(history, 2),
     ...excessGrants(history, { perSecond: 1, burst: 2, slots: 3 }),
     ...scheduleViolations(history),
@@ -65,23 +65,23 @@ const abandoned = lease("d", 9_000, { isWorked: false });
 const tooFast = [0, 1, 2, 3, 4, 5].map((at) => lease(`fast-${at}`, 9_000 + 150 * at));
 
 test.each<[string, readonly HistoryLine[], string]>([
-  ["a lost item", [add("d", { ticket: "d" })], "never done"],
-  ["an item that was only begun", [add("d", { ticket: "d" }), abandoned], "never done"],
+  ["a lost job", [add("d", { ticket: "d" })], "never done"],
+  ["a job that was only begun", [add("d", { ticket: "d" }), abandoned], "never done"],
   ["a second ticket in a response", [add("a", { ticket: "b" })], "has the tickets a and b"],
-  ["a second item of a key", [lease("d", 9_000, { key: "a" })], "has the tickets a and d"],
+  ["a second job of a key", [lease("d", 9_000, { key: "a" })], "has the tickets a and d"],
   [
-    "an item that overtakes",
+    "a job that overtakes",
     [add("d", { ticket: "d" }, 5), lease("d", 500, ordered)],
     "d ran before a",
   ],
   ["two leases of an ordering key", [lease("d", 950, ordered)], "o had two valid leases"],
-  ["two leases of an item", [lease("c", 1_220)], "c had two valid leases"],
+  ["two leases of a job", [lease("c", 1_220)], "c had two valid leases"],
   ["too many leases", [lease("d", 1_160)], "3 leases were valid at once"],
   ["too many grants", tooFast, "rate limit was exceeded"],
   ["a time that is not counted", [reading(4, 2, 1)], "counts 3 times until 240000"],
   ["a time that is counted twice", [reading(4, 2, 3)], "counts 5 times until 240000"],
-  ["a time that adds two items", [lease("s3", 181_000, scheduled)], "2 items, and 3 ran"],
-  ["a time whose item is lost", [reading(4, 3, 1)], "3 items, and 2 ran"],
+  ["a time that adds two jobs", [lease("s3", 181_000, scheduled)], "2 jobs, and 3 ran"],
+  ["a time whose job is lost", [reading(4, 3, 1)], "3 jobs, and 2 ran"],
   ["a schedule that has stopped", [reading(3, 2, 1, 61_000)], "stopped"],
 ])("the checkers find %s", (_name, added, words) => {
   expect(violationsOf([...correct, ...added])).toEqual([expect.stringContaining(words)]);

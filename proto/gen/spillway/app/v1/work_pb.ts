@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyKCBAoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSLYAQoEQ2FsbBIOCgZudW1iZXIYASABKAQSEAoGbG9va3VwGAIgASgJSAASEAoGY2FuY2VsGAMgASgJSAASKgoEbGlzdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5MaXN0SXRlbXNIABIlCgRidWxrGAUgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkJ1bGtIABIUCgpzZXRfcGF1c2VkGAYgASgISAASKwoFYmF0Y2gYByABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hDYWxsSABCBgoEa2luZCKSAgoGQ2FsbGVkEg4KBm51bWJlchgBIAEoBBIrCgRpdGVtGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1TdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIpCgRwYWdlGAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkl0ZW1QYWdlSAASKwoFc2xpY2UYBSABKAsyGi5zcGlsbHdheS5hcHAudjEuQnVsa1NsaWNlSAASFQoLaGFzX2NoYW5nZWQYBiABKAhIABInCgViYXRjaBgHIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5CYXRjaEgAQgYKBGtpbmQinwMKCkl0ZW1TdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lEg4KBnRpY2tldBgGIAEoCRIRCgRraW5kGAcgASgJSAGIAQESEgoFYmF0Y2gYCCABKAlIAogBARIYChBjcmVhdGVkX2Vwb2NoX21zGAkgASgBEhQKB3JlcXVlc3QYCiABKAxIA4gBARIpCgdmYWlsdXJlGAsgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwSGQoMZmFpcm5lc3Nfa2V5GAwgASgJSASIAQESKwoHYmF0Y2hlcxgNIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5JdGVtQmF0Y2hCCwoJX3Byb2dyZXNzQgcKBV9raW5kQggKBl9iYXRjaEIKCghfcmVxdWVzdEIPCg1fZmFpcm5lc3Nfa2V5IjUKCUl0ZW1CYXRjaBIMCgRuYW1lGAEgASgJEg4KBmRlbWFuZBgCIAEoCRIKCgJpZBgDIAEoCSLxAgoKSXRlbUZpbHRlchISCgVzdGF0ZRgBIAEoCUgAiAEBEhEKBGtpbmQYAiABKAlIAYgBARISCgViYXRjaBgDIAEoCUgCiAEBEhkKDGZhaXJuZXNzX2tleRgEIAEoCUgDiAEBEhEKBGNvZGUYBSABKAlIBIgBARIaCg1vbGRlcl90aGFuX21zGAYgASgBSAWIAQESDwoHdGlja2V0cxgHIAMoCRIcCg9pZGVtcG90ZW5jeV9rZXkYCCABKAlIBogBARIXCgp1bmlxdWVfa2V5GAkgASgJSAeIAQESGQoMb3JkZXJpbmdfa2V5GAogASgJSAiIAQFCCAoGX3N0YXRlQgcKBV9raW5kQggKBl9iYXRjaEIPCg1fZmFpcm5lc3Nfa2V5QgcKBV9jb2RlQhAKDl9vbGRlcl90aGFuX21zQhIKEF9pZGVtcG90ZW5jeV9rZXlCDQoLX3VuaXF1ZV9rZXlCDwoNX29yZGVyaW5nX2tleSJnCglMaXN0SXRlbXMSKwoGZmlsdGVyGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1GaWx0ZXISDQoFbGltaXQYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQFCCQoHX2N1cnNvciJSCghJdGVtUGFnZRIqCgVpdGVtcxgBIAMoCzIbLnNwaWxsd2F5LmFwcC52MS5JdGVtU3RhdHVzEhEKBG5leHQYAiABKAlIAIgBAUIHCgVfbmV4dCKfAQoEQnVsaxIOCgZhY3Rpb24YASABKAkSKwoGZmlsdGVyGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1GaWx0ZXISCwoDYWxsGAMgASgIEhIKBWxpbWl0GAQgASgNSACIAQESEwoGY3Vyc29yGAUgASgJSAGIAQESDwoHcmVzdGFydBgGIAEoCEIICgZfbGltaXRCCQoHX2N1cnNvciJ2CglCdWxrU2xpY2USKwoGY291bnRzGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1Db3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CgpJdGVtQ291bnRzEg0KBXJlYWR5GAEgASgNEg4KBmxlYXNlZBgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJzCglCYXRjaENhbGwSCgoCaWQYASABKAkSKAoEcGFnZRgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaFBhZ2USEAoIaXNfc2F2ZWQYAyABKAgSEwoGdW5waW5zGAQgASgISACIAQFCCQoHX3VucGlucyJ6CglCYXRjaFBhZ2USDgoGbnVtYmVyGAEgASgNEiMKBWl0ZW1zGAIgAygLMhQuc3BpbGx3YXkuYXBwLnYxLkFkZBIRCgRuZXh0GAMgASgJSACIAQESEgoFZmVuY2UYBCABKAFIAYgBAUIHCgVfbmV4dEIICgZfZmVuY2UipQIKBUJhdGNoEhAKCGlzX2tub3duGAEgASgIEg0KBXBhZ2VzGAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBEhEKCWlzX3NlYWxlZBgEIAEoCBIVCg13YXNfY2FuY2VsbGVkGAUgASgIEg0KBWFkZGVkGAYgASgNEgwKBG9wZW4YByABKA0SDAoEZG9uZRgIIAEoDRIMCgRkZWFkGAkgASgNEhEKCWNhbmNlbGxlZBgKIAEoDRIPCgdleHBpcmVkGAsgASgNEhAKCGlzX3NhdmVkGAwgASgIEhIKBWZlbmNlGA0gASgBSAGIAQESFgoJaXNfcGlubmVkGA4gASgISAKIAQFCCQoHX2N1cnNvckIICgZfZmVuY2VCDAoKX2lzX3Bpbm5lZCJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL6AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASKQoGY2FsbGVkGAUgASgLMhcuc3BpbGx3YXkuYXBwLnYxLkNhbGxlZEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSInCgVBZGRlZBIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCLCAQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSDgoGdGlja2V0GAIgASgJEgsKA3J1bhgDIAEoDRIQCghwcm92aWRlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kIoACCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSAASJQoEc2F2ZRgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5TYXZlSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3Qi5gEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAEicKBXNsZWVwGAYgASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNsZWVwSAASFgoMdW5rbm93bl9raW5kGAcgASgISABCBgoEa2luZCIyCgVTbGVlcBIQCghkZWxheV9tcxgBIAEoDRIXCg9oYXNfb25seV9sb29rZWQYAiABKAgiLAoEU2F2ZRIQCghkZWxpdmVyeRgBIAEoBBISCgpjaGVja3BvaW50GAIgASgMIkQKBVNhdmVkEhAKCGRlbGl2ZXJ5GAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCKGAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESGAoLaG9sZF9rZXlfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCDgoMX2hvbGRfa2V5X21zIl0KCUhlYXJ0YmVhdBIQCghkZWxpdmVyeRgBIAEoBBIVCghwcm9ncmVzcxgCIAEoCUgAiAEBEhEKBHN0ZXAYAyABKAlIAYgBAUILCglfcHJvZ3Jlc3NCBwoFX3N0ZXAiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQi8QIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASJQoEaXRlbRgCIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5JdGVtSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIsIDCgRJdGVtEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCBIRCgRraW5kGAogASgJSAOIAQESEgoFYmF0Y2gYCyABKAlIBIgBARIXCgpjaGVja3BvaW50GAwgASgMSAWIAQESEgoKZ2VuZXJhdGlvbhgNIAEoDRIQCgNydW4YDiABKA1IBogBARIdChBjcmVhdGVkX2Vwb2NoX21zGA8gASgBSAeIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zIlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJKCg1TZXR0bGVSZWZ1c2VkEg4KBnRpY2tldBgBIAEoCRIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiCQoHRHJhaW5lZDKoAQoLV29ya1NlcnZpY2USUAoHUHJvZHVjZRIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVxdWVzdBogLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVzcG9uc2UoATABEkcKBFdvcmsSHC5zcGlsbHdheS5hcHAudjEuV29ya1JlcXVlc3QaHS5zcGlsbHdheS5hcHAudjEuV29ya1Jlc3BvbnNlKAEwAWIGcHJvdG8z", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyKCBAoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSLXAQoEQ2FsbBIOCgZudW1iZXIYASABKAQSEAoGbG9va3VwGAIgASgJSAASEAoGY2FuY2VsGAMgASgJSAASKQoEbGlzdBgEIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5MaXN0Sm9ic0gAEiUKBGJ1bGsYBSABKAsyFS5zcGlsbHdheS5hcHAudjEuQnVsa0gAEhQKCnNldF9wYXVzZWQYBiABKAhIABIrCgViYXRjaBgHIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaENhbGxIAEIGCgRraW5kIo8CCgZDYWxsZWQSDgoGbnVtYmVyGAEgASgEEikKA2pvYhgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIoCgRwYWdlGAQgASgLMhguc3BpbGx3YXkuYXBwLnYxLkpvYlBhZ2VIABIrCgVzbGljZRgFIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CdWxrU2xpY2VIABIVCgtoYXNfY2hhbmdlZBgGIAEoCEgAEicKBWJhdGNoGAcgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkJhdGNoSABCBgoEa2luZCKdAwoJSm9iU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZRIOCgZ0aWNrZXQYBiABKAkSEQoEa2luZBgHIAEoCUgBiAEBEhIKBWJhdGNoGAggASgJSAKIAQESGAoQY3JlYXRlZF9lcG9jaF9tcxgJIAEoARIUCgdyZXF1ZXN0GAogASgMSAOIAQESKQoHZmFpbHVyZRgLIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsEhkKDGZhaXJuZXNzX2tleRgMIAEoCUgEiAEBEioKB2JhdGNoZXMYDSADKAsyGS5zcGlsbHdheS5hcHAudjEuSm9iQmF0Y2hCCwoJX3Byb2dyZXNzQgcKBV9raW5kQggKBl9iYXRjaEIKCghfcmVxdWVzdEIPCg1fZmFpcm5lc3Nfa2V5IjQKCEpvYkJhdGNoEgwKBG5hbWUYASABKAkSDgoGZGVtYW5kGAIgASgJEgoKAmlkGAMgASgJIvACCglKb2JGaWx0ZXISEgoFc3RhdGUYASABKAlIAIgBARIRCgRraW5kGAIgASgJSAGIAQESEgoFYmF0Y2gYAyABKAlIAogBARIZCgxmYWlybmVzc19rZXkYBCABKAlIA4gBARIRCgRjb2RlGAUgASgJSASIAQESGgoNb2xkZXJfdGhhbl9tcxgGIAEoAUgFiAEBEg8KB3RpY2tldHMYByADKAkSHAoPaWRlbXBvdGVuY3lfa2V5GAggASgJSAaIAQESFwoKdW5pcXVlX2tleRgJIAEoCUgHiAEBEhkKDG9yZGVyaW5nX2tleRgKIAEoCUgIiAEBQggKBl9zdGF0ZUIHCgVfa2luZEIICgZfYmF0Y2hCDwoNX2ZhaXJuZXNzX2tleUIHCgVfY29kZUIQCg5fb2xkZXJfdGhhbl9tc0ISChBfaWRlbXBvdGVuY3lfa2V5Qg0KC191bmlxdWVfa2V5Qg8KDV9vcmRlcmluZ19rZXkiZQoITGlzdEpvYnMSKgoGZmlsdGVyGAEgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIk8KB0pvYlBhZ2USKAoEam9icxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip4BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIqCgZmaWx0ZXIYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iRmlsdGVyEgsKA2FsbBgDIAEoCBISCgVsaW1pdBgEIAEoDUgAiAEBEhMKBmN1cnNvchgFIAEoCUgBiAEBEg8KB3Jlc3RhcnQYBiABKAhCCAoGX2xpbWl0QgkKB19jdXJzb3IidQoJQnVsa1NsaWNlEioKBmNvdW50cxgBIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ7CglKb2JDb3VudHMSDQoFcmVhZHkYASABKA0SDgoGbGVhc2VkGAIgASgNEg8KB2RlbGF5ZWQYAyABKA0SDAoEZG9uZRgEIAEoDRIMCgRkZWFkGAUgASgNEhEKCWNhbmNlbGxlZBgGIAEoDRIPCgdleHBpcmVkGAcgASgNInMKCUJhdGNoQ2FsbBIKCgJpZBgBIAEoCRIoCgRwYWdlGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoUGFnZRIQCghpc19zYXZlZBgDIAEoCBITCgZ1bnBpbnMYBCABKAhIAIgBAUIJCgdfdW5waW5zInkKCUJhdGNoUGFnZRIOCgZudW1iZXIYASABKA0SIgoEam9icxgCIAMoCzIULnNwaWxsd2F5LmFwcC52MS5BZGQSEQoEbmV4dBgDIAEoCUgAiAEBEhIKBWZlbmNlGAQgASgBSAGIAQFCBwoFX25leHRCCAoGX2ZlbmNlIqUCCgVCYXRjaBIQCghpc19rbm93bhgBIAEoCBINCgVwYWdlcxgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBARIRCglpc19zZWFsZWQYBCABKAgSFQoNd2FzX2NhbmNlbGxlZBgFIAEoCBINCgVhZGRlZBgGIAEoDRIMCgRvcGVuGAcgASgNEgwKBGRvbmUYCCABKA0SDAoEZGVhZBgJIAEoDRIRCgljYW5jZWxsZWQYCiABKA0SDwoHZXhwaXJlZBgLIAEoDRIQCghpc19zYXZlZBgMIAEoCBISCgVmZW5jZRgNIAEoAUgBiAEBEhYKCWlzX3Bpbm5lZBgOIAEoCEgCiAEBQgkKB19jdXJzb3JCCAoGX2ZlbmNlQgwKCl9pc19waW5uZWQiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi+gEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEikKBmNhbGxlZBgFIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5DYWxsZWRIAEIGCgRraW5kIj8KDlByb2R1Y2VyT3BlbmVkEhcKD3dpbmRvd19jb21tYW5kcxgBIAEoDRIUCgx3aW5kb3dfYnl0ZXMYAiABKA0iJwoFQWRkZWQSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSJHCgpBZGRSZWZ1c2VkEg4KBm51bWJlchgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiwgEKB091dGNvbWUSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCRILCgNydW4YAyABKA0SEAoIcHJvdmlkZXIYBCABKAkSEAoGcmVzdWx0GAUgASgMSAASMgoFZXJyb3IYBiABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEioKBnN5c3RlbRgHIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSABCBgoEa2luZCI9CgtXb3JrUmVxdWVzdBIuCghjb21tYW5kcxgBIAMoCzIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrQ29tbWFuZCKAAgoLV29ya0NvbW1hbmQSKwoEb3BlbhgBIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5PcGVuV29ya2VySAASEAoGY3JlZGl0GAIgASgNSAASKQoGc2V0dGxlGAMgASgLMhcuc3BpbGx3YXkuYXBwLnYxLlNldHRsZUgAEi8KCWhlYXJ0YmVhdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5IZWFydGJlYXRIABInCgVkcmFpbhgFIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5EcmFpbkgAEiUKBHNhdmUYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuU2F2ZUgAQgYKBGtpbmQiTQoKT3BlbldvcmtlchISCgpjYXBhYmlsaXR5GAEgASgJEisKCGNvbnRyYWN0GAIgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkNvbnRyYWN0IuYBCgZTZXR0bGUSEAoIZGVsaXZlcnkYASABKAQSEgoIY29tcGxldGUYAiABKAxIABIlCgRmYWlsGAMgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkZhaWxIABIzCgZyZWplY3QYBCABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEhEKB3JlbGVhc2UYBSABKAlIABInCgVzbGVlcBgGIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TbGVlcEgAEhYKDHVua25vd25fa2luZBgHIAEoCEgAQgYKBGtpbmQiMgoFU2xlZXASEAoIZGVsYXlfbXMYASABKA0SFwoPaGFzX29ubHlfbG9va2VkGAIgASgIIiwKBFNhdmUSEAoIZGVsaXZlcnkYASABKAQSEgoKY2hlY2twb2ludBgCIAEoDCJECgVTYXZlZBIQCghkZWxpdmVyeRgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJdCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBARIRCgRzdGVwGAMgASgJSAGIAQFCCwoJX3Byb2dyZXNzQgcKBV9zdGVwIgcKBURyYWluIjoKDFdvcmtSZXNwb25zZRIqCgZldmVudHMYASADKAsyGi5zcGlsbHdheS5hcHAudjEuV29ya0V2ZW50Iu8CCglXb3JrRXZlbnQSLwoGb3BlbmVkGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLldvcmtlck9wZW5lZEgAEiMKA2pvYhgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5Kb2JIABI1CgxjYW5jZWxsYXRpb24YAyABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2FuY2VsbGF0aW9uSAASMQoHcmVmdXNlZBgEIAEoCzIeLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVSZWZ1c2VkSAASLQoJc3VzcGVuZGVkGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIrCgdkcmFpbmVkGAYgASgLMhguc3BpbGx3YXkuYXBwLnYxLkRyYWluZWRIABIVCgtjb25jdXJyZW5jeRgHIAEoDUgAEicKBXNhdmVkGAggASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNhdmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0iwQMKA0pvYhIQCghkZWxpdmVyeRgBIAEoBBIOCgZ0aWNrZXQYAiABKAkSDwoHYXR0ZW1wdBgDIAEoDRIPCgdyZXF1ZXN0GAQgASgMEhgKC2RlYWRsaW5lX21zGAUgASgNSACIAQESGAoLdHJhY2VwYXJlbnQYBiABKAlIAYgBARINCgVob2xkcxgHIAEoDRIfChJzY2hlZHVsZWRfZXBvY2hfbXMYCCABKARIAogBARIXCg9pc19sYXN0X2F0dGVtcHQYCSABKAgSEQoEa2luZBgKIAEoCUgDiAEBEhIKBWJhdGNoGAsgASgJSASIAQESFwoKY2hlY2twb2ludBgMIAEoDEgFiAEBEhIKCmdlbmVyYXRpb24YDSABKA0SEAoDcnVuGA4gASgNSAaIAQESHQoQY3JlYXRlZF9lcG9jaF9tcxgPIAEoAUgHiAEBQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCFQoTX3NjaGVkdWxlZF9lcG9jaF9tc0IHCgVfa2luZEIICgZfYmF0Y2hCDQoLX2NoZWNrcG9pbnRCBgoEX3J1bkITChFfY3JlYXRlZF9lcG9jaF9tcyJcCgxDYW5jZWxsYXRpb24SEAoIZGVsaXZlcnkYASABKAQSDgoGcmVhc29uGAIgASgJEhkKDGlzX3dpdGhkcmF3bhgDIAEoCEgAiAEBQg8KDV9pc193aXRoZHJhd24iSgoNU2V0dGxlUmVmdXNlZBIOCgZ0aWNrZXQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -178,7 +178,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "open";
   } | {
     /**
-     * Adds an item.
+     * Adds a job.
      *
      * @generated from field: spillway.app.v1.Add add = 2;
      */
@@ -186,7 +186,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "add";
   } | {
     /**
-     * Requests the outcome of an item, whichever stream or pod has added it.
+     * Requests the outcome of a job, whichever stream or pod has added it.
      *
      * @generated from field: spillway.app.v1.Watch watch = 3;
      */
@@ -194,8 +194,8 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "watch";
   } | {
     /**
-     * Cancels an item whose outcome this stream awaits. The outcome shows whether that was in time.
-     * To cancel any other item, use `call`.
+     * Cancels a job whose outcome this stream awaits. The outcome shows whether that was in time.
+     * To cancel any other job, use `call`.
      *
      * @generated from field: string cancel = 4;
      */
@@ -203,7 +203,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
     case: "cancel";
   } | {
     /**
-     * Reads or changes items, whichever pod has added them.
+     * Reads or changes jobs, whichever pod has added them.
      *
      * @generated from field: spillway.app.v1.Call call = 6;
      */
@@ -212,7 +212,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
   } | {
     /**
      * The program no longer awaits the outcome that an `add` or a `watch` has requested. Send the
-     * number and the ticket of its `added`. The item continues. There is no response, and an
+     * number and the ticket of its `added`. The job continues. There is no response, and an
      * `outcome` that is already on its way still arrives. Do not send it after a `cancel`, which
      * the sidecar only repeats while it awaits the outcome.
      *
@@ -267,7 +267,7 @@ export const OpenProducerSchema: GenMessage<OpenProducer> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 4);
 
 /**
- * A new item.
+ * A new job.
  *
  * @generated from message spillway.app.v1.Add
  */
@@ -326,14 +326,14 @@ export const AddSchema: GenMessage<Add> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 5);
 
 /**
- * The options of a new item. Times are whole numbers, and durations count from the add. Each key
+ * The options of a new job. Times are whole numbers, and durations count from the add. Each key
  * works within one queue: that of the whole Demand, or with `Memory` and `Disk` that of this pod.
  *
  * @generated from message spillway.app.v1.AddOptions
  */
 export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   /**
-   * Adds with the same key, kind and request are one item, whoever makes them. At most 256
+   * Adds with the same key, kind and request are one job, whoever makes them. At most 256
    * characters.
    *
    * @generated from field: optional string idempotency_key = 1;
@@ -341,7 +341,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   idempotencyKey?: string | undefined;
 
   /**
-   * Items with the same key run one at a time, in order. At most 256 characters.
+   * Jobs with the same key run one at a time, in order. At most 256 characters.
    *
    * @generated from field: optional string ordering_key = 2;
    */
@@ -355,21 +355,21 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   priority?: number | undefined;
 
   /**
-   * The item does not start before this time has passed. At most 366 days.
+   * The job does not start before this time has passed. At most 366 days.
    *
    * @generated from field: optional double delay_ms = 4;
    */
   delayMs?: number | undefined;
 
   /**
-   * The item expires if it has no result after this time. At most 7 days more than its delay.
+   * The job expires if it has no result after this time. At most 7 days more than its delay.
    *
    * @generated from field: optional double deadline_ms = 5;
    */
   deadlineMs?: number | undefined;
 
   /**
-   * W3C trace context, which the worker gets with the item.
+   * W3C trace context, which the worker gets with the job.
    *
    * @generated from field: optional string traceparent = 6;
    */
@@ -383,7 +383,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   fairnessKey?: string | undefined;
 
   /**
-   * If an item with this key and kind waits, also for a retry, the add replaces its request and its
+   * If a job with this key and kind waits, also for a retry, the add replaces its request and its
    * delay, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters.
    *
    * @generated from field: optional string unique_key = 8;
@@ -391,7 +391,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   uniqueKey?: string | undefined;
 
   /**
-   * Instead of `delay_ms`: the item does not start before this time, in ms since 1970. At most 366
+   * Instead of `delay_ms`: the job does not start before this time, in ms since 1970. At most 366
    * days from now. A time in the past means at once.
    *
    * @generated from field: optional double run_at_epoch_ms = 9;
@@ -399,7 +399,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   runAtEpochMs?: number | undefined;
 
   /**
-   * Says which sort of work the item is. Workers get it, and filters select by it. At most 64
+   * Says which sort of work the job is. Workers get it, and filters select by it. At most 64
    * characters: letters, digits and `_-.:/`.
    *
    * @generated from field: optional string kind = 10;
@@ -414,7 +414,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   maxAttempts?: number | undefined;
 
   /**
-   * With `unique_key`: if an item with the key waits or runs, the add gets its ticket, and changes
+   * With `unique_key`: if a job with the key waits or runs, the add gets its ticket, and changes
    * nothing.
    *
    * @generated from field: optional bool keep_existing = 12;
@@ -430,14 +430,14 @@ export const AddOptionsSchema: GenMessage<AddOptions> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 6);
 
 /**
- * Requests the outcome of an item of the stream's Demand. If the item cannot be found, the outcome
+ * Requests the outcome of a job of the stream's Demand. If the job cannot be found, the outcome
  * says why.
  *
  * @generated from message spillway.app.v1.Watch
  */
 export type Watch = Message<"spillway.app.v1.Watch"> & {
   /**
-   * Identifies the watch in events. Use the number of the item's add, or take the next number as a
+   * Identifies the watch in events. Use the number of the job's add, or take the next number as a
    * new add would.
    *
    * @generated from field: uint64 number = 1;
@@ -481,7 +481,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
    */
   kind: {
     /**
-     * Reads the item of a ticket, without waiting for its outcome. It may be any text.
+     * Reads the job of a ticket, without waiting for its outcome. It may be any text.
      *
      * @generated from field: string lookup = 2;
      */
@@ -489,7 +489,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
     case: "lookup";
   } | {
     /**
-     * Cancels the item of a ticket. If it had ended in another way, the refusal is `ALREADY_ENDED`.
+     * Cancels the job of a ticket. If it had ended in another way, the refusal is `ALREADY_ENDED`.
      *
      * @generated from field: string cancel = 3;
      */
@@ -497,15 +497,15 @@ export type Call = Message<"spillway.app.v1.Call"> & {
     case: "cancel";
   } | {
     /**
-     * Lists items.
+     * Lists jobs.
      *
-     * @generated from field: spillway.app.v1.ListItems list = 4;
+     * @generated from field: spillway.app.v1.ListJobs list = 4;
      */
-    value: ListItems;
+    value: ListJobs;
     case: "list";
   } | {
     /**
-     * Counts or changes the items that match a filter.
+     * Counts or changes the jobs that match a filter.
      *
      * @generated from field: spillway.app.v1.Bulk bulk = 5;
      */
@@ -513,7 +513,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
     case: "bulk";
   } | {
     /**
-     * Stops the queue from granting items, or lets it go on. It cannot lift `spec.paused`.
+     * Stops the queue from granting jobs, or lets it go on. It cannot lift `spec.paused`.
      *
      * @generated from field: bool set_paused = 6;
      */
@@ -557,12 +557,12 @@ export type Called = Message<"spillway.app.v1.Called"> & {
    */
   kind: {
     /**
-     * For `lookup` and `cancel`: the item as it is now.
+     * For `lookup` and `cancel`: the job as it is now.
      *
-     * @generated from field: spillway.app.v1.ItemStatus item = 2;
+     * @generated from field: spillway.app.v1.JobStatus job = 2;
      */
-    value: ItemStatus;
-    case: "item";
+    value: JobStatus;
+    case: "job";
   } | {
     /**
      * For example `UNKNOWN_TICKET`, `OUTCOME_DROPPED`, `QUEUE_AWAY` or `QUEUE_LOST`.
@@ -575,9 +575,9 @@ export type Called = Message<"spillway.app.v1.Called"> & {
     /**
      * For `list`.
      *
-     * @generated from field: spillway.app.v1.ItemPage page = 4;
+     * @generated from field: spillway.app.v1.JobPage page = 4;
      */
-    value: ItemPage;
+    value: JobPage;
     case: "page";
   } | {
     /**
@@ -614,11 +614,11 @@ export const CalledSchema: GenMessage<Called> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 9);
 
 /**
- * An item at the moment of its call.
+ * A job at the moment of its call.
  *
- * @generated from message spillway.app.v1.ItemStatus
+ * @generated from message spillway.app.v1.JobStatus
  */
-export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
+export type JobStatus = Message<"spillway.app.v1.JobStatus"> & {
   /**
    * `ready`, `delayed`, `leased`, `done`, `dead`, `cancelled` or `expired`.
    *
@@ -648,14 +648,14 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
   progress?: string | undefined;
 
   /**
-   * Absent until the item has finished. Its `number` is 0.
+   * Absent until the job has finished. Its `number` is 0.
    *
    * @generated from field: spillway.app.v1.Outcome outcome = 5;
    */
   outcome?: Outcome | undefined;
 
   /**
-   * Identifies the item.
+   * Identifies the job.
    *
    * @generated from field: string ticket = 6;
    */
@@ -683,7 +683,7 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
   createdEpochMs: number;
 
   /**
-   * The encoded request. Only in a list, for an item that is open or dead, and in the lookup of a
+   * The encoded request. Only in a list, for a job that is open or dead, and in the lookup of a
    * dead one.
    *
    * @generated from field: optional bytes request = 10;
@@ -698,7 +698,7 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
   failure?: Refusal | undefined;
 
   /**
-   * Only in a list, for an item that is open or dead: as in the add.
+   * Only in a list, for a job that is open or dead: as in the add.
    *
    * @generated from field: optional string fairness_key = 12;
    */
@@ -708,24 +708,24 @@ export type ItemStatus = Message<"spillway.app.v1.ItemStatus"> & {
    * Not in a list: the batches that it has begun as a parent, also once it has ended. They are
    * read from a checkpoint of the form `{"steps": [{"name": …, "batch": {"demand": …, "id": …}}]}`.
    *
-   * @generated from field: repeated spillway.app.v1.ItemBatch batches = 13;
+   * @generated from field: repeated spillway.app.v1.JobBatch batches = 13;
    */
-  batches: ItemBatch[];
+  batches: JobBatch[];
 };
 
 /**
- * Describes the message spillway.app.v1.ItemStatus.
- * Use `create(ItemStatusSchema)` to create a new message.
+ * Describes the message spillway.app.v1.JobStatus.
+ * Use `create(JobStatusSchema)` to create a new message.
  */
-export const ItemStatusSchema: GenMessage<ItemStatus> = /*@__PURE__*/
+export const JobStatusSchema: GenMessage<JobStatus> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 10);
 
 /**
- * A batch that an item has begun.
+ * A batch that a job has begun.
  *
- * @generated from message spillway.app.v1.ItemBatch
+ * @generated from message spillway.app.v1.JobBatch
  */
-export type ItemBatch = Message<"spillway.app.v1.ItemBatch"> & {
+export type JobBatch = Message<"spillway.app.v1.JobBatch"> & {
   /**
    * The name that the parent has given it.
    *
@@ -741,7 +741,7 @@ export type ItemBatch = Message<"spillway.app.v1.ItemBatch"> & {
   demand: string;
 
   /**
-   * For `ItemFilter.batch` in that Demand.
+   * For `JobFilter.batch` in that Demand.
    *
    * @generated from field: string id = 3;
    */
@@ -749,27 +749,27 @@ export type ItemBatch = Message<"spillway.app.v1.ItemBatch"> & {
 };
 
 /**
- * Describes the message spillway.app.v1.ItemBatch.
- * Use `create(ItemBatchSchema)` to create a new message.
+ * Describes the message spillway.app.v1.JobBatch.
+ * Use `create(JobBatchSchema)` to create a new message.
  */
-export const ItemBatchSchema: GenMessage<ItemBatch> = /*@__PURE__*/
+export const JobBatchSchema: GenMessage<JobBatch> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 11);
 
 /**
- * Selects the items that match all fields that are set.
+ * Selects the jobs that match all fields that are set.
  *
- * @generated from message spillway.app.v1.ItemFilter
+ * @generated from message spillway.app.v1.JobFilter
  */
-export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
+export type JobFilter = Message<"spillway.app.v1.JobFilter"> & {
   /**
-   * See ItemStatus.state.
+   * See JobStatus.state.
    *
    * @generated from field: optional string state = 1;
    */
   state?: string | undefined;
 
   /**
-   * Empty: the items without a kind.
+   * Empty: the jobs without a kind.
    *
    * @generated from field: optional string kind = 2;
    */
@@ -783,21 +783,21 @@ export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
   batch?: string | undefined;
 
   /**
-   * Empty: the items without one.
+   * Empty: the jobs without one.
    *
    * @generated from field: optional string fairness_key = 4;
    */
   fairnessKey?: string | undefined;
 
   /**
-   * The code of the item's error, or of its last attempt's.
+   * The code of the job's error, or of its last attempt's.
    *
    * @generated from field: optional string code = 5;
    */
   code?: string | undefined;
 
   /**
-   * The least time since the item ended, or else last failed, or else was added.
+   * The least time since the job ended, or else last failed, or else was added.
    *
    * @generated from field: optional double older_than_ms = 6;
    */
@@ -811,22 +811,22 @@ export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
   tickets: string[];
 
   /**
-   * The key of the add that made the item. Like the next two, it must not be empty, and it selects
-   * items of all kinds unless `kind` is set.
+   * The key of the add that made the job. Like the next two, it must not be empty, and it selects
+   * jobs of all kinds unless `kind` is set.
    *
    * @generated from field: optional string idempotency_key = 8;
    */
   idempotencyKey?: string | undefined;
 
   /**
-   * The item's unique key.
+   * The job's unique key.
    *
    * @generated from field: optional string unique_key = 9;
    */
   uniqueKey?: string | undefined;
 
   /**
-   * The item's ordering key.
+   * The job's ordering key.
    *
    * @generated from field: optional string ordering_key = 10;
    */
@@ -834,24 +834,24 @@ export type ItemFilter = Message<"spillway.app.v1.ItemFilter"> & {
 };
 
 /**
- * Describes the message spillway.app.v1.ItemFilter.
- * Use `create(ItemFilterSchema)` to create a new message.
+ * Describes the message spillway.app.v1.JobFilter.
+ * Use `create(JobFilterSchema)` to create a new message.
  */
-export const ItemFilterSchema: GenMessage<ItemFilter> = /*@__PURE__*/
+export const JobFilterSchema: GenMessage<JobFilter> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 12);
 
 /**
- * Requests a page of items, in the order in which the queue has accepted them.
+ * Requests a page of jobs, in the order in which the queue has accepted them.
  *
- * @generated from message spillway.app.v1.ListItems
+ * @generated from message spillway.app.v1.ListJobs
  */
-export type ListItems = Message<"spillway.app.v1.ListItems"> & {
+export type ListJobs = Message<"spillway.app.v1.ListJobs"> & {
   /**
-   * Absent: all items.
+   * Absent: all jobs.
    *
-   * @generated from field: spillway.app.v1.ItemFilter filter = 1;
+   * @generated from field: spillway.app.v1.JobFilter filter = 1;
    */
-  filter?: ItemFilter | undefined;
+  filter?: JobFilter | undefined;
 
   /**
    * 1 to 1,000. A page has fewer if its payloads are large.
@@ -869,24 +869,24 @@ export type ListItems = Message<"spillway.app.v1.ListItems"> & {
 };
 
 /**
- * Describes the message spillway.app.v1.ListItems.
- * Use `create(ListItemsSchema)` to create a new message.
+ * Describes the message spillway.app.v1.ListJobs.
+ * Use `create(ListJobsSchema)` to create a new message.
  */
-export const ListItemsSchema: GenMessage<ListItems> = /*@__PURE__*/
+export const ListJobsSchema: GenMessage<ListJobs> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 13);
 
 /**
  * The response to `list`.
  *
- * @generated from message spillway.app.v1.ItemPage
+ * @generated from message spillway.app.v1.JobPage
  */
-export type ItemPage = Message<"spillway.app.v1.ItemPage"> & {
+export type JobPage = Message<"spillway.app.v1.JobPage"> & {
   /**
    * The oldest first.
    *
-   * @generated from field: repeated spillway.app.v1.ItemStatus items = 1;
+   * @generated from field: repeated spillway.app.v1.JobStatus jobs = 1;
    */
-  items: ItemStatus[];
+  jobs: JobStatus[];
 
   /**
    * Absent: this is the last page.
@@ -897,23 +897,23 @@ export type ItemPage = Message<"spillway.app.v1.ItemPage"> & {
 };
 
 /**
- * Describes the message spillway.app.v1.ItemPage.
- * Use `create(ItemPageSchema)` to create a new message.
+ * Describes the message spillway.app.v1.JobPage.
+ * Use `create(JobPageSchema)` to create a new message.
  */
-export const ItemPageSchema: GenMessage<ItemPage> = /*@__PURE__*/
+export const JobPageSchema: GenMessage<JobPage> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 14);
 
 /**
- * Handles one slice of the items that match a filter, so that the queue goes on meanwhile. Send it
- * again with `next` as its cursor until there is none. All slices together cover the items that
+ * Handles one slice of the jobs that match a filter, so that the queue goes on meanwhile. Send it
+ * again with `next` as its cursor until there is none. All slices together cover the jobs that
  * existed at the first one, each once.
  *
  * @generated from message spillway.app.v1.Bulk
  */
 export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   /**
-   * `count`, `cancel`, `redrive` or `discard`. `cancel` covers open items, and the last two dead
-   * ones. `redrive` with the state `delayed` runs the items that wait for a retry. `cancel` with
+   * `count`, `cancel`, `redrive` or `discard`. `cancel` covers open jobs, and the last two dead
+   * ones. `redrive` with the state `delayed` runs the jobs that wait for a retry. `cancel` with
    * only a batch in its filter also seals that batch.
    *
    * @generated from field: string action = 1;
@@ -923,9 +923,9 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   /**
    * Without `all`, only `count` may have an empty one, or an empty `kind` or `fairness_key`.
    *
-   * @generated from field: spillway.app.v1.ItemFilter filter = 2;
+   * @generated from field: spillway.app.v1.JobFilter filter = 2;
    */
-  filter?: ItemFilter | undefined;
+  filter?: JobFilter | undefined;
 
   /**
    * Confirms an empty filter.
@@ -935,7 +935,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   all: boolean;
 
   /**
-   * The most items that this slice may change. Absent: no limit.
+   * The most jobs that this slice may change. Absent: no limit.
    *
    * @generated from field: optional uint32 limit = 4;
    */
@@ -949,7 +949,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   cursor?: string | undefined;
 
   /**
-   * With `redrive`: dead items lose their checkpoints, and get the next generation.
+   * With `redrive`: dead jobs lose their checkpoints, and get the next generation.
    *
    * @generated from field: bool restart = 6;
    */
@@ -970,21 +970,21 @@ export const BulkSchema: GenMessage<Bulk> = /*@__PURE__*/
  */
 export type BulkSlice = Message<"spillway.app.v1.BulkSlice"> & {
   /**
-   * The items that were counted or changed, by the state that they had.
+   * The jobs that were counted or changed, by the state that they had.
    *
-   * @generated from field: spillway.app.v1.ItemCounts counts = 1;
+   * @generated from field: spillway.app.v1.JobCounts counts = 1;
    */
-  counts?: ItemCounts | undefined;
+  counts?: JobCounts | undefined;
 
   /**
-   * Dead items that were not redriven, because their unique keys have newer requests.
+   * Dead jobs that were not redriven, because their unique keys have newer requests.
    *
    * @generated from field: uint32 skipped = 2;
    */
   skipped: number;
 
   /**
-   * Dead items were not redriven, because the queue or their fairness key is full.
+   * Dead jobs were not redriven, because the queue or their fairness key is full.
    *
    * @generated from field: bool is_full = 3;
    */
@@ -1006,11 +1006,11 @@ export const BulkSliceSchema: GenMessage<BulkSlice> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 16);
 
 /**
- * The items in each state. Those that have ended count while they are retained.
+ * The jobs in each state. Those that have ended count while they are retained.
  *
- * @generated from message spillway.app.v1.ItemCounts
+ * @generated from message spillway.app.v1.JobCounts
  */
-export type ItemCounts = Message<"spillway.app.v1.ItemCounts"> & {
+export type JobCounts = Message<"spillway.app.v1.JobCounts"> & {
   /**
    * They wait for a worker.
    *
@@ -1062,14 +1062,14 @@ export type ItemCounts = Message<"spillway.app.v1.ItemCounts"> & {
 };
 
 /**
- * Describes the message spillway.app.v1.ItemCounts.
- * Use `create(ItemCountsSchema)` to create a new message.
+ * Describes the message spillway.app.v1.JobCounts.
+ * Use `create(JobCountsSchema)` to create a new message.
  */
-export const ItemCountsSchema: GenMessage<ItemCounts> = /*@__PURE__*/
+export const JobCountsSchema: GenMessage<JobCounts> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 17);
 
 /**
- * A batch is a group of items that another item, its parent, adds in pages and then waits for. The
+ * A batch is a group of jobs that another job, its parent, adds in pages and then waits for. The
  * Demand needs `Replicated` or `Postgres`. docs/jobs/steps.md describes what a parent does.
  *
  * @generated from message spillway.app.v1.BatchCall
@@ -1131,9 +1131,9 @@ export type BatchPage = Message<"spillway.app.v1.BatchPage"> & {
    * At most 1,000, without idempotency keys, unique keys, and the ordering key of the parent. Their
    * numbers are ignored.
    *
-   * @generated from field: repeated spillway.app.v1.Add items = 2;
+   * @generated from field: repeated spillway.app.v1.Add jobs = 2;
    */
-  items: Add[];
+  jobs: Add[];
 
   /**
    * The cursor of the next page, at most 4,096 characters. Absent: this page seals the batch.
@@ -1160,7 +1160,7 @@ export const BatchPageSchema: GenMessage<BatchPage> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 19);
 
 /**
- * One committed state of a batch. It has ended when it is sealed and no item is open.
+ * One committed state of a batch. It has ended when it is sealed and no job is open.
  *
  * @generated from message spillway.app.v1.Batch
  */
@@ -1201,7 +1201,7 @@ export type Batch = Message<"spillway.app.v1.Batch"> & {
   wasCancelled: boolean;
 
   /**
-   * The items of all pages. Each of them is in one of the next five counts.
+   * The jobs of all pages. Each of them is in one of the next five counts.
    *
    * @generated from field: uint32 added = 6;
    */
@@ -1313,7 +1313,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
     case: "opened";
   } | {
     /**
-     * The queue has stored the item, with the durability of its Demand.
+     * The queue has stored the job, with the durability of its Demand.
      *
      * @generated from field: spillway.app.v1.Added added = 2;
      */
@@ -1321,7 +1321,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
     case: "added";
   } | {
     /**
-     * The item was not added.
+     * The job was not added.
      *
      * @generated from field: spillway.app.v1.AddRefused refused = 3;
      */
@@ -1329,7 +1329,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
     case: "refused";
   } | {
     /**
-     * The item has finished.
+     * The job has finished.
      *
      * @generated from field: spillway.app.v1.Outcome outcome = 4;
      */
@@ -1395,7 +1395,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
   number: bigint;
 
   /**
-   * Identifies the item, also in the HTTP interface and in `spillway explain`.
+   * Identifies the job, also in the HTTP interface and in `spillway explain`.
    *
    * @generated from field: string ticket = 2;
    */
@@ -1438,7 +1438,7 @@ export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 25);
 
 /**
- * How an item finished.
+ * How a job finished.
  *
  * @generated from message spillway.app.v1.Outcome
  */
@@ -1451,7 +1451,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
   number: bigint;
 
   /**
-   * Identifies the item.
+   * Identifies the job.
    *
    * @generated from field: string ticket = 2;
    */
@@ -1486,7 +1486,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
     case: "result";
   } | {
     /**
-     * The worker rejected the item, or its last attempt failed.
+     * The worker rejected the job, or its last attempt failed.
      *
      * @generated from field: spillway.app.v1.ApplicationError error = 6;
      */
@@ -1552,7 +1552,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
     case: "open";
   } | {
     /**
-     * The program can take this many more items. The Capability's `concurrency` limits all streams
+     * The program can take this many more jobs. The Capability's `concurrency` limits all streams
      * of a pod together.
      *
      * @generated from field: uint32 credit = 2;
@@ -1561,7 +1561,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
     case: "credit";
   } | {
     /**
-     * Finishes the work on an item.
+     * Finishes the work on a job.
      *
      * @generated from field: spillway.app.v1.Settle settle = 3;
      */
@@ -1585,7 +1585,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
     case: "drain";
   } | {
     /**
-     * Stores an item's checkpoint.
+     * Stores a job's checkpoint.
      *
      * @generated from field: spillway.app.v1.Save save = 6;
      */
@@ -1636,7 +1636,7 @@ export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
  */
 export type Settle = Message<"spillway.app.v1.Settle"> & {
   /**
-   * The `delivery` of the item.
+   * The `delivery` of the job.
    *
    * @generated from field: uint64 delivery = 1;
    */
@@ -1649,7 +1649,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
    */
   kind: {
     /**
-     * The encoded response message. If it is not valid or too large, the sidecar rejects the item.
+     * The encoded response message. If it is not valid or too large, the sidecar rejects the job.
      *
      * @generated from field: bytes complete = 2;
      */
@@ -1665,7 +1665,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
     case: "fail";
   } | {
     /**
-     * The work can never succeed. The item is dead.
+     * The work can never succeed. The job is dead.
      *
      * @generated from field: spillway.app.v1.ApplicationError reject = 4;
      */
@@ -1673,7 +1673,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
     case: "reject";
   } | {
     /**
-     * Returns the item to its queue without counting an attempt. The string is the reason.
+     * Returns the job to its queue without counting an attempt. The string is the reason.
      *
      * @generated from field: string release = 5;
      */
@@ -1681,7 +1681,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
     case: "release";
   } | {
     /**
-     * Returns the item until a later time, without counting an attempt.
+     * Returns the job until a later time, without counting an attempt.
      *
      * @generated from field: spillway.app.v1.Sleep sleep = 6;
      */
@@ -1689,7 +1689,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
     case: "sleep";
   } | {
     /**
-     * The program has no code for the item's `kind`. The item comes back after a backoff, and no
+     * The program has no code for the job's `kind`. The job comes back after a backoff, and no
      * attempt is counted.
      *
      * @generated from field: bool unknown_kind = 7;
@@ -1707,7 +1707,7 @@ export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 30);
 
 /**
- * See Settle.sleep. The item keeps its ordering key.
+ * See Settle.sleep. The job keeps its ordering key.
  *
  * @generated from message spillway.app.v1.Sleep
  */
@@ -1735,7 +1735,7 @@ export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 31);
 
 /**
- * Replaces the checkpoint of an item, which each later delivery has. Each `save` gets one `saved`.
+ * Replaces the checkpoint of a job, which each later delivery has. Each `save` gets one `saved`.
  * Wait for it before the next `save` or the `settle` of the same delivery.
  *
  * A new checkpoint restarts `lease.maxRuntime`. An attempt that ends with another checkpoint than
@@ -1745,7 +1745,7 @@ export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
  */
 export type Save = Message<"spillway.app.v1.Save"> & {
   /**
-   * The `delivery` of the item.
+   * The `delivery` of the job.
    *
    * @generated from field: uint64 delivery = 1;
    */
@@ -1773,7 +1773,7 @@ export const SaveSchema: GenMessage<Save> = /*@__PURE__*/
  */
 export type Saved = Message<"spillway.app.v1.Saved"> & {
   /**
-   * The `delivery` of the item.
+   * The `delivery` of the job.
    *
    * @generated from field: uint64 delivery = 1;
    */
@@ -1803,7 +1803,7 @@ export const SavedSchema: GenMessage<Saved> = /*@__PURE__*/
  */
 export type Fail = Message<"spillway.app.v1.Fail"> & {
   /**
-   * The item is tried again only if `retryable` is set.
+   * The job is tried again only if `retryable` is set.
    *
    * @generated from field: spillway.app.v1.ApplicationError error = 1;
    */
@@ -1817,8 +1817,8 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
   delayMs?: number | undefined;
 
   /**
-   * No item with this item's fairness key starts for this long, and a retryable attempt is not
-   * counted. Items without a fairness key share one. At most 7 days.
+   * No job with this job's fairness key starts for this long, and a retryable attempt is not
+   * counted. Jobs without a fairness key share one. At most 7 days.
    *
    * @generated from field: optional uint32 hold_key_ms = 3;
    */
@@ -1839,7 +1839,7 @@ export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
  */
 export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
   /**
-   * The `delivery` of the item.
+   * The `delivery` of the job.
    *
    * @generated from field: uint64 delivery = 1;
    */
@@ -1869,7 +1869,7 @@ export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 35);
 
 /**
- * Stops the delivery of items.
+ * Stops the delivery of jobs.
  *
  * @generated from message spillway.app.v1.Drain
  */
@@ -1925,15 +1925,15 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
     case: "opened";
   } | {
     /**
-     * An item to work on. It uses one unit of credit.
+     * A job to work on. It uses one unit of credit.
      *
-     * @generated from field: spillway.app.v1.Item item = 2;
+     * @generated from field: spillway.app.v1.Job job = 2;
      */
-    value: Item;
-    case: "item";
+    value: Job;
+    case: "job";
   } | {
     /**
-     * The result is no longer needed. Stop the work, and settle the item with `release`.
+     * The result is no longer needed. Stop the work, and settle the job with `release`.
      *
      * @generated from field: spillway.app.v1.Cancellation cancellation = 3;
      */
@@ -1957,7 +1957,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
     case: "suspended";
   } | {
     /**
-     * The response to `drain`. No item follows.
+     * The response to `drain`. No job follows.
      *
      * @generated from field: spillway.app.v1.Drained drained = 6;
      */
@@ -2011,11 +2011,11 @@ export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 39);
 
 /**
- * An attempt at an item.
+ * An attempt at a job.
  *
- * @generated from message spillway.app.v1.Item
+ * @generated from message spillway.app.v1.Job
  */
-export type Item = Message<"spillway.app.v1.Item"> & {
+export type Job = Message<"spillway.app.v1.Job"> & {
   /**
    * Identifies the attempt on this stream.
    *
@@ -2024,7 +2024,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   delivery: bigint;
 
   /**
-   * Identifies the item. It is the same in every attempt.
+   * Identifies the job. It is the same in every attempt.
    *
    * @generated from field: string ticket = 2;
    */
@@ -2045,7 +2045,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   request: Uint8Array;
 
   /**
-   * The time until the item's deadline. Absent: it has none.
+   * The time until the job's deadline. Absent: it has none.
    *
    * @generated from field: optional uint32 deadline_ms = 5;
    */
@@ -2059,7 +2059,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   traceparent?: string | undefined;
 
   /**
-   * How often the item was failed with `hold_key_ms`. `attempt` does not count those.
+   * How often the job was failed with `hold_key_ms`. `attempt` does not count those.
    *
    * @generated from field: uint32 holds = 7;
    */
@@ -2073,7 +2073,7 @@ export type Item = Message<"spillway.app.v1.Item"> & {
   scheduledEpochMs?: bigint | undefined;
 
   /**
-   * If this attempt fails without a new checkpoint, the item is dead, because it has no attempt left.
+   * If this attempt fails without a new checkpoint, the job is dead, because it has no attempt left.
    *
    * @generated from field: bool is_last_attempt = 9;
    */
@@ -2123,20 +2123,20 @@ export type Item = Message<"spillway.app.v1.Item"> & {
 };
 
 /**
- * Describes the message spillway.app.v1.Item.
- * Use `create(ItemSchema)` to create a new message.
+ * Describes the message spillway.app.v1.Job.
+ * Use `create(JobSchema)` to create a new message.
  */
-export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
+export const JobSchema: GenMessage<Job> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 40);
 
 /**
- * The producer has cancelled the item, or its lease was lost.
+ * The producer has cancelled the job, or its lease was lost.
  *
  * @generated from message spillway.app.v1.Cancellation
  */
 export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
   /**
-   * The `delivery` of the item.
+   * The `delivery` of the job.
    *
    * @generated from field: uint64 delivery = 1;
    */
@@ -2150,7 +2150,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
   reason: string;
 
   /**
-   * The item was cancelled or has expired. Otherwise the lease was lost, and it may run again.
+   * The job was cancelled or has expired. Otherwise the lease was lost, and it may run again.
    *
    * @generated from field: optional bool is_withdrawn = 3;
    */
@@ -2171,7 +2171,7 @@ export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
  */
 export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
   /**
-   * Identifies the item.
+   * Identifies the job.
    *
    * @generated from field: string ticket = 1;
    */
@@ -2193,7 +2193,7 @@ export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 42);
 
 /**
- * No item follows.
+ * No job follows.
  *
  * @generated from message spillway.app.v1.Drained
  */
@@ -2214,14 +2214,14 @@ export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
  */
 export const WorkService: GenService<{
   /**
-   * Adds items to a Demand and receives their outcomes.
+   * Adds jobs to a Demand and receives their outcomes.
    *
    * Each `add` or `watch` gets one `added` or one `refused`. Each `added` is followed by one
    * `outcome`, unless the add has `without_outcome` or you send `unwatch`. Until its `added` or
    * `refused` arrives, an `add` or `watch` is pending, and counts against the window in `opened`.
    * With `overflow: Wait`, adds stay pending while the queue is full.
    *
-   * Items continue when the stream ends. To reconnect without losing or repeating any, open a new
+   * Jobs continue when the stream ends. To reconnect without losing or repeating any, open a new
    * stream with the same `producer_id`. Send `watch` for each ticket whose outcome you still await,
    * and send each add that was pending again, with its old number and `repeat`.
    *
@@ -2235,17 +2235,17 @@ export const WorkService: GenService<{
     output: typeof ProduceResponseSchema;
   },
   /**
-   * Takes the items of a Capability and settles them.
+   * Takes the jobs of a Capability and settles them.
    *
-   * The sidecar sends one `item` for each unit of `credit`. Begin with one unit for each item that
-   * the program can work on at once, and send one more together with each `settle`. Every item
+   * The sidecar sends one `job` for each unit of `credit`. Begin with one unit for each job that
+   * the program can work on at once, and send one more together with each `settle`. Every job
    * needs exactly one `settle`, also after `cancellation`. There is no event if it succeeds.
    *
    * The sidecar renews the leases while the stream is open, even if the program reads nothing. When
-   * the stream ends, each item that was sent and not settled counts as a failed attempt. It cannot
+   * the stream ends, each job that was sent and not settled counts as a failed attempt. It cannot
    * be settled on another stream.
    *
-   * To shut down, send `drain`, work until `drained` has arrived and every item is settled, and
+   * To shut down, send `drain`, work until `drained` has arrived and every job is settled, and
    * half-close the stream. The sidecar ends it with `OK` when the queues have stored the results.
    *
    * @generated from rpc spillway.app.v1.WorkService.Work

@@ -10,7 +10,7 @@ import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { AddOptions } from "../../app/v1/work_pb.ts";
 import { file_spillway_app_v1_work } from "../../app/v1/work_pb.ts";
-import type { ItemInfo, Records } from "./queues_pb.ts";
+import type { JobInfo, Records } from "./queues_pb.ts";
 import { file_spillway_queues_v1_queues } from "./queues_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIq0BCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2USEwoLaXNfZGVjbGluZWQYBiABKAgidgoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAESEwoLZW5kZWRfYnl0ZXMYAyABKAESGAoQZXhwZW5kYWJsZV9ieXRlcxgEIAEoARIUCgxiYXRjaF93ZWlnaHQYBSABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIn8KB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkSEQoJdW53YXRjaGVkGAcgAygJIoYCCgxGb3J3YXJkZWRBZGQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEhQKDGNvbnRyYWN0X3RhZxgEIAEoDRITCgtwcm9kdWNlcl9pZBgFIAEoCRISCgphZGRfbnVtYmVyGAYgASgBEhkKEWNvbmZpcm1lZF90aHJvdWdoGAcgASgBEhEKCWlzX3JlcGVhdBgIIAEoCBIRCglpc19sb29rdXAYCSABKAgSFwoPd2l0aG91dF9vdXRjb21lGAogASgIEiwKB29wdGlvbnMYCyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyJyCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EisKBWVuZGVkGAMgAygLMhwuc3BpbGx3YXkucXVldWVzLnYxLkl0ZW1JbmZvImsKCUFkZFJlc3VsdBIOCgZudW1iZXIYASABKAESDgoGdGlja2V0GAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmdiBnByb3RvMw", [file_spillway_app_v1_work, file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIq0BCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2USEwoLaXNfZGVjbGluZWQYBiABKAgidgoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAESEwoLZW5kZWRfYnl0ZXMYAyABKAESGAoQZXhwZW5kYWJsZV9ieXRlcxgEIAEoARIUCgxiYXRjaF93ZWlnaHQYBSABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIn8KB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkSEQoJdW53YXRjaGVkGAcgAygJIoYCCgxGb3J3YXJkZWRBZGQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEhQKDGNvbnRyYWN0X3RhZxgEIAEoDRITCgtwcm9kdWNlcl9pZBgFIAEoCRISCgphZGRfbnVtYmVyGAYgASgBEhkKEWNvbmZpcm1lZF90aHJvdWdoGAcgASgBEhEKCWlzX3JlcGVhdBgIIAEoCBIRCglpc19sb29rdXAYCSABKAgSFwoPd2l0aG91dF9vdXRjb21lGAogASgIEiwKB29wdGlvbnMYCyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyJxCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EioKBWVuZGVkGAMgAygLMhsuc3BpbGx3YXkucXVldWVzLnYxLkpvYkluZm8iawoJQWRkUmVzdWx0Eg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDQoFc3RhdGUYAyABKAkSLwoHcmVmdXNhbBgEIAEoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZWZ1c2FsItABCgpBZGRSZWZ1c2FsEgwKBGNvZGUYASABKAkSDgoGZGV0YWlsGAIgASgJEhsKDnJldHJ5X2FmdGVyX21zGAMgASgBSACIAQESEgoFYm91bmQYBCABKAFIAYgBARIZCgx2YWx1ZV9udW1iZXIYBSABKAFIAogBARIZCgx2YWx1ZV9zdHJpbmcYBiABKAlIA4gBAUIRCg9fcmV0cnlfYWZ0ZXJfbXNCCAoGX2JvdW5kQg8KDV92YWx1ZV9udW1iZXJCDwoNX3ZhbHVlX3N0cmluZ2IGcHJvdG8z", [file_spillway_app_v1_work, file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -144,7 +144,7 @@ export type Term = Message<"spillway.queues.v1.Term"> & {
   backup?: Member | undefined;
 
   /**
-   * The queue with this id, and all later ones that have ended, had finished their items. 0: none.
+   * The queue with this id, and all later ones that have ended, had finished their jobs. 0: none.
    *
    * @generated from field: double finished_since = 6;
    */
@@ -505,7 +505,7 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
   number: number;
 
   /**
-   * The ticket that a new item gets.
+   * The ticket that a new job gets.
    *
    * @generated from field: string ticket = 2;
    */
@@ -526,7 +526,7 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
   contractTag: number;
 
   /**
-   * The id of the program's producer, or else of the sender. See Item.producer_id.
+   * The id of the program's producer, or else of the sender. See Job.producer_id.
    *
    * @generated from field: string producer_id = 5;
    */
@@ -605,9 +605,9 @@ export type Results = Message<"spillway.queues.v1.Results"> & {
   /**
    * The outcomes of the receiver's adds. They follow `adds`.
    *
-   * @generated from field: repeated spillway.queues.v1.ItemInfo ended = 3;
+   * @generated from field: repeated spillway.queues.v1.JobInfo ended = 3;
    */
-  ended: ItemInfo[];
+  ended: JobInfo[];
 };
 
 /**
@@ -631,7 +631,7 @@ export type AddResult = Message<"spillway.queues.v1.AddResult"> & {
   number: number;
 
   /**
-   * The ticket of the item.
+   * The ticket of the job.
    *
    * @generated from field: string ticket = 2;
    */

@@ -7,7 +7,7 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
-import type { ItemCounts } from "../../app/v1/work_pb.ts";
+import type { JobCounts } from "../../app/v1/work_pb.ts";
 import { file_spillway_app_v1_work } from "../../app/v1/work_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/report.proto.
  */
 export const file_spillway_queues_v1_report: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEihQkKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKwoGY291bnRzGAQgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1Db3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYBSABKAESGQoRZGVzaXJlZF9wcm92aWRlcnMYBiABKA0SFQoNbWF4X3Byb3ZpZGVycxgHIAEoDRIPCgdkZWZpY2l0GAggASgNEjUKCXByb3ZpZGVycxgJIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm92aWRlclJlcG9ydBI0Cghwcm9ncmVzcxgKIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5Qcm9ncmVzc1JlcG9ydBIaCg1mdWxsX3JlZnVzYWxzGAsgASgJSACIAQESLwoJbGFzdF9kZWFkGAwgASgLMhwuc3BpbGx3YXkucXVldWVzLnYxLkxhc3REZWFkEhkKDGRlYWRfZHJvcHBlZBgNIAEoCUgBiAEBEh8KEmRyb3BwZWRfaW5fc2Vjb25kcxgOIAEoAUgCiAEBEjoKC3JlcGxpY2F0aW9uGA8gASgLMiUuc3BpbGx3YXkucXVldWVzLnYxLlJlcGxpY2F0aW9uUmVwb3J0EhgKC2lzX3N0b3BwaW5nGBAgASgISAOIAQESMQoHbGltaXRlZBgRIAEoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5MaW1pdGVkSXRlbXMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EhYKCXVzZXNfa2V5cxgTIAEoCEgEiAEBEjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydBIvCgZwYXVzZXMYGCADKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuUGF1c2VSZXBvcnQSLQoFa2luZHMYGSADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuS2luZFJlcG9ydBIVCg11bmtub3duX2tpbmRzGBogAygJEjkKD3N0YWxsZWRfYmF0Y2hlcxgbIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5TdGFsbGVkQmF0Y2gSHQoQcnVubmFibGVfc2Vjb25kcxgcIAEoAUgFiAEBQhAKDl9mdWxsX3JlZnVzYWxzQg8KDV9kZWFkX2Ryb3BwZWRCFQoTX2Ryb3BwZWRfaW5fc2Vjb25kc0IOCgxfaXNfc3RvcHBpbmdCDAoKX3VzZXNfa2V5c0ITChFfcnVubmFibGVfc2Vjb25kcyIoCgtQYXVzZVJlcG9ydBIKCgJieRgBIAEoCRINCgVzaW5jZRgCIAEoCSJ0CgpLaW5kUmVwb3J0EgwKBG5hbWUYASABKAkSKwoGY291bnRzGAIgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkl0ZW1Db3VudHMSEgoKZG9uZV9pdGVtcxgDIAEoARIXCg9mYWlsZWRfYXR0ZW1wdHMYBCABKAEiPgoMU3RhbGxlZEJhdGNoEgoKAmlkGAEgASgJEgwKBG9wZW4YAiABKA0SFAoMaWRsZV9zZWNvbmRzGAMgASgBIrIBCg5EYXRhYmFzZVJlcG9ydBIUCgdwcm9ibGVtGAEgASgJSACIAQESFQoIc2xvd25lc3MYAiABKAlIAYgBARIfChJjb3VudHNfYWdlX3NlY29uZHMYAyABKAFIAogBARIVCghxdWV1ZV9pZBgEIAEoAUgDiAEBQgoKCF9wcm9ibGVtQgsKCV9zbG93bmVzc0IVChNfY291bnRzX2FnZV9zZWNvbmRzQgsKCV9xdWV1ZV9pZCJLCgtGYWlsaW5nV29yaxIMCgRjb2RlGAEgASgJEhAKCHJldHJ5aW5nGAIgASgNEg4KBmZhaWxlZBgDIAEoDRIMCgRkb25lGAQgASgNIlwKDlByb3ZpZGVyUmVwb3J0EgoKAmlkGAEgASgJEg4KBmxlYXNlZBgCIAEoDRIOCgZjcmVkaXQYAyABKAESEwoGcnR0X21zGAQgASgBSACIAQFCCQoHX3J0dF9tcyJcCg5Qcm9ncmVzc1JlcG9ydBIMCgR0ZXh0GAEgASgJEhMKC2FnZV9zZWNvbmRzGAIgASgBEg4KBnRpY2tldBgDIAEoCRIXCg9ydW5uaW5nX3NlY29uZHMYBCABKAEiPQoITGFzdERlYWQSDgoGdGlja2V0GAEgASgJEgwKBGNvZGUYAiABKAkSEwoLYWdlX3NlY29uZHMYAyABKAEiuQIKEVJlcGxpY2F0aW9uUmVwb3J0EgwKBHJvbGUYASABKAkSEQoEdGVybRgCIAEoAUgAiAEBEhQKB3ByaW1hcnkYAyABKAlIAYgBARITCgZiYWNrdXAYBCABKAlIAogBARIZCgxpc19yZWR1bmRhbnQYBSABKAhIA4gBARIXCgppc19zdGFsbGVkGAYgASgISASIAQESGAoLY291bnRzX2Zyb20YByABKAlIBYgBARIhChRkaXNjb25uZWN0ZWRfc2Vjb25kcxgIIAEoAUgGiAEBQgcKBV90ZXJtQgoKCF9wcmltYXJ5QgkKB19iYWNrdXBCDwoNX2lzX3JlZHVuZGFudEINCgtfaXNfc3RhbGxlZEIOCgxfY291bnRzX2Zyb21CFwoVX2Rpc2Nvbm5lY3RlZF9zZWNvbmRzIikKDExpbWl0ZWRJdGVtcxINCgVpdGVtcxgBIAEoDRIKCgJieRgCIAMoCSK3AQoOU2NoZWR1bGVSZXBvcnQSDAoEbmFtZRgBIAEoCRIMCgRjcm9uGAIgASgJEhEKCXRpbWVfem9uZRgDIAEoCRINCgVhZGRlZBgEIAEoARIPCgdza2lwcGVkGAUgASgBEhMKBnRpY2tldBgGIAEoCUgAiAEBEhEKBGxhc3QYByABKAlIAYgBARIRCgRuZXh0GAggASgJSAKIAQFCCQoHX3RpY2tldEIHCgVfbGFzdEIHCgVfbmV4dCJsCg5SZWNlbnRBY3Rpdml0eRIXCg9kb25lX3Blcl9zZWNvbmQYASABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYAiABKAESDQoFdHJlbmQYAyADKA0SFwoPbGFzdF9zdGVwX2F0X21zGAQgASgBYgZwcm90bzM", [file_spillway_app_v1_work]);
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEigwkKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKgoGY291bnRzGAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIcChRvbGRlc3RfcmVhZHlfc2Vjb25kcxgFIAEoARIZChFkZXNpcmVkX3Byb3ZpZGVycxgGIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAcgASgNEg8KB2RlZmljaXQYCCABKA0SNQoJcHJvdmlkZXJzGAkgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlByb3ZpZGVyUmVwb3J0EjQKCHByb2dyZXNzGAogASgLMiIuc3BpbGx3YXkucXVldWVzLnYxLlByb2dyZXNzUmVwb3J0EhoKDWZ1bGxfcmVmdXNhbHMYCyABKAlIAIgBARIvCglsYXN0X2RlYWQYDCABKAsyHC5zcGlsbHdheS5xdWV1ZXMudjEuTGFzdERlYWQSGQoMZGVhZF9kcm9wcGVkGA0gASgJSAGIAQESHwoSZHJvcHBlZF9pbl9zZWNvbmRzGA4gASgBSAKIAQESOgoLcmVwbGljYXRpb24YDyABKAsyJS5zcGlsbHdheS5xdWV1ZXMudjEuUmVwbGljYXRpb25SZXBvcnQSGAoLaXNfc3RvcHBpbmcYECABKAhIA4gBARIwCgdsaW1pdGVkGBEgASgLMh8uc3BpbGx3YXkucXVldWVzLnYxLkxpbWl0ZWRKb2JzEjUKCXNjaGVkdWxlcxgSIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5TY2hlZHVsZVJlcG9ydBIWCgl1c2VzX2tleXMYEyABKAhIBIgBARIyCgZyZWNlbnQYFCABKAsyIi5zcGlsbHdheS5xdWV1ZXMudjEuUmVjZW50QWN0aXZpdHkSDgoGcGF1c2VkGBUgASgIEjAKB2ZhaWxpbmcYFiABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuRmFpbGluZ1dvcmsSNAoIZGF0YWJhc2UYFyABKAsyIi5zcGlsbHdheS5xdWV1ZXMudjEuRGF0YWJhc2VSZXBvcnQSLwoGcGF1c2VzGBggAygLMh8uc3BpbGx3YXkucXVldWVzLnYxLlBhdXNlUmVwb3J0Ei0KBWtpbmRzGBkgAygLMh4uc3BpbGx3YXkucXVldWVzLnYxLktpbmRSZXBvcnQSFQoNdW5rbm93bl9raW5kcxgaIAMoCRI5Cg9zdGFsbGVkX2JhdGNoZXMYGyADKAsyIC5zcGlsbHdheS5xdWV1ZXMudjEuU3RhbGxlZEJhdGNoEh0KEHJ1bm5hYmxlX3NlY29uZHMYHCABKAFIBYgBAUIQCg5fZnVsbF9yZWZ1c2Fsc0IPCg1fZGVhZF9kcm9wcGVkQhUKE19kcm9wcGVkX2luX3NlY29uZHNCDgoMX2lzX3N0b3BwaW5nQgwKCl91c2VzX2tleXNCEwoRX3J1bm5hYmxlX3NlY29uZHMiKAoLUGF1c2VSZXBvcnQSCgoCYnkYASABKAkSDQoFc2luY2UYAiABKAkicgoKS2luZFJlcG9ydBIMCgRuYW1lGAEgASgJEioKBmNvdW50cxgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSEQoJZG9uZV9qb2JzGAMgASgBEhcKD2ZhaWxlZF9hdHRlbXB0cxgEIAEoASI+CgxTdGFsbGVkQmF0Y2gSCgoCaWQYASABKAkSDAoEb3BlbhgCIAEoDRIUCgxpZGxlX3NlY29uZHMYAyABKAEisgEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQFCCgoIX3Byb2JsZW1CCwoJX3Nsb3duZXNzQhUKE19jb3VudHNfYWdlX3NlY29uZHNCCwoJX3F1ZXVlX2lkIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0iXAoOUHJvdmlkZXJSZXBvcnQSCgoCaWQYASABKAkSDgoGbGVhc2VkGAIgASgNEg4KBmNyZWRpdBgDIAEoARITCgZydHRfbXMYBCABKAFIAIgBAUIJCgdfcnR0X21zIlwKDlByb2dyZXNzUmVwb3J0EgwKBHRleHQYASABKAkSEwoLYWdlX3NlY29uZHMYAiABKAESDgoGdGlja2V0GAMgASgJEhcKD3J1bm5pbmdfc2Vjb25kcxgEIAEoASI9CghMYXN0RGVhZBIOCgZ0aWNrZXQYASABKAkSDAoEY29kZRgCIAEoCRITCgthZ2Vfc2Vjb25kcxgDIAEoASK5AgoRUmVwbGljYXRpb25SZXBvcnQSDAoEcm9sZRgBIAEoCRIRCgR0ZXJtGAIgASgBSACIAQESFAoHcHJpbWFyeRgDIAEoCUgBiAEBEhMKBmJhY2t1cBgEIAEoCUgCiAEBEhkKDGlzX3JlZHVuZGFudBgFIAEoCEgDiAEBEhcKCmlzX3N0YWxsZWQYBiABKAhIBIgBARIYCgtjb3VudHNfZnJvbRgHIAEoCUgFiAEBEiEKFGRpc2Nvbm5lY3RlZF9zZWNvbmRzGAggASgBSAaIAQFCBwoFX3Rlcm1CCgoIX3ByaW1hcnlCCQoHX2JhY2t1cEIPCg1faXNfcmVkdW5kYW50Qg0KC19pc19zdGFsbGVkQg4KDF9jb3VudHNfZnJvbUIXChVfZGlzY29ubmVjdGVkX3NlY29uZHMiJwoLTGltaXRlZEpvYnMSDAoEam9icxgBIAEoDRIKCgJieRgCIAMoCSK3AQoOU2NoZWR1bGVSZXBvcnQSDAoEbmFtZRgBIAEoCRIMCgRjcm9uGAIgASgJEhEKCXRpbWVfem9uZRgDIAEoCRINCgVhZGRlZBgEIAEoARIPCgdza2lwcGVkGAUgASgBEhMKBnRpY2tldBgGIAEoCUgAiAEBEhEKBGxhc3QYByABKAlIAYgBARIRCgRuZXh0GAggASgJSAKIAQFCCQoHX3RpY2tldEIHCgVfbGFzdEIHCgVfbmV4dCJsCg5SZWNlbnRBY3Rpdml0eRIXCg9kb25lX3Blcl9zZWNvbmQYASABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYAiABKAESDQoFdHJlbmQYAyADKA0SFwoPbGFzdF9zdGVwX2F0X21zGAQgASgBYgZwcm90bzM", [file_spillway_app_v1_work]);
 
 /**
  * A Demand at one pod. Only the primary has its numbers.
@@ -45,12 +45,12 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   response: string;
 
   /**
-   * @generated from field: spillway.app.v1.ItemCounts counts = 4;
+   * @generated from field: spillway.app.v1.JobCounts counts = 4;
    */
-  counts?: ItemCounts | undefined;
+  counts?: JobCounts | undefined;
 
   /**
-   * How long the oldest ready item has been ready. 0: there is none.
+   * How long the oldest ready job has been ready. 0: there is none.
    *
    * @generated from field: double oldest_ready_seconds = 5;
    */
@@ -79,7 +79,7 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   providers: ProviderReport[];
 
   /**
-   * The longest-running item among those that have reported progress.
+   * The longest-running job among those that have reported progress.
    *
    * @generated from field: spillway.queues.v1.ProgressReport progress = 10;
    */
@@ -93,21 +93,21 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   fullRefusals?: string | undefined;
 
   /**
-   * The item that died last, if it died recently and is still dead.
+   * The job that died last, if it died recently and is still dead.
    *
    * @generated from field: spillway.queues.v1.LastDead last_dead = 12;
    */
   lastDead?: LastDead | undefined;
 
   /**
-   * A sentence about dead items that were recently dropped because there were too many.
+   * A sentence about dead jobs that were recently dropped because there were too many.
    *
    * @generated from field: optional string dead_dropped = 13;
    */
   deadDropped?: string | undefined;
 
   /**
-   * The Demand was removed. Its items are dropped after this time, unless it is added again.
+   * The Demand was removed. Its jobs are dropped after this time, unless it is added again.
    *
    * @generated from field: optional double dropped_in_seconds = 14;
    */
@@ -128,11 +128,11 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   isStopping?: boolean | undefined;
 
   /**
-   * Absent if no limit and no held key stops a ready item.
+   * Absent if no limit and no held key stops a ready job.
    *
-   * @generated from field: spillway.queues.v1.LimitedItems limited = 17;
+   * @generated from field: spillway.queues.v1.LimitedJobs limited = 17;
    */
-  limited?: LimitedItems | undefined;
+  limited?: LimitedJobs | undefined;
 
   /**
    * @generated from field: repeated spillway.queues.v1.ScheduleReport schedules = 18;
@@ -140,7 +140,7 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   schedules: ScheduleReport[];
 
   /**
-   * Items with an idempotency, ordering or unique key were added recently.
+   * Jobs with an idempotency, ordering or unique key were added recently.
    *
    * @generated from field: optional bool uses_keys = 19;
    */
@@ -180,15 +180,15 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   pauses: PauseReport[];
 
   /**
-   * The first 100 kinds, and `other` for the rest. Items without a kind are left out.
+   * The first 100 kinds, and `other` for the rest. Jobs without a kind are left out.
    *
    * @generated from field: repeated spillway.queues.v1.KindReport kinds = 25;
    */
   kinds: KindReport[];
 
   /**
-   * The kinds whose items workers have given back for a minute, because they lack the code. The
-   * empty name stands for items without a kind.
+   * The kinds whose jobs workers have given back for a minute, because they lack the code. The
+   * empty name stands for jobs without a kind.
    *
    * @generated from field: repeated string unknown_kinds = 26;
    */
@@ -202,7 +202,7 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   stalledBatches: StalledBatch[];
 
   /**
-   * For how long, without a break, it has had items that a free worker could get.
+   * For how long, without a break, it has had jobs that a free worker could get.
    *
    * @generated from field: optional double runnable_seconds = 28;
    */
@@ -245,7 +245,7 @@ export const PauseReportSchema: GenMessage<PauseReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 1);
 
 /**
- * The items of one kind.
+ * The jobs of one kind.
  *
  * @generated from message spillway.queues.v1.KindReport
  */
@@ -256,16 +256,16 @@ export type KindReport = Message<"spillway.queues.v1.KindReport"> & {
   name: string;
 
   /**
-   * @generated from field: spillway.app.v1.ItemCounts counts = 2;
+   * @generated from field: spillway.app.v1.JobCounts counts = 2;
    */
-  counts?: ItemCounts | undefined;
+  counts?: JobCounts | undefined;
 
   /**
    * This field and the next count from the start of this primary.
    *
-   * @generated from field: double done_items = 3;
+   * @generated from field: double done_jobs = 3;
    */
-  doneItems: number;
+  doneJobs: number;
 
   /**
    * @generated from field: double failed_attempts = 4;
@@ -281,7 +281,7 @@ export const KindReportSchema: GenMessage<KindReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 2);
 
 /**
- * A batch to which no page was added, and of which no item has ended, for a long time.
+ * A batch to which no page was added, and of which no job has ended, for a long time.
  *
  * @generated from message spillway.queues.v1.StalledBatch
  */
@@ -294,7 +294,7 @@ export type StalledBatch = Message<"spillway.queues.v1.StalledBatch"> & {
   id: string;
 
   /**
-   * Its open items. 0: its next page finds no room.
+   * Its open jobs. 0: its next page finds no room.
    *
    * @generated from field: uint32 open = 2;
    */
@@ -334,7 +334,7 @@ export type DatabaseReport = Message<"spillway.queues.v1.DatabaseReport"> & {
   slowness?: string | undefined;
 
   /**
-   * The time since the rows were counted. Absent: `counts` has only the items in memory.
+   * The time since the rows were counted. Absent: `counts` has only the jobs in memory.
    *
    * @generated from field: optional double counts_age_seconds = 3;
    */
@@ -356,7 +356,7 @@ export const DatabaseReportSchema: GenMessage<DatabaseReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 4);
 
 /**
- * Attempts that fail and are retried: sidecar/work/items/retries.ts.
+ * Attempts that fail and are retried: sidecar/work/jobs/retries.ts.
  *
  * @generated from message spillway.queues.v1.FailingWork
  */
@@ -369,7 +369,7 @@ export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
   code: string;
 
   /**
-   * The items that wait for a retry.
+   * The jobs that wait for a retry.
    *
    * @generated from field: uint32 retrying = 2;
    */
@@ -383,7 +383,7 @@ export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
   failed: number;
 
   /**
-   * The items that were done since the first of these attempts.
+   * The jobs that were done since the first of these attempts.
    *
    * @generated from field: uint32 done = 4;
    */
@@ -436,7 +436,7 @@ export const ProviderReportSchema: GenMessage<ProviderReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 6);
 
 /**
- * The progress that an application has reported for an item.
+ * The progress that an application has reported for a job.
  *
  * @generated from message spillway.queues.v1.ProgressReport
  */
@@ -459,7 +459,7 @@ export type ProgressReport = Message<"spillway.queues.v1.ProgressReport"> & {
   ticket: string;
 
   /**
-   * The time since the application started on the item.
+   * The time since the application started on the job.
    *
    * @generated from field: double running_seconds = 4;
    */
@@ -474,7 +474,7 @@ export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 7);
 
 /**
- * The most recent dead item.
+ * The most recent dead job.
  *
  * @generated from message spillway.queues.v1.LastDead
  */
@@ -575,15 +575,15 @@ export const ReplicationReportSchema: GenMessage<ReplicationReport> = /*@__PURE_
   messageDesc(file_spillway_queues_v1_report, 9);
 
 /**
- * The ready items that limits or held keys stop now.
+ * The ready jobs that limits or held keys stop now.
  *
- * @generated from message spillway.queues.v1.LimitedItems
+ * @generated from message spillway.queues.v1.LimitedJobs
  */
-export type LimitedItems = Message<"spillway.queues.v1.LimitedItems"> & {
+export type LimitedJobs = Message<"spillway.queues.v1.LimitedJobs"> & {
   /**
-   * @generated from field: uint32 items = 1;
+   * @generated from field: uint32 jobs = 1;
    */
-  items: number;
+  jobs: number;
 
   /**
    * The names of those limits.
@@ -594,10 +594,10 @@ export type LimitedItems = Message<"spillway.queues.v1.LimitedItems"> & {
 };
 
 /**
- * Describes the message spillway.queues.v1.LimitedItems.
- * Use `create(LimitedItemsSchema)` to create a new message.
+ * Describes the message spillway.queues.v1.LimitedJobs.
+ * Use `create(LimitedJobsSchema)` to create a new message.
  */
-export const LimitedItemsSchema: GenMessage<LimitedItems> = /*@__PURE__*/
+export const LimitedJobsSchema: GenMessage<LimitedJobs> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 10);
 
 /**
@@ -622,7 +622,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
   timeZone: string;
 
   /**
-   * The times that added an item.
+   * The times that added a job.
    *
    * @generated from field: double added = 4;
    */
@@ -636,7 +636,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
   skipped: number;
 
   /**
-   * The ticket of its latest item.
+   * The ticket of its latest job.
    *
    * @generated from field: optional string ticket = 6;
    */

@@ -179,12 +179,12 @@ spec:
                 queue:
                   type: object
                   default:
-                    maxItems: 10000
+                    maxJobs: 10000
                     maxBytes: 256Mi
                     overflow: Refuse
                     durability: Memory
                   properties:
-                    maxItems:
+                    maxJobs:
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -209,10 +209,10 @@ spec:
                 deadLetter:
                   type: object
                   default:
-                    maxItems: 1000
+                    maxJobs: 1000
                     maxAge: 24h
                   properties:
-                    maxItems:
+                    maxJobs:
                       type: integer
                       minimum: 0
                       maximum: 1000000
@@ -225,11 +225,11 @@ spec:
                 retention:
                   type: object
                   default:
-                    maxItems: 10000
+                    maxJobs: 10000
                     maxBytes: 64Mi
                     maxAge: 1h
                   properties:
-                    maxItems:
+                    maxJobs:
                       type: integer
                       minimum: 0
                       maximum: 1000000
@@ -264,7 +264,7 @@ spec:
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
-                items:
+                jobs:
                   type: object
                   properties:
                     ready:

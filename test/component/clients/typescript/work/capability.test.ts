@@ -26,7 +26,7 @@ function open(work: CapabilityFunction<StringValue, StringValue>, concurrency = 
   return { host, capability, link: host.capabilityEndpoints[0] as FakeCapabilityEndpoint };
 }
 
-/** Does one item with a function. @returns how it was settled. */
+/** Does one job with a function. @returns how it was settled. */
 async function ends(work: CapabilityFunction<StringValue, StringValue>, request = bytes("a")) {
   const opened = open(work);
   await opened.link.deliver(request);
@@ -80,7 +80,7 @@ describe("an attempt", () => {
     expect(capability.name).toBe("string-value");
   });
 
-  test("fails when the item cannot be decoded, with only one warning", async () => {
+  test("fails when the job cannot be decoded, with only one warning", async () => {
     const { settlement, link, host } = await ends(
       () => {
         throw new Error("called");
@@ -101,7 +101,7 @@ describe("an attempt", () => {
 });
 
 describe("the slots of a Capability", () => {
-  test("grant credit for exactly as many items as there are free slots", async () => {
+  test("grant credit for exactly as many jobs as there are free slots", async () => {
     const done = Promise.withResolvers<StringValue>();
     const { link } = open(() => done.promise, 3);
     await link.deliver(bytes("a"));
@@ -124,8 +124,8 @@ describe("the slots of a Capability", () => {
 });
 
 describe("a cancellation", () => {
-  test("aborts the signal, and the resulting error releases the item instead of failing it", async () => {
-    const { link, host } = open(async (_item, { signal }) => {
+  test("aborts the signal, and the resulting error releases the job instead of failing it", async () => {
+    const { link, host } = open(async (_job, { signal }) => {
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
       throw signal.reason;
     });
@@ -138,7 +138,7 @@ describe("a cancellation", () => {
 
   test("leaves the slot occupied until the function returns, and its result is still sent", async () => {
     const done = Promise.withResolvers<void>();
-    const { link } = open(async (_item, context) => {
+    const { link } = open(async (_job, context) => {
       await done.promise;
       return { value: String(context.signal.aborted) };
     });
@@ -154,7 +154,7 @@ describe("a cancellation", () => {
 });
 
 test("a settlement that the sidecar refuses is reported with its ticket", async () => {
-  const { link, host } = await ends((item) => item);
+  const { link, host } = await ends((job) => job);
   link.send({ case: "refused", value: { ticket: "t1", refusal: { code: "STALE_LEASE" } } });
   expect(host.warnings).toMatchObject([
     { code: "RESULT_LOST", message: expect.stringContaining("t1") },
@@ -162,7 +162,7 @@ test("a settlement that the sidecar refuses is reported with its ticket", async 
 });
 
 describe("Capability.close", () => {
-  test("accepts no more items and lets running ones finish", async () => {
+  test("accepts no more jobs and lets running ones finish", async () => {
     const done = Promise.withResolvers<StringValue>();
     const { capability, link, host } = open(() => done.promise);
     await link.deliver(bytes("a"));
@@ -173,9 +173,9 @@ describe("Capability.close", () => {
     expect([link.closed, link.credit, host.isOpen]).toEqual([true, 0, false]);
   });
 
-  test("releases running and late items after the grace period, and aborts their signals", async () => {
+  test("releases running and late jobs after the grace period, and aborts their signals", async () => {
     const signals: AbortSignal[] = [];
-    const { capability, link } = open((_item, { signal }) => {
+    const { capability, link } = open((_job, { signal }) => {
       signals.push(signal);
       return new Promise(() => undefined);
     }, 2);

@@ -6,7 +6,7 @@ import {
 } from "@bufbuild/protobuf/wkt";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from "vitest";
 import { Demand, type Outcome } from "../../../../../clients/typescript/index.ts";
-import type { WorkItemOptions } from "../../../../../clients/typescript/work/item-options.ts";
+import type { JobOptions } from "../../../../../clients/typescript/work/job-options.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeHost, type FakeDemandEndpoint } from "../../../../support/fake-work-backend.ts";
 
@@ -22,9 +22,9 @@ function openDemand(host = new FakeHost()) {
   const demand = host.run(
     () => new Demand<StringValue, StringValue>({ request: Text, response: Text }),
   );
-  const told: { item: string; outcome: Outcome<StringValue>; ticket: string | undefined }[] = [];
-  demand.handler(async (item, outcome, { ticket }) => {
-    told.push({ item: item.value, outcome, ticket });
+  const told: { job: string; outcome: Outcome<StringValue>; ticket: string | undefined }[] = [];
+  demand.handler(async (job, outcome, { ticket }) => {
+    told.push({ job: job.value, outcome, ticket });
   });
   return { host, demand, told };
 }
@@ -70,19 +70,19 @@ describe("the ticket", () => {
     expect(outcome).toMatchObject({ kind: "result", run: 1, result: { value: "A" } });
   });
 
-  test("of a refused item rejects its id; outcome and handler get the refusal", async () => {
+  test("of a refused job rejects its id; outcome and handler get the refusal", async () => {
     const { demand, link, told } = announced();
     link.autoAccept = false;
     const ticket = demand.addWorkItem({ value: "a" });
     await eventually(() => expect(link.adds).toHaveLength(1));
-    const refusal = { code: "QUEUE_FULL", message: "10000 items wait; add fewer." };
+    const refusal = { code: "QUEUE_FULL", message: "10000 jobs wait; add fewer." };
     link.send({ case: "refused", value: { number: 1n, refusal } });
     expect(await ticket.outcome).toEqual({ run: 0, kind: "system", system: refusal });
     await expect(ticket.id).rejects.toMatchObject(refusal);
-    expect(told).toMatchObject([{ item: "a", ticket: undefined, outcome: { kind: "system" } }]);
+    expect(told).toMatchObject([{ job: "a", ticket: undefined, outcome: { kind: "system" } }]);
   });
 
-  test("of an item that cannot be encoded is refused as INVALID_PAYLOAD", async () => {
+  test("of a job that cannot be encoded is refused as INVALID_PAYLOAD", async () => {
     const host = new FakeHost();
     const demand = host.run(() => new Demand({ request: Count, response: Text }));
     demand.announce();
@@ -91,7 +91,7 @@ describe("the ticket", () => {
     expect(host.demandEndpoints[0]?.adds).toHaveLength(0);
   });
 
-  test("that is cancelled before its item was sent has the outcome CANCELLED", async () => {
+  test("that is cancelled before its job was sent has the outcome CANCELLED", async () => {
     const { demand, host } = openDemand();
     const ticket = demand.addWorkItem({ value: "a" });
     ticket.cancel();
@@ -111,10 +111,10 @@ describe("the ticket", () => {
   });
 });
 
-describe("the items of a Demand", () => {
+describe("the jobs of a Demand", () => {
   test("are sent encoded, with their options", async () => {
     const { demand, host } = openDemand();
-    const options: WorkItemOptions = { priority: 9, idempotencyKey: "k" };
+    const options: JobOptions = { priority: 9, idempotencyKey: "k" };
     const ticket = demand.addWorkItem({ value: "a" }, options);
     await ticket.id;
     const [add] = host.demandEndpoints[0]?.adds ?? [];
@@ -185,7 +185,7 @@ describe("the outcome handler", () => {
     link.sendOutcome(id, result("A"));
     link.sendOutcome(id, result("A"));
     await ticket.outcome;
-    expect(told).toMatchObject([{ item: "a", ticket: id }]);
+    expect(told).toMatchObject([{ job: "a", ticket: id }]);
   });
 
   test("is called once for two adds with the same idempotency key", async () => {
@@ -251,7 +251,7 @@ describe("Demand.close", () => {
     expect([link.closed, host.isOpen]).toEqual([true, false]);
   });
 
-  test("fails pending items and adds as DEMAND_CLOSED after the grace period", async () => {
+  test("fails pending jobs and adds as DEMAND_CLOSED after the grace period", async () => {
     const { demand, link, told } = announced();
     const open = demand.addWorkItem({ value: "open" });
     await open.id;
@@ -262,10 +262,10 @@ describe("Demand.close", () => {
     const closed = { kind: "system", system: { code: "DEMAND_CLOSED" } };
     expect(await open.outcome).toMatchObject(closed);
     expect(await adding.outcome).toMatchObject(closed);
-    expect(told.map(({ item }) => item).sort()).toEqual(["adding", "open"]);
+    expect(told.map(({ job }) => job).sort()).toEqual(["adding", "open"]);
   });
 
-  test("before the first use refuses later items, and rejects `announced`", async () => {
+  test("before the first use refuses later jobs, and rejects `announced`", async () => {
     const { demand, host } = openDemand();
     await demand.close();
     await expect(demand.add({ value: "a" })).rejects.toMatchObject({ code: "DEMAND_CLOSED" });

@@ -63,9 +63,9 @@ async function start(
 
 test("one trace leads from the caller through the add and the attempt into the function", async () => {
   const spans = register();
-  const demand = await start(async (item) => {
+  const demand = await start(async (job) => {
     await nextTick();
-    return inSpan("query", async () => item);
+    return inSpan("query", async () => job);
   });
   const ticket = await inSpan("request", async () => demand.addWorkItem({ value: "a" }));
   await ticket.outcome;
@@ -129,7 +129,7 @@ test("each attempt has a span with the code of its error", async () => {
 test("the children of a batch continue their parent's trace, and a wait is no error", async () => {
   const spans = register();
   const { environment, demand, worker } = await testApp({
-    demands: { mails: { queue: { maxItems: 2 } } },
+    demands: { mails: { queue: { maxJobs: 2 } } },
   });
   const mails = demand("mails");
   worker("mails", () => null);
@@ -156,7 +156,7 @@ test("a refused add has a span with the code of the refusal, and no message id",
   expect(span?.attributes).not.toHaveProperty(["messaging.message.id"]);
 });
 
-test("an item without a trace does not join the one in which the worker was made", async () => {
+test("a job without a trace does not join the one in which the worker was made", async () => {
   const spans = register();
   const demand = await inSpan("start", () => start());
   const provider = trace.getTracerProvider();

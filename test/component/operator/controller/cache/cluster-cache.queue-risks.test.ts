@@ -58,7 +58,7 @@ function reports(name: string, report: object, state: object = {}): void {
 
 function primaryReports(queue: object = {}, state: object = {}): void {
   const role = { resource: { uid: demandUid }, primaryTerm: 7n, isRedundant: true };
-  reports("a", { demands: [{ ...role, unsavedItems: 600, ...queue }] }, state);
+  reports("a", { demands: [{ ...role, unsavedJobs: 600, ...queue }] }, state);
 }
 
 async function startPair(backupNode: string): Promise<void> {
@@ -100,22 +100,22 @@ test("a pair on one node is not redundant once the cluster is known to have anot
 
 test("a backlog that takes longer to copy than the grace period is named with the remedy", async () => {
   await startPair("n2");
-  primaryReports({ unsavedItems: 9_400, pendingBytes: 9_400n * 26_000n });
+  primaryReports({ unsavedJobs: 9_400, pendingBytes: 9_400n * 26_000n });
   const message = await said("Redundant=False BacklogTooLarge");
   expect(message).toEqual(withFacts("30 s", "terminationGracePeriodSeconds", "a, b", "120"));
   putPod("a", "n1", { graceSeconds: 120 });
   putPod("b", "n2", { graceSeconds: 120 });
   await rig.time.elapse(1_000);
-  primaryReports({ unsavedItems: 9_400, pendingBytes: 9_400n * 26_000n });
+  primaryReports({ unsavedJobs: 9_400, pendingBytes: 9_400n * 26_000n });
   await said("Redundant=True AsExpected");
 });
 
-test("small items of several Demands are too many for a pod that requests little CPU", async () => {
+test("small jobs of several Demands are too many for a pod that requests little CPU", async () => {
   await startPair("n2");
   const queue = {
     primaryTerm: 7n,
     isRedundant: true,
-    unsavedItems: 20_000,
+    unsavedJobs: 20_000,
     pendingBytes: 6_000_000n,
   };
   reports("a", { demands: [demandUid, "other"].map((uid) => ({ ...queue, resource: { uid } })) });

@@ -118,7 +118,7 @@ test("the supply of a route is recomputed when a sidecar's report changes", asyn
   for (const why of ["not listening", "too slow"]) {
     say(why);
     report(queue);
-    await rig.until(() => status().includes(`takes no items: ${why}`), why);
+    await rig.until(() => status().includes(`takes no jobs: ${why}`), why);
   }
 });
 

@@ -39,8 +39,8 @@ function putQueue(name: string, primary: Member, number = 7): string {
   return rig.server.put(shopPaths.demands, demand).metadata.uid ?? "";
 }
 
-function reports(pod: Member, demandUids: readonly string[], unsavedItems: number): void {
-  const demands = demandUids.map((uid) => ({ resource: { uid }, primaryTerm: 8n, unsavedItems }));
+function reports(pod: Member, demandUids: readonly string[], unsavedJobs: number): void {
+  const demands = demandUids.map((uid) => ({ resource: { uid }, primaryTerm: 8n, unsavedJobs }));
   rig.sidecars.reports(pod.uid, "", create(ReportSchema, { demands }), { incarnation: 1n });
 }
 

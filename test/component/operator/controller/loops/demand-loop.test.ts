@@ -108,7 +108,7 @@ test("the conditions report why the dedicated pods cannot be created", async () 
   ]);
 });
 
-test("a new leader says that the items of a pod which never reports may be lost", async () => {
+test("a new leader says that the jobs of a pod which never reports may be lost", async () => {
   rig.server.put(
     shopPaths.demands,
     shopDemand("mails", (it) => (it.spec.queue = { durability: "Memory" })),
@@ -124,7 +124,7 @@ test("a new leader says that the items of a pod which never reports may be lost"
   await rig.until(() => losses().length > 0, "the first record");
   await rig.time.elapse(40_000);
   await rig.until(() => losses().length > 1, "both records");
-  const causes = losses().map(({ pod, cause, items }: Json) => [pod, cause, items]);
+  const causes = losses().map(({ pod, cause, jobs }: Json) => [pod, cause, jobs]);
   expect(causes.sort()).toEqual([
     ["removed", "PodEnded", undefined],
     ["silent", "PodUnreachable", undefined],

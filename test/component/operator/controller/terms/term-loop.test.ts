@@ -59,10 +59,10 @@ function threePods() {
 
 function says(
   { uid }: { readonly uid: string },
-  said: { request?: TermRequest; primaryTerm?: bigint; items?: number } & Partial<PodReport>,
+  said: { request?: TermRequest; primaryTerm?: bigint; jobs?: number } & Partial<PodReport>,
 ): void {
-  const { request, primaryTerm = 0n, items = 9, ...report } = said;
-  const counts = { counts: { ready: 9 }, blockedItems: 5, unsavedItems: items };
+  const { request, primaryTerm = 0n, jobs = 9, ...report } = said;
+  const counts = { counts: { ready: 9 }, blockedJobs: 5, unsavedJobs: jobs };
   const demands = [{ resource: { uid: demandUid }, primaryTerm, ...counts }];
   const status = {
     report: { term: undefined, replica: undefined, isCurrent: false, ...report },
@@ -113,7 +113,7 @@ async function endAlone(said: Parameters<typeof says>[1] | undefined): Promise<v
 }
 
 test("a primary that leaves an empty queue causes no warning, nor does the next queue", async () => {
-  await endAlone({ hasLeft: true, deadItems: 0 });
+  await endAlone({ hasLeft: true, deadJobs: 0 });
   says(putPod("b"), { term: lastNotice()?.term, isFinal: true });
   await noticed(8);
   await rig.time.elapse(10_000);
@@ -122,15 +122,15 @@ test("a primary that leaves an empty queue causes no warning, nor does the next 
 });
 
 test.each([
-  ["dead items", { hasLeft: true, deadItems: 3 }, '"PairEnded","items":0,"deadItems":3'],
-  ["a crash", { primaryTerm: 7n }, '"PairEnded","items":9,"time"'],
-  ["a crash with an empty queue", { primaryTerm: 7n, items: 0 }, '"PairEnded","items":0,"time"'],
+  ["dead jobs", { hasLeft: true, deadJobs: 3 }, '"PairEnded","jobs":0,"deadJobs":3'],
+  ["a crash", { primaryTerm: 7n }, '"PairEnded","jobs":9,"time"'],
+  ["a crash with an empty queue", { primaryTerm: 7n, jobs: 0 }, '"PairEnded","jobs":0,"time"'],
   ["no report", undefined, '"PairEnded","time"'],
 ])("the end of the last pod is a loss with what is known: %s", async (_name, said, record) => {
   await endAlone(said);
   await rig.until(() => written(record).length > 0, "the record");
   await rig.until(() => written("QueueLost").length > 0, "the event");
-  expect(await rig.ownMetrics.expose(), "the alert").toMatch(/items_lost\{.*"mails"\} [1-9]/);
+  expect(await rig.ownMetrics.expose(), "the alert").toMatch(/jobs_lost\{.*"mails"\} [1-9]/);
 });
 
 test("a term is sent to pods only after it is stored, and a takeover emits an event", async () => {
@@ -202,7 +202,7 @@ test("when primary and backup are gone, the loss is counted and a new queue begi
   await noticed(7);
   for (const name of ["a", "b"]) rig.server.remove(`${shopPaths.pods}/${name}`);
   await rig.until(() => written("QueueLost").length > 0, "the event");
-  await rig.until(() => written('"cause":"PairEnded","items":9').length > 0, "the record");
+  await rig.until(() => written('"cause":"PairEnded","jobs":9').length > 0, "the record");
   const first = rig.sidecars.notices.find((it) => it.term.number === 8)?.term;
   expect(first?.primary.nodeId).toBe(c.uid);
   expect(first?.queueId).toBeGreaterThan(100);
@@ -240,7 +240,7 @@ test("the loss is recorded when members that are no longer selected terminate", 
   relabel("other");
   await rig.until(() => written("selector no longer matches").length > 0, "the condition");
   for (const name of ["a", "b"]) rig.server.remove(`${shopPaths.pods}/${name}`);
-  await rig.until(() => written('"cause":"PairEnded","items":9').length > 0, "the record");
+  await rig.until(() => written('"cause":"PairEnded","jobs":9').length > 0, "the record");
 });
 
 test("a new leader serves a Demand without its invalid schedules, and reports them", async () => {
@@ -301,7 +301,7 @@ test("the term loop retains nothing for a pod that a Demand merely selects", asy
   await Promise.all(cluster.caches.map((cache) => cache.stop()));
 });
 
-test("scaling counts only the primary's runnable items", async () => {
+test("scaling counts only the primary's runnable jobs", async () => {
   const { a, b } = threePods();
   const cluster = await syncedCluster();
   const route = cluster.demands.list()[0]?.cachedSpec?.summary?.route ?? "";
@@ -310,6 +310,6 @@ test("scaling counts only the primary's runnable items", async () => {
   says(a, {});
   expect(work()).toMatchObject({ queues: [], unreported: ["a"] });
   says(a, { primaryTerm: 7n });
-  expect(work()).toMatchObject({ queues: [{ items: 9, unblockedItems: 4 }], unreported: [] });
+  expect(work()).toMatchObject({ queues: [{ jobs: 9, unblockedJobs: 4 }], unreported: [] });
   await Promise.all(cluster.caches.map((cache) => cache.stop()));
 });

@@ -12,7 +12,7 @@ import { socketCall } from "../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const mebibyte = 1024 * 1024;
-const path = "/v1/demands/pictures/items";
+const path = "/v1/demands/pictures/jobs";
 const jobOf = (sizeBytes: number) => JSON.stringify({ url: "x".repeat(sizeBytes) });
 
 /** A sidecar with a budget of 1 MiB, whose time stands still. */
@@ -75,16 +75,16 @@ test("a client that disconnects in the middle of its body frees the budget", asy
 
 const gzip = { "content-encoding": "gzip" };
 
-test("gzip is inflated for an item, a bulk add, a pull and a session", async () => {
+test("gzip is inflated for a job, a bulk add, a pull and a session", async () => {
   const { add, socketPath } = await sidecar();
   const headers = { ...gzip, "content-type": "application/json" };
   const send = (method: string, to: string, body: string) =>
     socketCall(socketPath, { method, path: to, headers, body: gzipSync(body) });
   expect((await add(gzipSync(jobOf(2 * mebibyte)), gzip)).status).toBe(202);
-  await send("POST", `${path}/bulk`, `{"items":[{"request":${jobOf(2)}}]}`);
+  await send("POST", `${path}/bulk`, `{"jobs":[{"request":${jobOf(2)}}]}`);
   const pulled = await send("POST", "/v1/capabilities/resizer/pull", '{"max":2}');
-  const { items } = JSON.parse(pulled.text) as { items: { request: { url: string } }[] };
-  expect(items.map(({ request }) => request.url.length)).toEqual([2 * mebibyte, 2]);
+  const { jobs } = JSON.parse(pulled.text) as { jobs: { request: { url: string } }[] };
+  expect(jobs.map(({ request }) => request.url.length)).toEqual([2 * mebibyte, 2]);
   const session = "/v1/tiers/web/sessions/ann";
   await send("PUT", session, "signed in");
   expect((await socketCall(socketPath, { path: session })).text).toBe("signed in");
@@ -127,7 +127,7 @@ test("application/protobuf works for requests and results, in both directions", 
   expect(pulled).toMatchObject(expected);
   const complete = `/v1/leases/${String(pulled.headers["spillway-lease"])}/complete`;
   await socketCall(socketPath, { method, path: complete, headers: { "content-type": type }, body });
-  expect(await socketCall(socketPath, { path: "/v1/items/t1", headers })).toMatchObject(expected);
+  expect(await socketCall(socketPath, { path: "/v1/jobs/t1", headers })).toMatchObject(expected);
 });
 
 test("a small body does not overtake a pipelined one that arrived in parts", async () => {

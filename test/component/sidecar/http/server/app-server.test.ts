@@ -95,7 +95,7 @@ describe("an app server that is not configured yet", () => {
   test("returns 503 with Retry-After for every request, even for unknown paths", async () => {
     const { app, node } = await apiFixture();
     node.configured = false;
-    for (const url of ["/v1/demands", "/v1/items/t1", "/v1/nothing", "/v1/openapi.json"]) {
+    for (const url of ["/v1/demands", "/v1/jobs/t1", "/v1/nothing", "/v1/openapi.json"]) {
       const answer = await app.inject(url);
       expect(answer.json()).toMatchObject({ status: 503, code: "NOT_CONFIGURED" });
       expect(answer.headers["retry-after"]).toBe("1");
@@ -114,7 +114,7 @@ describe("unknown routes", () => {
     ["POST", "/v1/leases/l/steal"],
     ["HEAD", "/v1/demands"],
     ["GET", "/v1/demands/pictures/"],
-    ["GET", "/v1/demands/pictures/items/bulk"],
+    ["GET", "/v1/demands/pictures/jobs/bulk"],
   ] as const)("%s %s returns 404 as application/problem+json", async (method, url) => {
     const { app } = await apiFixture();
     const answer = await app.inject({ method, url });
@@ -133,7 +133,7 @@ describe("unknown routes", () => {
 
   test("a path that cannot be decoded returns 400", async () => {
     const { socketPath } = await listening();
-    const answer = await socketCall(socketPath, { path: "/v1/items/%zz" });
+    const answer = await socketCall(socketPath, { path: "/v1/jobs/%zz" });
     expect(JSON.parse(answer.text)).toMatchObject({ status: 400, code: "INVALID_ARGUMENT" });
   });
 });
@@ -169,7 +169,7 @@ describe("clients that misbehave", () => {
     const head = Buffer.from([0x0a, 0x80, 0x80, 0x80, 0x04]);
     const lease = pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
     await node.settle(lease, { kind: "complete", result: Buffer.concat([head, image]) });
-    const { response } = open(socketPath, { path: "/v1/items/t1" });
+    const { response } = open(socketPath, { path: "/v1/jobs/t1" });
     (await response).on("error", () => undefined).pause();
     await eventually(() => time.timerCount > 0);
     await time.elapse(apiLimits.responseTimeoutMs);
@@ -182,7 +182,7 @@ describe("clients that misbehave", () => {
     const { socketPath } = await listening();
     const socket = connect(socketPath);
     const head =
-      "POST /v1/demands/pictures/items HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n";
+      "POST /v1/demands/pictures/jobs HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n";
     socket.write(`${head}content-length: 100\r\n\r\n{`);
     await eventually(() => socket.bytesWritten > 0);
     socket.destroy();
@@ -239,10 +239,10 @@ test("an exception in the node returns 500 and is logged, without leaking its me
 
 test("requests are counted by route, not by path", async () => {
   const { app, metrics } = await apiFixture();
-  await app.inject("/v1/items/one");
-  await app.inject("/v1/items/two");
+  await app.inject("/v1/jobs/one");
+  await app.inject("/v1/jobs/two");
   await app.inject("/v1/nothing");
   const text = await metrics.expose();
-  expect(text).toContain('{route="/v1/items/:ticket",method="GET",status="404"} 2');
+  expect(text).toContain('{route="/v1/jobs/:ticket",method="GET",status="404"} 2');
   expect(text).toContain('{route="unknown",method="GET",status="404"} 1');
 });

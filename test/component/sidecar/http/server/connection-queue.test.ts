@@ -75,17 +75,17 @@ test("long polls are parked to admit waiting connections, and stopped beyond max
 });
 
 const post = { method: "POST", headers: { "content-type": "application/json" }, body: "{}" };
-const add = { ...post, path: "/v1/demands/pictures/items" };
+const add = { ...post, path: "/v1/demands/pictures/jobs" };
 
-test.each<[string, "add" | "waitForItem" | "pull", SocketCall]>([
+test.each<[string, "add" | "waitForJob" | "pull", SocketCall]>([
   [
     "the outcome of their add",
-    "waitForItem",
+    "waitForJob",
     { ...add, headers: { ...post.headers, prefer: "wait=20" } },
   ],
-  ["the outcome of a ticket", "waitForItem", { path: "/v1/items/t1?wait=20s" }],
+  ["the outcome of a ticket", "waitForJob", { path: "/v1/jobs/t1?wait=20s" }],
   ["room", "add", add],
-  ["an item", "pull", { ...post, path: "/v1/capabilities/resizer/pull" }],
+  ["a job", "pull", { ...post, path: "/v1/capabilities/resizer/pull" }],
 ])(
   "calls that wait for %s do not block other clients, and are not aborted",
   async (_, method, waiting) => {

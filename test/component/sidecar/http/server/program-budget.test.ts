@@ -37,9 +37,9 @@ async function sidecarWith(budgetBytes: number) {
 const json = { "content-type": "application/json" };
 
 test.each<[string, SocketCall]>([
-  ["an item", { path: "/v1/items/t1" }],
-  ["a binary result", { path: "/v1/items/t1", headers: { accept: "application/protobuf" } }],
-  ["a page", { path: "/v1/demands/pictures/items?state=done" }],
+  ["a job", { path: "/v1/jobs/t1" }],
+  ["a binary result", { path: "/v1/jobs/t1", headers: { accept: "application/protobuf" } }],
+  ["a page", { path: "/v1/demands/pictures/jobs?state=done" }],
   ["a pull", { method: "POST", path: "/v1/capabilities/resizer/pull", headers: json, body: "{}" }],
 ])("requests for %s wait while responses are unread, and all are served", async (_, call) => {
   const sidecar = await sidecarWith(3 * mebibyte);
@@ -76,8 +76,8 @@ describe.each([
   ],
 ])("the large JSON of %s", (_size, payload) => {
   test.each<[string, SocketCall]>([
-    ["an item", { path: "/v1/items/t1" }],
-    ["a page", { path: "/v1/demands/pictures/items?state=done" }],
+    ["a job", { path: "/v1/jobs/t1" }],
+    ["a page", { path: "/v1/demands/pictures/jobs?state=done" }],
     [
       "a pull",
       { method: "POST", path: "/v1/capabilities/resizer/pull", headers: json, body: "{}" },
@@ -92,10 +92,10 @@ describe.each([
     upload.resize(budget.limitBytes);
     const responses = Array.from({ length: 8 }, () => sidecar.askWithoutReading(call));
     await eventually(() => sidecar.requests() === 8);
-    expect((await socketCall(socketPath, { path: "/v1/items/t9" })).status).toBe(200);
+    expect((await socketCall(socketPath, { path: "/v1/jobs/t9" })).status).toBe(200);
     expect(budget.usedBytes).toBe(budget.limitBytes);
     upload.close();
-    await socketCall(socketPath, { path: "/v1/items/t9" });
+    await socketCall(socketPath, { path: "/v1/jobs/t9" });
     expect(budget.usedBytes).toBeGreaterThan(2 * mebibyte);
     expect(budget.usedBytes).toBeLessThan(5 * mebibyte);
     const readBytes = responses.map(() => 0);
@@ -113,8 +113,8 @@ describe.each([
 test("a response that is never read blocks others only until its timeout", async () => {
   const { addResult, askWithoutReading, socketPath, time } = await sidecarWith(mebibyte);
   await addResult();
-  await askWithoutReading({ path: "/v1/items/t1" });
-  const waiting = socketCall(socketPath, { path: "/v1/items/t1" });
+  await askWithoutReading({ path: "/v1/jobs/t1" });
+  const waiting = socketCall(socketPath, { path: "/v1/jobs/t1" });
   await time.elapse(apiLimits.responseTimeoutMs);
   expect(JSON.parse((await waiting).text)).toMatchObject({ state: "done" });
 });

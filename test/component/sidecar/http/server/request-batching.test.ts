@@ -5,7 +5,7 @@ import { apiFixture } from "../../../../support/api-fixture.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const add =
-  "POST /v1/demands/pictures/items HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n" +
+  "POST /v1/demands/pictures/jobs HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n" +
   "content-length: 2\r\n\r\n{}";
 
 test("adds that arrive together on several connections reach the queue in one tick", async () => {

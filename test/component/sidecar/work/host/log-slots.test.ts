@@ -25,14 +25,14 @@ function open(folder: string, uid = "uid") {
   const clocks = { clock: realClock, wallClock: realWallClock };
   const components = { store: openLog(folder), ...clocks, logger: silentLogger };
   const disk = new LogSlots({ name: "mails", uid: () => uid, isGroupOfOne: false }, components);
-  const { writers, state, items } = disk.read();
-  return { disk, found: { writers, tick: state?.version.tick, items: [...items.keys()].sort() } };
+  const { writers, state, jobs } = disk.read();
+  return { disk, found: { writers, tick: state?.version.tick, jobs: [...jobs.keys()].sort() } };
 }
 
 /** @param tick undefined for a fill that is not complete. */
 function write(kind: ReplicaWrite["kind"], sequences: number[], tick?: number): ReplicaWrite {
-  const item = { request: new Uint8Array(600_000) };
-  const records = sequences.map((it) => create(RecordSchema, { sequence: BigInt(it), item }));
+  const job = { request: new Uint8Array(600_000) };
+  const records = sequences.map((it) => create(RecordSchema, { sequence: BigInt(it), job }));
   const numbers = { lastSequence: 9, lastOutcome: 0 };
   const state = { queueId: 1, version: { primarySince: 1, tick: tick ?? 0 }, numbers };
   const header = tick === undefined ? undefined : { writers: [writer], state };
@@ -53,27 +53,27 @@ function changeFile(folder: string, change: (bytes: Buffer) => Buffer): void {
 
 test("a fill replaces the stored replica only when it is complete", async () => {
   const begun = [write("newFill", [1], 1), write("newFill", [2, 3, 4])];
-  expect(open(await folderWith(...begun)).found).toMatchObject({ tick: 1, items: [1] });
+  expect(open(await folderWith(...begun)).found).toMatchObject({ tick: 1, jobs: [1] });
   const complete = await folderWith(...begun, write("fill", [5], 2));
-  expect(open(complete).found).toMatchObject({ tick: 2, items: [2, 3, 4, 5] });
+  expect(open(complete).found).toMatchObject({ tick: 2, jobs: [2, 3, 4, 5] });
 });
 
 test("a torn write restores the previous tick, however large the write is", async () => {
   const folder = await folderWith(write("newFill", [1], 1), write("change", [2, 3, 4], 2));
   changeFile(folder, (bytes) => bytes.subarray(0, -10));
-  expect(open(folder).found).toMatchObject({ writers: [writer], tick: 1, items: [1] });
+  expect(open(folder).found).toMatchObject({ writers: [writer], tick: 1, jobs: [1] });
 });
 
 test("a disk that lost a completed write is not trusted as its last writer's replica", async () => {
   const changes = [write("change", [2], 2), write("change", [3], 3)];
   const folder = await folderWith(write("newFill", [1], 1), ...changes);
   changeFile(folder, (bytes) => bytes.fill(7, 900_000, 900_001));
-  expect(open(folder).found).toEqual({ writers: [], tick: 3, items: [1, 3] });
+  expect(open(folder).found).toEqual({ writers: [], tick: 3, jobs: [1, 3] });
 });
 
 test("the replica of an earlier Demand of the same name is ignored", async () => {
   const folder = await folderWith(write("newFill", [1], 1));
-  expect(open(folder, "other").found).toEqual({ writers: [], tick: undefined, items: [] });
+  expect(open(folder, "other").found).toEqual({ writers: [], tick: undefined, jobs: [] });
 });
 
 /** A primary whose disk has a capacity of 12 MiB. It never reaches the other pod. */
@@ -87,7 +87,7 @@ async function lonePrimary() {
   const log = openLog(temporaryFolder(), 76 * mebibyte);
   await start("queue-0", openLog(temporaryFolder()));
   const { work } = await start("queue-1", log);
-  /** The disk takes real time. @returns the code of the refusal, or the item's state. */
+  /** The disk takes real time. @returns the code of the refusal, or the job's state. */
   const add = async (sizeBytes: number): Promise<string> => {
     let reply: string | undefined;
     void work.add("echo", new Uint8Array(sizeBytes), {}).then((it) => {

@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
-/** Writes more than the disk takes, with an item that becomes shorter, and then a little. */
+/** Writes more than the disk takes, with a job that becomes shorter, and then a little. */
 const program = `
 const { WriteAheadLog } = await import(process.argv[1]);
 const log = new WriteAheadLog(process.argv[2], { warn() {}, error() {} });
-const write = (items, isWhole = false) =>
-  log.write("thumbs", { items, isWhole }, 0).then(() => "kept", ({ message }) => message);
+const write = (jobs, isWhole = false) =>
+  log.write("thumbs", { jobs, isWhole }, 0).then(() => "kept", ({ message }) => message);
 const [a, large] = [{ key: "a", bytes: Buffer.alloc(9_000) }, Buffer.alloc(4_000_000)];
 const short = { key: "a", bytes: Buffer.from("short") };
 const told = [await write([a])];

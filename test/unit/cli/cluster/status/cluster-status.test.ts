@@ -109,7 +109,7 @@ test("status sums the sidecars' reports, and adds the resource's conditions", ()
         pod("web-0", { report: report({ demands: [held] }) }),
         pod("worker-0", { report: report({ capabilities: [part] }) }),
       ],
-      demands: [demand({ conditions: well, items: { ready: 99 } })],
+      demands: [demand({ conditions: well, jobs: { ready: 99 } })],
       capabilities: [capability({ conditions: well })],
     }),
   );
@@ -129,7 +129,7 @@ test("status sums the sidecars' reports, and adds the resource's conditions", ()
   expect(status.problems).toEqual([]);
 });
 
-test("status shows where a terminating pod's items are, and which would be lost", () => {
+test("status shows where a terminating pod's jobs are, and which would be lost", () => {
   const counts = { ...none, ready: 7_999, done: 1 };
   const told = (replication?: object) => {
     const demands = [{ ...busyDemand, counts, isStopping: true, replication }];
@@ -180,7 +180,7 @@ test("a finished Kubernetes Job, its Demand and its idle workers are not reporte
     return problemCodes.filter((code) => code !== "NOT_ALL_ASKED");
   };
   expect(codes({ phase: "Succeeded" })).toEqual([]);
-  // The program has ended, and the sidecar still waits for the last items.
+  // The program has ended, and the sidecar still waits for the last jobs.
   const containerStatuses = [{ name: "app", state: { terminated: { exitCode: 0 } } }];
   expect(codes({ phase: "Running", containerStatuses })).toEqual([]);
   expect(codes({ phase: "Failed" })).toEqual(["POD_NOT_RUNNING", "NOT_DELIVERING", "CONDITION"]);
@@ -230,14 +230,14 @@ test("a tier with `relay` shows how many of its relays are ready", () => {
 
 test("status shows the operator's last numbers, and why, if it may not query sidecars", () => {
   const queryError = new ClusterError("FORBIDDEN", { text: "ann may not", remedy: "Ask." });
-  const items = { ready: 7, dead: 1 };
+  const jobs = { ready: 7, dead: 1 };
   const status = clusterStatus(
     observed({
       pods: [pod("web-0")],
       demands: [
         demand({
           conditions: well,
-          items,
+          jobs,
           queues: 2,
           connectedProviders: 3,
           oldestReadySince: "2026-11-21T11:59:30Z",
@@ -415,7 +415,7 @@ test.each(problems)("status reports the problem: %s", (_name, seen, expected) =>
   expect(clusterStatus(observed(seen)).problems).toEqual(expected);
 });
 
-test("workers that are scaled to zero are a problem only once an item waits for them", () => {
+test("workers that are scaled to zero are a problem only once a job waits for them", () => {
   const codesOf = (reason: string, ready: number) => {
     const queue = { ...liveDemand, counts: { ...liveDemand.counts, ready } };
     const pods = [pod("web-0", { report: report({ demands: [queue] }) })];
@@ -435,7 +435,7 @@ test("a missing primary or backup is reported once, and not if the primary was n
     const primary = role === "primary" ? "uid-web-0" : "uid-web-1";
     const demands = [{ ...busyDemand, replication: { role, term: 1, primary } }];
     const pods = [pod("web-0", { report: report({ demands }) }), ...others];
-    const resource = demand({ conditions, items: { ready: 99 } });
+    const resource = demand({ conditions, jobs: { ready: 99 } });
     return clusterStatus(observed({ pods, demands: [resource] }));
   };
   expect(statusOf("primary", well).problemCodes).toEqual(["NO_BACKUP"]);

@@ -17,7 +17,7 @@ function usersOf(path: string, otherFile = ""): string[] {
 }
 
 test("a file that a command names belongs to that program alone", () => {
-  expect(usersOf("jobs/worker.ts", "// An item comes from the worker.")).toEqual(["worker"]);
+  expect(usersOf("jobs/worker.ts", "// A job comes from the worker.")).toEqual(["worker"]);
   expect(usersOf("jobs/worker.ts", 'import type { A } from "./worker.ts";')).toEqual(["worker"]);
   expect(usersOf("tasks.py")).toEqual(["tasks"]);
   expect(usersOf("bin/resize")).toEqual(["binary"]);

@@ -171,9 +171,9 @@ test("explicit values of a manifest override the defaults in the configuration",
     maxProviders: 5,
     lease: { duration: "5s", maxRuntime: "1h30m", progressTimeout: "30s" },
     retry: { maxAttempts: 8, backoff: { initial: "1s", max: "2s", factor: 1.5 } },
-    queue: { maxItems: 7, maxBytes: "1Mi", overflow: "Wait", durability: "Disk" },
-    deadLetter: { maxItems: 3, maxAge: "2h" },
-    retention: { maxItems: 4, maxBytes: "2Ki", maxAge: "3m", keys: { maxItems: 3, maxAge: "4m" } },
+    queue: { maxJobs: 7, maxBytes: "1Mi", overflow: "Wait", durability: "Disk" },
+    deadLetter: { maxJobs: 3, maxAge: "2h" },
+    retention: { maxJobs: 4, maxBytes: "2Ki", maxAge: "3m", keys: { maxJobs: 3, maxAge: "4m" } },
     paused: true,
   };
   const demand = demandManifest((it) => Object.assign(it.spec, written));

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
-import { type ItemFilter, RejectError } from "../../../../../clients/typescript/index.ts";
+import { type JobFilter, RejectError } from "../../../../../clients/typescript/index.ts";
 import { testApp } from "../../../../support/test-app.ts";
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const zero = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 
-/** The items of the kind `bad` are dead, those of `good` are done, and those of `late` wait. */
+/** The jobs of the kind `bad` are dead, those of `good` are done, and those of `late` wait. */
 async function mixed() {
   const app = await testApp();
   const photos = app.demand("photos");
@@ -22,15 +22,15 @@ test("one filter serves counts and lists", async () => {
   const { photos, ids, environment } = await mixed();
   expect(await photos.counts()).toEqual({ ...zero, done: 2, dead: 3, delayed: 1 });
   expect(await photos.counts({ fairnessKey: "ann" })).toEqual({ ...zero, delayed: 1 });
-  expect((await photos.list({ state: "delayed" })).items).toMatchObject([{ fairnessKey: "ann" }]);
+  expect((await photos.list({ state: "delayed" })).jobs).toMatchObject([{ fairnessKey: "ann" }]);
   expect(await photos.counts({ olderThanMs: 1 })).toEqual(zero);
   const first = await photos.list({ code: "NO" }, { limit: 2 });
   const second = await photos.list({ code: "NO" }, { cursor: first.next });
-  expect([...first.items, ...second.items].map(({ id }) => id)).toEqual(ids);
+  expect([...first.jobs, ...second.jobs].map(({ id }) => id)).toEqual(ids);
   const failure = { code: "NO", message: "No." };
-  const item = { id: ids[2], state: "dead", kind: "bad", request: 4, createdAt: environment.now };
-  expect(second).toMatchObject({ items: [{ ...item, failure }], next: undefined });
-  expect(await photos.lookup(ids[2] ?? "")).toMatchObject(item);
+  const job = { id: ids[2], state: "dead", kind: "bad", request: 4, createdAt: environment.now };
+  expect(second).toMatchObject({ jobs: [{ ...job, failure }], next: undefined });
+  expect(await photos.lookup(ids[2] ?? "")).toMatchObject(job);
 });
 
 test("a test can look at a job and cancel it while runDue has not finished", async () => {
@@ -51,7 +51,7 @@ test("a test can look at a job and cancel it while runDue has not finished", asy
   expect(await photos.cancel(id)).toBe(true);
 });
 
-test("cancel, redrive and discard change only the items of their filter", async () => {
+test("cancel, redrive and discard change only the jobs of their filter", async () => {
   const { photos, ids } = await mixed();
   expect(await photos.discardMany({ ids: ids.slice(0, 1) })).toEqual({ changed: 1 });
   const redriven = await photos.redriveMany({ kind: "bad" }, { limit: 1 });
@@ -85,12 +85,12 @@ describe("a wrong filter changes nothing", () => {
     ["an age of NaN", { olderThanMs: NaN }, "INVALID_ARGUMENT"],
   ])("%s", async (_what, filter, code) => {
     const { photos } = await mixed();
-    await expect(photos.cancelMany(filter as ItemFilter)).rejects.toMatchObject({ code });
+    await expect(photos.cancelMany(filter as JobFilter)).rejects.toMatchObject({ code });
     expect(await photos.counts()).toMatchObject({ delayed: 1 });
   });
 });
 
-test("a pause holds items back until it is lifted, and says whether it has changed", async () => {
+test("a pause holds jobs back until it is lifted, and says whether it has changed", async () => {
   const { photos, environment } = await mixed();
   expect([await photos.pause(), await photos.pause()]).toEqual([true, false]);
   await photos.add(6, { kind: "good" });

@@ -53,7 +53,7 @@ describe("the slots of a worker", () => {
   });
 });
 
-test("a new Capability replaces the older one of its name, which finishes its item", async () => {
+test("a new Capability replaces the older one of its name, which finishes its job", async () => {
   const finished = Promise.withResolvers<string>();
   const { host, link, deliver } = open(() => finished.promise);
   await deliver();
@@ -88,7 +88,7 @@ test.each([
 );
 
 test("any callable does the work, and a generator, which would not, is refused", async () => {
-  const double = async (item: number) => 2 * item;
+  const double = async (job: number) => 2 * job;
   const callables = [double.bind(null), new Proxy(double, {}), (it: number) => double(it), () => 2];
   for (const work of callables) {
     expect(await open(work).settle()).toEqual({ case: "complete", value: Buffer.from("2") });
@@ -112,13 +112,13 @@ test.each([{ concurency: 2 }, { middleware: [] }, { exitWhenStuckMs: -1 }])(
 test("a middleware runs around each attempt, and decides how it ends", async () => {
   const steps: string[] = [];
   const middleware = async (
-    item: number,
+    job: number,
     context: { ticket: string },
     next: () => Promise<number>,
   ) => {
     steps.push(`before ${context.ticket}`);
     const result = await next().catch(() => Promise.reject(new RejectError("MAPPED", "")));
-    return result + item;
+    return result + job;
   };
   const work = vi.fn(() => steps.push("work"));
   const { settle } = open(work, { json: "mail", middleware });

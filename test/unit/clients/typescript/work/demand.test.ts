@@ -4,7 +4,7 @@ import {
   AddManyError,
   Demand,
   type DemandSettingsOptions,
-  ItemError,
+  JobError,
   WorkerError,
 } from "../../../../../clients/typescript/index.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
@@ -34,7 +34,7 @@ function open(settings?: DemandSettingsOptions, host = new FakeHost()) {
 }
 
 describe("add", () => {
-  test("connects at the first use, and resolves only when the queue has the item", async () => {
+  test("connects at the first use, and resolves only when the queue has the job", async () => {
     const host = new FakeHost();
     const demand = host.run(() => new Demand("mail"));
     expect(host.demandEndpoints).toEqual([]);
@@ -55,7 +55,7 @@ describe("add", () => {
     const error = demand.add({}).catch((it: unknown) => it);
     await tick();
     refuse(1);
-    expect(await error).toBeInstanceOf(ItemError);
+    expect(await error).toBeInstanceOf(JobError);
     expect(await error).toMatchObject({ ...full, mayBeAdded: false });
   });
 
@@ -64,7 +64,7 @@ describe("add", () => {
     { code: "DRAINING", isRepeat: false, mayBeAdded: false },
     { code: "CONTRACT_MISMATCH", isRepeat: true, mayBeAdded: true },
     { code: "QUEUE_FULL", isRepeat: true, mayBeAdded: false },
-  ])("says whether a refused item may exist: %o", async ({ code, isRepeat, mayBeAdded }) => {
+  ])("says whether a refused job may exist: %o", async ({ code, isRepeat, mayBeAdded }) => {
     const { demand, link, refuse, reconnect } = open();
     link.autoAccept = false;
     const error = demand.add({}).catch((it: unknown) => it);
@@ -76,8 +76,8 @@ describe("add", () => {
 
   test("is not limited by the default size of a queue, which only the manifest sets", async () => {
     const { demand } = open();
-    const items = await Promise.all(Array.from({ length: 10_001 }, (_, at) => demand.add(at)));
-    expect(items.at(-1)?.id).toBe("ticket-10001");
+    const jobs = await Promise.all(Array.from({ length: 10_001 }, (_, at) => demand.add(at)));
+    expect(jobs.at(-1)?.id).toBe("ticket-10001");
   });
 
   test.each([{ delay: 5 }, { uniqueKey: 5 }, { deadlineMs: "5s" }])(
@@ -114,12 +114,12 @@ describe("an outcome", () => {
 
   test("can be requested later, also while the add is pending, and after a reconnect", async () => {
     const { demand, link, reconnect } = open();
-    const [item, accepted] = [await demand.add({}), demand.addWorkItem({})];
+    const [job, accepted] = [await demand.add({}), demand.addWorkItem({})];
     await accepted.id;
     link.autoAccept = false;
     const pending = demand.addWorkItem({});
     await tick();
-    const all = Promise.all([item.result(), accepted.outcome, pending.outcome]);
+    const all = Promise.all([job.result(), accepted.outcome, pending.outcome]);
     link.accept(3n);
     await tick();
     expect(link.watched.splice(0)).toEqual(["ticket-1", "ticket-2", "ticket-3"]);
@@ -129,7 +129,7 @@ describe("an outcome", () => {
     expect(await all).toMatchObject([7, { result: 7 }, { result: 7 }]);
   });
 
-  test("that does not come says whether addAndWait has added the item", async () => {
+  test("that does not come says whether addAndWait has added the job", async () => {
     const { demand, link, refuse } = open();
     link.autoAccept = false;
     const errors = Promise.all([1, 2].map((it) => demand.addAndWait(it).catch((error) => error)));
@@ -143,7 +143,7 @@ describe("an outcome", () => {
     ]);
   });
 
-  test("that addAndWait gives up cancels only an item that the queue had not accepted", async () => {
+  test("that addAndWait gives up cancels only a job that the queue had not accepted", async () => {
     const { demand, link } = open();
     link.autoAccept = false;
     const waiting = new AbortController();
@@ -273,11 +273,11 @@ describe("addMany", () => {
     for (let number = 0; number < count; number++) yield (read.push(number), number);
   }
 
-  test("adds an async iterable in order, with the options of each item", async () => {
+  test("adds an async iterable in order, with the options of each job", async () => {
     const { demand, link } = open();
-    const items = await demand.addMany(numbers([], 2_500), (_, at) => ({ uniqueKey: `k${at}` }));
-    expect(items.map(({ id }) => id)).toEqual(link.adds.map(({ number }) => `ticket-${number}`));
-    expect(link.adds.map((it) => it.options?.uniqueKey)).toEqual(items.map((_, at) => `k${at}`));
+    const jobs = await demand.addMany(numbers([], 2_500), (_, at) => ({ uniqueKey: `k${at}` }));
+    expect(jobs.map(({ id }) => id)).toEqual(link.adds.map(({ number }) => `ticket-${number}`));
+    expect(link.adds.map((it) => it.options?.uniqueKey)).toEqual(jobs.map((_, at) => `k${at}`));
   });
 
   test.each([
@@ -311,7 +311,7 @@ describe("addMany", () => {
     expect(error).toMatchObject({ code: "QUEUE_FULL", readCount: read.length, mayBeAdded: true });
     expect(error.refused).toMatchObject([{ index: 1, request: 1, error: full }]);
     expect(error.unknown).toMatchObject([{ index: 2, request: 2 }]);
-    expect(error.added.map(({ index, item }) => [index, item.id])).toEqual(
+    expect(error.added.map(({ index, job }) => [index, job.id])).toEqual(
       read.filter((it) => it !== 1 && it !== 2).map((it) => [it, `ticket-${it + 1}`]),
     );
   });
@@ -356,7 +356,7 @@ describe("addMany", () => {
     expect(inspect(refused, { depth: 9 })).not.toContain("secret");
   });
 
-  test("refuses a string, and one key for all items", async () => {
+  test("refuses a string, and one key for all jobs", async () => {
     const { demand } = open();
     const invalid = { code: "INVALID_OPTION" };
     await expect(demand.addMany("abc")).rejects.toMatchObject(invalid);
@@ -368,7 +368,7 @@ test("refusals that nobody reads are one warning for each code in a while, with 
   const { host, demand, link, refuse } = open();
   link.autoAccept = false;
   const counts = () =>
-    host.warnings.splice(0).map(({ message }) => /\d+(?= item)/.exec(message)?.[0]);
+    host.warnings.splice(0).map(({ message }) => /\d+(?= job)/.exec(message)?.[0]);
   for (let count = 0; count < 8; count++) demand.addWorkItem(count);
   void demand.addWorkItem("read").outcome;
   await tick();
@@ -409,7 +409,7 @@ describe("close", () => {
     expect([await wanted, (await pending).id]).toEqual([7, "ticket-3"]);
   });
 
-  test("without a sidecar waits for every item, because the queue ends with it", async () => {
+  test("without a sidecar waits for every job, because the queue ends with it", async () => {
     const { demand, link } = open({}, new FakeHost("embedded"));
     await demand.add({});
     const closed = demand.close();
@@ -445,7 +445,7 @@ describe("calls", () => {
     for (const { number } of link.calls) {
       link.send({
         case: "called",
-        value: { number, kind: { case: "item", value: { state: "leased" } } },
+        value: { number, kind: { case: "job", value: { state: "leased" } } },
       });
       await tick();
     }

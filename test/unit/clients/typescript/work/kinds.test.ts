@@ -2,7 +2,7 @@ import { describe, expect, expectTypeOf, test } from "vitest";
 import {
   Capability,
   type Demand,
-  type ItemHandle,
+  type JobHandle,
   type Kinds,
   type MessageInput,
   RetryableError,
@@ -18,13 +18,13 @@ const functions = {
 type Photos = Kinds<typeof functions>;
 
 describe("a Capability with kinds", () => {
-  test("runs the function of each item's kind inside its middleware", async () => {
+  test("runs the function of each job's kind inside its middleware", async () => {
     const { environment, demand } = await testApp();
     const kinds: unknown[] = [];
     environment.run(
       () =>
         new Capability("photos", functions, {
-          middleware: (_item, { kind }, next) => (kinds.push(kind), next()),
+          middleware: (_job, { kind }, next) => (kinds.push(kind), next()),
         }),
     );
     const photos = demand<Photos>("photos");
@@ -38,7 +38,7 @@ describe("a Capability with kinds", () => {
     expect(kinds).toEqual(["resize", "detectFaces"]);
   });
 
-  test("gives back the items of other kinds without an attempt, and warns once of each", async () => {
+  test("gives back the jobs of other kinds without an attempt, and warns once of each", async () => {
     const { environment, demand, worker, warnings } = await testApp();
     const old = worker("photos", functions);
     const photos = demand("photos");
@@ -70,7 +70,7 @@ describe("an add", () => {
     expect(await photos.lookup(id)).toMatchObject({ state: "dead", attempts: 2 });
   });
 
-  test("may keep the item of its unique key as it is", async () => {
+  test("may keep the job of its unique key as it is", async () => {
     const { environment, demand, worker } = await testApp();
     worker("photos", (request) => request);
     const photos = demand("photos");
@@ -100,14 +100,14 @@ export async function requestsFitTheirKinds(
   sql: SqlClient,
 ) {
   const [photo, bare, resize] = [{ id: "a", width: 1 }, { id: "a" }, { kind: "resize" } as const];
-  type Handle = ItemHandle<{ height: number }>;
+  type Handle = JobHandle<{ height: number }>;
   expectTypeOf(await photos.add(photo, { kind: "resize", maxAttempts: 3 })).toEqualTypeOf<Handle>();
   expectTypeOf(await photos.addInTransaction(sql, photo, resize)).toEqualTypeOf<Handle>();
   expectTypeOf(await photos.addAndWait(photo, resize)).toEqualTypeOf<{ height: number }>();
   expectTypeOf(await photos.addMany([photo], resize)).toEqualTypeOf<Handle[]>();
   const many = await photos.addMany([photo], ({ width }) => ({ kind: "resize", priority: width }));
   expectTypeOf(many).toEqualTypeOf<Handle[]>();
-  expectTypeOf((await photos.list()).items[0]?.request?.id).toEqualTypeOf<string | undefined>();
+  expectTypeOf((await photos.list()).jobs[0]?.request?.id).toEqualTypeOf<string | undefined>();
   await job.batch("a", photos, [photo], ({ width }) => ({ kind: "resize", priority: width }));
   await job.batch("a", photos, (after = 0) => ({ requests: [photo], next: after + 1 }), resize);
   // @ts-expect-error The kind is missing.

@@ -65,7 +65,7 @@ function statusesOf(value: ReportInit, count: number) {
   const pools = selected(poolReport(state, { ...of, uid: capability.uid }));
   const fronts = selected(frontReport(state, { ...of, uid: tier.uid }));
   const work = workOfRoute(
-    queues.map((it) => ({ ...it, maxItems: 100, maxProviders: 10 })),
+    queues.map((it) => ({ ...it, maxJobs: 100, maxProviders: 10 })),
     startMs + nowMs,
   );
   const found = { found: true, podUids: new Set<string>() } as const;

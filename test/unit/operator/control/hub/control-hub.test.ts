@@ -282,7 +282,7 @@ function longestResources() {
   const descriptorSet = { hash: "f".repeat(64), content: new Uint8Array() };
   const messages = { request: "a".repeat(255), response: "b".repeat(255) };
   const contract = { ...messages, schema: { descriptorSet: "aGk=" } };
-  const most = { maxItems: 999_999, maxBytes: "17179869183", maxAge: "719h59m59s999ms" };
+  const most = { maxJobs: 999_999, maxBytes: "17179869183", maxAge: "719h59m59s999ms" };
   const demand = {
     contract,
     desiredProviders: 1_000,
@@ -297,8 +297,8 @@ function longestResources() {
       maxAttempts: 100,
       backoff: { initial: "59m59s999ms", max: "23h59m59s999ms", factor: 1.234_567_890_123_456_7 },
     },
-    queue: { maxItems: most.maxItems, maxBytes: most.maxBytes, overflow: "Refuse" },
-    deadLetter: { maxItems: most.maxItems, maxAge: most.maxAge },
+    queue: { maxJobs: most.maxJobs, maxBytes: most.maxBytes, overflow: "Refuse" },
+    deadLetter: { maxJobs: most.maxJobs, maxAge: most.maxAge },
     retention: most,
   };
   const deliver = { port: 65_535, path: "/work", readyPath: "/ready" };

@@ -46,7 +46,7 @@ describe("a quiesce confirmation does not count", () => {
     expect(quiet.confirmed()).toEqual(capabilityUids);
   });
 
-  test("after a reconnect, because the sidecar may have taken items meanwhile", () => {
+  test("after a reconnect, because the sidecar may have taken jobs meanwhile", () => {
     const quiet = new Quiet();
     quiet.attach(0n);
     expect(quiet.confirmed()).toEqual([]);

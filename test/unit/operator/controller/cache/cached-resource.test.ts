@@ -55,7 +55,7 @@ test("a cached resource has a summary that needs no decoding", () => {
     maxProviders: 1_000,
     isReplicated: true,
     hasStandbys: true,
-    maxItems: 100_000,
+    maxJobs: 100_000,
   });
   expect(cachedCapability(scaled).cachedSpec?.summary).toMatchObject({
     scaleTarget: "shop/Deployment/worker",

@@ -44,7 +44,7 @@ describe("a sidecar's report", () => {
         {
           resource: { uid },
           counts: { ready: 2, leased: 1, dead: 5 },
-          blockedItems: 1,
+          blockedJobs: 1,
           isPausedByCall: true,
           connectedProviders: ["p1"],
           oldestReady: durationFromMs(1_500),
@@ -58,8 +58,8 @@ describe("a sidecar's report", () => {
       quiesced: false,
       multicast: { finding: "some", heard: 1, known: 2 },
       part: {
-        items: expect.objectContaining({ ready: 2, delayed: 0, leased: 1, dead: 5 }),
-        blockedItems: 1,
+        jobs: expect.objectContaining({ ready: 2, delayed: 0, leased: 1, dead: 5 }),
+        blockedJobs: 1,
         isPausedByCall: true,
         providers: ["p1"],
         deficit: 2,
@@ -78,7 +78,7 @@ describe("a sidecar's report", () => {
   });
 
   test.each([
-    ["an application that takes no items", {}, {}, "not listening"],
+    ["an application that takes no jobs", {}, {}, "not listening"],
     ["one that is quiesced", { quiesced: true }, {}, undefined],
     ["one that is draining", {}, { draining: true }, undefined],
     ["one without any queue", { joinedNodes: [] }, {}, undefined],

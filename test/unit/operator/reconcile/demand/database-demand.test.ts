@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type QueueReport, reconcileDemand } from "../../../../../operator/reconcile/index.ts";
 import {
-  items,
+  jobs,
   queue,
   reporting,
   startMs,
@@ -11,7 +11,7 @@ import {
 const nowMs = startMs + 60_000;
 const database = { problem: undefined, queueId: 7 };
 const primary = (term: number, ready: number) => ({
-  ...{ database, items: items({ ready }), providers: ["worker"] },
+  ...{ database, jobs: jobs({ ready }), providers: ["worker"] },
   primary: { term, isRedundant: true },
 });
 
@@ -30,7 +30,7 @@ function statusOf(...reports: Partial<QueueReport>[]) {
 
 test("the counts are those of the pod with the newest term", () => {
   const status = statusOf(primary(3, 900), primary(4, 5), { database });
-  expect(status).toMatchObject({ ready: "Ready=True Serving", queues: 1, items: { ready: 5 } });
+  expect(status).toMatchObject({ ready: "Ready=True Serving", queues: 1, jobs: { ready: 5 } });
 });
 
 const away = { database: { problem: "It is down.", queueId: 0 } };

@@ -7,7 +7,7 @@ import {
 import type { DemandStatus } from "../../../../../resources/index.ts";
 import type { Json } from "../../../../support/manifests.ts";
 import {
-  items,
+  jobs,
   pod,
   queue,
   reporting,
@@ -194,7 +194,7 @@ describe("the conditions of a Demand", () => {
   });
 });
 
-describe("a provider whose application takes no items", () => {
+describe("a provider whose application takes no jobs", () => {
   const why = "application not listening on port 8080";
   const outcome = (providers: readonly string[], createdAtMs?: number, before?: DemandStatus) => {
     const worker = pod("worker-0", createdAtMs === undefined ? {} : { createdAtMs });
@@ -217,10 +217,10 @@ describe("a provider whose application takes no items", () => {
       Degraded: "True/ApplicationNotAccepting",
     });
     const ready = status.conditions.find(({ type }) => type === "Ready");
-    expect(ready?.message).toBe(`The application of pod worker-0 takes no items: ${why}.`);
+    expect(ready?.message).toBe(`The application of pod worker-0 takes no jobs: ${why}.`);
   });
 
-  test("degrades the Demand if another provider takes items", () => {
+  test("degrades the Demand if another provider takes jobs", () => {
     expect(verdicts(conditions(["uid-worker-0", "uid-worker-1"]))).toMatchObject({
       Ready: "True/Serving",
       Degraded: "True/ApplicationNotAccepting",
@@ -249,7 +249,7 @@ describe("a provider whose application takes no items", () => {
 
 describe("a Demand whose providers are scaled to zero", () => {
   const judged = (ready: number, atZero = true) => {
-    const pods = [reporting("a", queue({ items: items({ ready }), deficit: 1 }))];
+    const pods = [reporting("a", queue({ jobs: jobs({ ready }), deficit: 1 }))];
     const supply = { stalled: [], scaledBy: { name: "thumbnailer", atZero } };
     return reconcileDemand(storedDemand(), { ...observed({ pods }), supply }, nowMs).status;
   };
@@ -312,20 +312,20 @@ describe("the counts of a Demand", () => {
       reporting(
         "a",
         queue({
-          items: items({ ready: 2, leased: 1 }),
+          jobs: jobs({ ready: 2, leased: 1 }),
           providers: ["p1", "p2"],
           deficit: 1,
           oldestReadyMs: 5_000,
         }),
       ),
-      reporting("b", queue({ items: items({ ready: 3, dead: 4 }), providers: ["p2"], deficit: 2 })),
-      reporting("c", queue({ items: items({ ready: 100 }) }), { connected: false }),
+      reporting("b", queue({ jobs: jobs({ ready: 3, dead: 4 }), providers: ["p2"], deficit: 2 })),
+      reporting("c", queue({ jobs: jobs({ ready: 100 }) }), { connected: false }),
     ];
     const { status } = reconcileDemand(storedDemand(), observed({ pods }), nowMs);
     expect(status).toMatchObject({
       selectedPods: 3,
       queues: 2,
-      items: { ready: 5, delayed: 0, leased: 1, done: 0, dead: 4, cancelled: 0, expired: 0 },
+      jobs: { ready: 5, delayed: 0, leased: 1, done: 0, dead: 4, cancelled: 0, expired: 0 },
       connectedProviders: 2,
       providerDeficit: 3,
       oldestReadySince: "2025-12-31T23:59:56Z",
@@ -409,7 +409,7 @@ describe("reconcileDemand", () => {
   test("omits counts if all reports are stale, and reports zeros if there are no pods", () => {
     const counted = (pods: Observed<QueueReport>["pods"]) => {
       const { status } = reconcileDemand(storedDemand(), observed({ pods }), nowMs);
-      const { items: all, connectedProviders, providerDeficit } = status;
+      const { jobs: all, connectedProviders, providerDeficit } = status;
       return [all?.ready, connectedProviders, providerDeficit];
     };
     const stale = reporting("a", served, { connected: false, receivedAtMs: startMs });

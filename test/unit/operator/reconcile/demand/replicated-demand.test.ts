@@ -7,7 +7,7 @@ import {
 } from "../../../../../operator/reconcile/index.ts";
 import type { DemandStatus } from "../../../../../resources/index.ts";
 import {
-  items,
+  jobs,
   pod,
   queue,
   reporting,
@@ -19,7 +19,7 @@ const nowMs = startMs + 60_000;
 const member = (name: string) => ({ pod: name, uid: `uid-${name}`, incarnation: 1 });
 const alone = { number: 4, queueId: 9, primarySince: 3, primary: member("a") };
 const term = { ...alone, backup: member("b") };
-const work = { items: items({ ready: 5 }), providers: ["worker"] };
+const work = { jobs: jobs({ ready: 5 }), providers: ["worker"] };
 
 function primary(role = { term: 4, isRedundant: true }, connected = true) {
   return reporting("a", queue({ ...work, primary: role }), { connected, receivedAtMs: nowMs });
@@ -68,22 +68,22 @@ test.each<[string, Partial<ObservedTerm>, SelectedPod<QueueReport>]>([
   expect(conditionOf(decide(over, first).status, "Redundant")).toBe(expected);
 });
 
-test("only the primary's items count, also while its pod is being deleted", () => {
+test("only the primary's jobs count, also while its pod is being deleted", () => {
   const { status } = decide({}, { ...primary(), pod: pod("a", { deleted: true }) });
-  expect(status).toMatchObject({ queues: 1, items: { ready: 5 }, connectedProviders: 1 });
+  expect(status).toMatchObject({ queues: 1, jobs: { ready: 5 }, connectedProviders: 1 });
   expect(conditionOf(status, "Ready")).toBe("True Serving");
 });
 
-test("a queue without a primary is not ready, and its items are unknown", () => {
+test("a queue without a primary is not ready, and its jobs are unknown", () => {
   const { status } = decide({ term: undefined, eligiblePods: 0 });
   expect(conditionOf(status, "Ready")).toBe("False NoEligiblePod");
-  expect([status.queues, status.items]).toEqual([0, undefined]);
+  expect([status.queues, status.jobs]).toEqual([0, undefined]);
   expect(conditionOf(decide({ ended: ["primary"] }).status, "Ready")).toBe("False NoPrimary");
 });
 
 test("a planned switchover of primary and backup leaves the Demand Ready", () => {
   const { status, events } = decide({}, reporting("a", queue()), decide({}).status);
-  expect([conditionOf(status, "Ready"), status.items, events]).toEqual([
+  expect([conditionOf(status, "Ready"), status.jobs, events]).toEqual([
     "True Serving",
     undefined,
     [],
@@ -92,7 +92,7 @@ test("a planned switchover of primary and backup leaves the Demand Ready", () =>
 
 test("a loss is recorded once without a second event, and the restart of a single sidecar is not a loss", () => {
   const time = new Date(nowMs).toISOString();
-  const loss = { pod: "a", start: "uid-a/1", cause: "PairEnded", items: 5, time } as const;
+  const loss = { pod: "a", start: "uid-a/1", cause: "PairEnded", jobs: 5, time } as const;
   const first = decide({ loss });
   expect([first.status.losses, first.events]).toEqual([[loss], []]);
   expect(decide({ loss }, primary(), first.status)).toMatchObject({
@@ -105,6 +105,6 @@ test("a loss is recorded once without a second event, and the restart of a singl
     podName: "a",
     state: "SidecarRestarted",
   } as const;
-  const starts = [{ ...ended, sinceMs: nowMs - 20_000, unsavedItems: 5, isOnDisk: false }];
+  const starts = [{ ...ended, sinceMs: nowMs - 20_000, unsavedJobs: 5, isOnDisk: false }];
   expect(decide({}, { ...primary(), starts }).status.losses).toBeUndefined();
 });

@@ -10,7 +10,7 @@ import type { MulticastReport } from "../../../../../operator/reconcile/observed
 import type { CapabilityStatus } from "../../../../../resources/index.ts";
 import type { Json } from "../../../../support/manifests.ts";
 import {
-  items,
+  jobs,
   pod,
   pool,
   queue,
@@ -22,11 +22,11 @@ import {
 
 const nowMs = startMs + 60_000;
 
-/** The work of queues with so many ready items. */
+/** The work of queues with so many ready jobs. */
 function workOf(...queues: readonly SomeQueue[]) {
   const pods = queues.map(({ ready, leased = 0, maxProviders = 10, ...rest }, index) => ({
-    ...reporting(`web-${index}`, queue({ items: items({ ready, leased }), ...rest })),
-    maxItems: 10_000,
+    ...reporting(`web-${index}`, queue({ jobs: jobs({ ready, leased }), ...rest })),
+    maxJobs: 10_000,
     maxProviders,
   }));
   return workOfRoute(pods, nowMs);
@@ -35,7 +35,7 @@ function workOf(...queues: readonly SomeQueue[]) {
 interface SomeQueue {
   readonly ready: number;
   readonly leased?: number;
-  readonly blockedItems?: number;
+  readonly blockedJobs?: number;
   readonly maxProviders?: number;
   readonly providers?: readonly string[];
 }
@@ -63,7 +63,7 @@ const withScale = (it: Json): void => {
   it.spec.scale = {
     targetRef: { kind: "Deployment", name: "worker" },
     maxReplicas: 5,
-    itemsPerReplica: 10,
+    jobsPerReplica: 10,
     idleAfter: "1s",
     stabilization: "1s",
   };
@@ -93,7 +93,7 @@ describe("the conditions of a Capability", () => {
     });
   });
 
-  test("are not Ready if the only pod's application takes no items", () => {
+  test("are not Ready if the only pod's application takes no jobs", () => {
     const crashed = reporting("a", pool({ notDelivering: "the application does not pull" }));
     const judged = (pods: ObservedCapability["pods"]) =>
       reconcileCapability(storedCapability(), observed({ pods }), nowMs).status;
@@ -102,7 +102,7 @@ describe("the conditions of a Capability", () => {
       Ready: "False/ApplicationNotAccepting",
       Degraded: "True/ApplicationNotAccepting",
     });
-    expect(JSON.stringify(alone.conditions)).toContain("pod a takes no items");
+    expect(JSON.stringify(alone.conditions)).toContain("pod a takes no jobs");
     expect(verdicts(judged([crashed, reporting("b", pool())]))).toMatchObject({
       Ready: "True/Serving",
       Degraded: "True/ApplicationNotAccepting",
@@ -188,12 +188,12 @@ describe("the scale target of a Capability", () => {
     ["three times as many queues as a worker joins", 30, times(24, backlog)],
     ["one backlog among many empty queues", 10, [backlog, ...times(23, { ready: 0 })]],
     ["an empty queue with a high limit", 10, [backlog, backlog, { ready: 0, maxProviders: 900 }]],
-    ["a few items in a queue with a high limit", 11, [backlog, { ready: 3, maxProviders: 900 }]],
-    ["one item in each of several queues", 1, times(8, { ready: 1 })],
+    ["a few jobs in a queue with a high limit", 11, [backlog, { ready: 3, maxProviders: 900 }]],
+    ["one job in each of several queues", 1, times(8, { ready: 1 })],
     ["a queue that other Capabilities serve too", 4, [{ ...backlog, providers: strangers(6) }]],
     ["a queue that other Capabilities fill", 0, [{ ...backlog, providers: strangers(10) }]],
-    ["a backlog of three ordering keys", 3, [{ ...backlog, leased: 1, blockedItems: 998 }]],
-    ["a paused queue", 0, [{ ...backlog, blockedItems: 1_000 }]],
+    ["a backlog of three ordering keys", 3, [{ ...backlog, leased: 1, blockedJobs: 998 }]],
+    ["a paused queue", 0, [{ ...backlog, blockedJobs: 1_000 }]],
   ])("for %s goes from 0 to %d in one step", (_, replicas, queues) => {
     const scaling = { work: workOf(...queues), target: target(0, []) };
     const { actions } = reconcileCapability(large, observed({ scaling }), nowMs);
@@ -303,7 +303,7 @@ describe("the scale target of a Capability", () => {
   });
 
   test("that another Capability scales is left alone", () => {
-    const work = { ...idle, items: 90 };
+    const work = { ...idle, jobs: 90 };
     const outcome = scaled({ work, target: target(1, []), rivalScaler: "older" });
     expect(verdicts(outcome.status)["Degraded"]).toBe("True/RouteAlreadyScaled");
     expect(outcome.actions.filter(({ type }) => type === "scale")).toEqual([]);

@@ -14,7 +14,7 @@ type Pod = SelectedPod<PoolReport>;
 
 const nowMs = startMs + 60_000;
 
-/** A worker that runs some items and heard nothing of QUIESCE. */
+/** A worker that runs some jobs and heard nothing of QUIESCE. */
 function worker(name: string, running = 0): Pod {
   return { pod: pod(name), report: report(pool({ running }), { receivedAtMs: nowMs }) };
 }

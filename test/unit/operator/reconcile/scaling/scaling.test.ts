@@ -15,7 +15,7 @@ import {
 } from "../../../../../operator/reconcile/index.ts";
 import type { CapabilityStatus } from "../../../../../resources/index.ts";
 import {
-  items,
+  jobs,
   pod,
   pool,
   queue,
@@ -65,7 +65,7 @@ class SmallCluster {
     this.random = new SeededRandom(seed);
   }
 
-  /** One step; `busy` producers get new items, otherwise the cluster only finishes. */
+  /** One step; `busy` producers get new jobs, otherwise the cluster only finishes. */
   step(busy: boolean): void {
     this.nowMs += stepMs;
     this.#work(busy);
@@ -125,7 +125,7 @@ class SmallCluster {
     if (this.nowMs < this.awayUntilMs) return;
     for (const producer of this.producers) {
       if (this.random.next() < 0.3) continue;
-      producer.reported = report(queue({ items: items({ ready: producer.waiting }) }), {
+      producer.reported = report(queue({ jobs: jobs({ ready: producer.waiting }) }), {
         receivedAtMs: this.nowMs,
       });
     }
@@ -163,7 +163,7 @@ class SmallCluster {
     const queues = this.producers.map(
       (it): QueuePod => ({
         pod: pod(it.name),
-        maxItems: 10_000,
+        maxJobs: 10_000,
         maxProviders: 10,
         ...(it.reported === undefined ? {} : { report: it.reported }),
       }),
@@ -174,7 +174,7 @@ class SmallCluster {
         targetRef: { kind: "Deployment", name: "worker" },
         minReplicas: 0,
         maxReplicas,
-        itemsPerReplica: 5,
+        jobsPerReplica: 5,
         idleAfter: "10s",
         stabilization: "5s",
       };

@@ -33,7 +33,7 @@ describe("a Quiesce", () => {
 
   it.each([
     ["credit that peers have not given back", { credit: 1 }],
-    ["an item that is worked on", { credit: 0, running: 1 }],
+    ["a job that is worked on", { credit: 0, running: 1 }],
     ["a result that no demand has confirmed", { credit: 0, unsettled: 1 }],
   ])("is not idle with %s", (_what, over) => {
     expect(asked().confirm(lookedAt(over), nameOf)?.capabilities[0]?.idle).toBe(false);

@@ -49,11 +49,11 @@ describe("a sidecar's reports", () => {
     expect(reporting.nextDeadlineMs()).toBe(20_250);
   });
 
-  it("are sent early when a crash would lose many more items than were reported", () => {
-    const growing = (unsavedItems: number) => (nowMs: number) => {
+  it("are sent early when a crash would lose many more jobs than were reported", () => {
+    const growing = (unsavedJobs: number) => (nowMs: number) => {
       const demand = demandStatus({ ready: 1 });
       return nodeStatus({
-        demands: [{ ...demand, unsavedItems: nowMs < 1_000 ? 1_000 : unsavedItems }],
+        demands: [{ ...demand, unsavedJobs: nowMs < 1_000 ? 1_000 : unsavedJobs }],
       });
     };
     expect(reportsOf(growing(1_400), 5_000)).toEqual([0, 1_000]);
@@ -89,13 +89,13 @@ describe("a sidecar's reports", () => {
     expect(told(2n, 1_000)?.demands[0]?.resource?.generation).toBe(2n);
   });
 
-  it("are sent at once when blocked items can be leased again", () => {
+  it("are sent at once when blocked jobs can be leased again", () => {
     const blocked = (nowMs: number) => {
-      const blockedItems = nowMs < 3_000 ? 5 : 0;
-      return nodeStatus({ demands: [{ ...demandStatus({ ready: 5 }), blockedItems }] });
+      const blockedJobs = nowMs < 3_000 ? 5 : 0;
+      return nodeStatus({ demands: [{ ...demandStatus({ ready: 5 }), blockedJobs }] });
     };
     expect(reportsOf(blocked, 6_000)).toHaveLength(2);
-    expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedItems).toBe(5);
+    expect(reportOf(blocked(0), resourceOf, none).demands[0]?.blockedJobs).toBe(5);
   });
 
   it("are sent at once when a call pauses an empty queue", () => {
@@ -120,7 +120,7 @@ describe("a sidecar's reports", () => {
     expect(times.length).toBeLessThanOrEqual(21);
   });
 
-  it("show an application that stopped taking items, but not a gap between two pulls", () => {
+  it("show an application that stopped taking jobs, but not a gap between two pulls", () => {
     const why = "the application does not pull";
     const told = (textAt: (nowMs: number) => string | undefined, idleMs = 0) => {
       const reporting = new Reporting({ intervalMs: 250, minIntervalMs: 0 }, 0);

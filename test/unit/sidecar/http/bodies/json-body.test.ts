@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { parseBulkAddBody } from "../../../../../sidecar/http/bodies/json-body.ts";
 
 test("the requests of a batch are preserved byte for byte", () => {
-  const request = '{"id":18446744073709551615,"request":0,"items":[{"request":"]}"}]}';
-  const body = `{"items":[{"options":{"priority":0},"request":${request}},{"request":0},{},7]}`;
+  const request = '{"id":18446744073709551615,"request":0,"jobs":[{"request":"]}"}]}';
+  const body = `{"jobs":[{"options":{"priority":0},"request":${request}},{"request":0},{},7]}`;
   expect(parseBulkAddBody(Buffer.from(body))).toEqual({
-    items: [
+    jobs: [
       { options: { priority: 0 }, request: Buffer.from(request) },
       { request: Buffer.from("0") },
       {},
@@ -18,14 +18,14 @@ test("the requests of a batch may have as many values together as one payload", 
   tags: "slow",
 }, () => {
   const batchOf = (values: number) => {
-    const item = `{"request":[${"0,".repeat(values / 2)}0]}`;
-    return Buffer.from(`{"items":[${item},${item}]}`);
+    const job = `{"request":[${"0,".repeat(values / 2)}0]}`;
+    return Buffer.from(`{"jobs":[${job},${job}]}`);
   };
-  expect(parseBulkAddBody(batchOf(1_999_992))).toHaveProperty("items.length", 2);
+  expect(parseBulkAddBody(batchOf(1_999_992))).toHaveProperty("jobs.length", 2);
   expect(() => parseBulkAddBody(batchOf(2_000_000))).toThrow(/2000008 values.* 2000000/);
 });
 
-test.each(['{"items":[{"request":{]}', '{"items":[]} x'])(
+test.each(['{"jobs":[{"request":{]}', '{"jobs":[]} x'])(
   "the malformed batch %s is refused",
   (body) => {
     expect(() => parseBulkAddBody(Buffer.from(body))).toThrow(/JSON/);

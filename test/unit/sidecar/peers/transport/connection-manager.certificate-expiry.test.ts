@@ -94,10 +94,10 @@ describe("a connection with expiring certificates", () => {
     const work = async (): Promise<void> => {
       while (working) {
         const pulled = await provider.node.capabilities.pull("echo", { max: 1, waitMs: 100 });
-        const [item] = pulled.ok ? pulled.value : [];
-        if (item === undefined) continue;
+        const [job] = pulled.ok ? pulled.value : [];
+        if (job === undefined) continue;
         const done = { kind: "complete", result: new Uint8Array() } as const;
-        await provider.node.capabilities.settle(item.lease, done);
+        await provider.node.capabilities.settle(job.lease, done);
       }
     };
     const workers = Array.from({ length: 4 }, work);
@@ -108,7 +108,7 @@ describe("a connection with expiring certificates", () => {
     }
     expect(provider.node.neighbourhood.connections()[0]).not.toBe(before);
     await cluster.time.elapse(1_000);
-    const views = tickets.map((ticket) => producer.node.demands.item(ticket));
+    const views = tickets.map((ticket) => producer.node.demands.job(ticket));
     const once = { ok: true, value: { state: "done", acquired: 1 } };
     for (const view of views) expect(view).toMatchObject(once);
     working = false;

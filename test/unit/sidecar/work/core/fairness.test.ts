@@ -4,52 +4,52 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 import {
   mixedAdds,
   QueuePlayer,
-  type SeenItem,
+  type SeenJob,
   stepsOf,
-  unblockedItems,
+  unblockedJobs,
 } from "../../../../support/queue-steps.ts";
 
-const priorityOf = ({ options }: SeenItem): number => options.priority ?? 4;
-const laneOf = (item: SeenItem): string => `${priorityOf(item)}/${item.options.fairnessKey ?? ""}`;
+const priorityOf = ({ options }: SeenJob): number => options.priority ?? 4;
+const laneOf = (job: SeenJob): string => `${priorityOf(job)}/${job.options.fairnessKey ?? ""}`;
 
 test("while a key waits, no other key of its priority is granted twice", { tags: "slow" }, () => {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer();
     /** For each waiting lane, the lanes that were served since it began to wait. */
     const overtakers = new Map<string, string[]>();
-    let waiting: SeenItem[] = [];
+    let waiting: SeenJob[] = [];
     let passedOver = 0;
     for (const step of steps) {
       const before = new Set(waiting);
-      waiting = unblockedItems(player);
-      // A lane starts to wait again if cancelling its only item has unblocked the next.
+      waiting = unblockedJobs(player);
+      // A lane starts to wait again if cancelling its only job has unblocked the next.
       const lanes = new Set(waiting.filter((it) => before.has(it)).map(laneOf));
       for (const lane of overtakers.keys()) if (!lanes.has(lane)) overtakers.delete(lane);
-      const item = player.play(step);
+      const job = player.play(step);
       if (step.is === "failover") overtakers.clear();
       if (step.is === "failover") passedOver = 0;
-      if (step.is === "pull") expect(item === undefined).toBe(waiting.length === 0);
-      if (item === undefined) continue;
-      expect(waiting).toContain(item);
+      if (step.is === "pull") expect(job === undefined).toBe(waiting.length === 0);
+      if (job === undefined) continue;
+      expect(waiting).toContain(job);
       // The steps have two priorities.
       const isDue = passedOver >= 9 && waiting.some((it) => priorityOf(it) === 4);
-      expect(priorityOf(item)).toBe(isDue ? 4 : Math.max(...waiting.map(priorityOf)));
-      if (priorityOf(item) === 4) passedOver = 0;
+      expect(priorityOf(job)).toBe(isDue ? 4 : Math.max(...waiting.map(priorityOf)));
+      if (priorityOf(job) === 4) passedOver = 0;
       else if (waiting.some((it) => priorityOf(it) === 4)) passedOver += 1;
       for (const lane of new Set(
-        waiting.filter((it) => priorityOf(it) === priorityOf(item)).map(laneOf),
+        waiting.filter((it) => priorityOf(it) === priorityOf(job)).map(laneOf),
       )) {
         const earlier = overtakers.get(lane) ?? [];
-        expect(earlier).not.toContain(laneOf(item));
-        overtakers.set(lane, lane === laneOf(item) ? [] : [...earlier, laneOf(item)]);
+        expect(earlier).not.toContain(laneOf(job));
+        overtakers.set(lane, lane === laneOf(job) ? [] : [...earlier, laneOf(job)]);
       }
     }
   });
   fc.assert(property, { numRuns: 150 });
 });
 
-test("a small tenant's item is the second grant behind 10,000 of another", () => {
-  const rig = new DemandRig({ queue: { maxItems: 20_000 } });
+test("a small tenant's job is the second grant behind 10,000 of another", () => {
+  const rig = new DemandRig({ queue: { maxJobs: 20_000 } });
   for (let count = 0; count < 10_000; count++) rig.add({ fairnessKey: "large" });
   const small = rig.add({ fairnessKey: "small" });
   expect(rig.queue.explain(small, rig.nowMs)?.reasons).toEqual([
@@ -60,11 +60,11 @@ test("a small tenant's item is the second grant behind 10,000 of another", () =>
   expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, small, 2, 3]);
 });
 
-test("a key has at most maxItemsPerKey open items, and is refused only then", {
+test("a key has at most maxJobsPerKey open jobs, and is refused only then", {
   tags: "slow",
 }, () => {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
-    const player = new QueuePlayer({ queue: { maxItemsPerKey: 3 } });
+    const player = new QueuePlayer({ queue: { maxJobsPerKey: 3 } });
     const count = (key: string | undefined): number =>
       player.inState("ready", "delayed", "leased").filter((it) => it.options.fairnessKey === key)
         .length;
@@ -79,9 +79,9 @@ test("a key has at most maxItemsPerKey open items, and is refused only then", {
 });
 
 test("a full key is named in the refusal, and does not block other keys", () => {
-  const rig = new DemandRig({ queue: { maxItemsPerKey: 1, overflow: "wait" } });
+  const rig = new DemandRig({ queue: { maxJobsPerKey: 1, overflow: "wait" } });
   rig.add({ fairnessKey: "a" });
-  const detail = expect.stringMatching(/"a".*queue.maxItemsPerKey is 1/) as string;
+  const detail = expect.stringMatching(/"a".*queue.maxJobsPerKey is 1/) as string;
   expect(rig.tryAdd({ fairnessKey: "a" })).toMatchObject({
     refusal: { code: "QUEUE_FULL", detail },
   });
@@ -89,8 +89,8 @@ test("a full key is named in the refusal, and does not block other keys", () => 
   expect(rig.tryAdd({ fairnessKey: "" })).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
 });
 
-test("a redrive of all dead items skips those of a full key", () => {
-  const rig = new DemandRig({ queue: { maxItemsPerKey: 1 } });
+test("a redrive of all dead jobs skips those of a full key", () => {
+  const rig = new DemandRig({ queue: { maxJobsPerKey: 1 } });
   const worker = rig.provider("worker-0", 2);
   for (const fairnessKey of ["a", "b"]) {
     rig.add({ fairnessKey });

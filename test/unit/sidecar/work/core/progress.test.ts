@@ -1,9 +1,9 @@
-/** What an application says of how far it is with an item, as the demand keeps and shows it. */
+/** What an application says of how far it is with a job, as the demand keeps and shows it. */
 import { expect, test } from "vitest";
 import type { Lease } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { DemandRig, type RigProvider } from "../../../../support/demand-rig.ts";
 
-/** A queue, a provider that works on two of its items, and their leases. */
+/** A queue, a provider that works on two of its jobs, and their leases. */
 function working() {
   const rig = new DemandRig();
   const worker = rig.provider("worker-0", 2);
@@ -20,33 +20,33 @@ function say(worker: RigProvider, lease: Lease, text: string): void {
   worker.renew([lease], true, text);
 }
 
-test("progress belongs to one item, and stays until the application reports new progress", () => {
+test("progress belongs to one job, and stays until the application reports new progress", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, "1 of 3");
   const saidAtMs = rig.nowMs;
   rig.elapse(100);
   worker.renew([first], true);
-  expect(sequences.map((sequence) => rig.item(sequence).progress)).toEqual([
+  expect(sequences.map((sequence) => rig.job(sequence).progress)).toEqual([
     { text: "1 of 3", reportedAtMs: saidAtMs },
     undefined,
   ]);
   say(worker, first, "2 of 3");
-  expect(rig.item(sequences[0]).progress).toEqual({ text: "2 of 3", reportedAtMs: rig.nowMs });
+  expect(rig.job(sequences[0]).progress).toEqual({ text: "2 of 3", reportedAtMs: rig.nowMs });
 });
 
 test("progress is cleared when its attempt ends", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, "half");
   worker.release(first);
-  expect(rig.item(sequences[0])).toMatchObject({ state: "ready", progress: undefined });
+  expect(rig.job(sequences[0])).toMatchObject({ state: "ready", progress: undefined });
   worker.credit(1);
-  expect(rig.item(sequences[0])).toMatchObject({ state: "leased", progress: undefined });
+  expect(rig.job(sequences[0])).toMatchObject({ state: "leased", progress: undefined });
 });
 
 test("progress text is one line of limited length, whatever a peer sends", () => {
   const { rig, worker, sequences, first } = working();
   say(worker, first, `a\n\u001b[31m${"x".repeat(10_000)}`);
-  expect(rig.item(sequences[0]).progress?.text).toMatch(/^a \[31mx{250}…$/);
+  expect(rig.job(sequences[0]).progress?.text).toMatch(/^a \[31mx{250}…$/);
 });
 
 test("an explanation shows the progress, its age and the running time", () => {
@@ -63,15 +63,15 @@ test("an explanation shows the progress, its age and the running time", () => {
   ]);
 });
 
-test("the queue shows the longest-running item that has reported progress", () => {
+test("the queue shows the longest-running job that has reported progress", () => {
   const { rig, worker, sequences, first, second } = working();
   const shown = () => rig.queue.snapshot(rig.nowMs).progress;
   expect(shown()).toBeUndefined();
   say(worker, second, "short");
-  expect(shown()).toMatchObject({ ticket: rig.item(sequences[1]).ticket, runningSeconds: 0 });
+  expect(shown()).toMatchObject({ ticket: rig.job(sequences[1]).ticket, runningSeconds: 0 });
   say(worker, first, "long");
   expect(shown()).toEqual({
-    ticket: rig.item(sequences[0]).ticket,
+    ticket: rig.job(sequences[0]).ticket,
     runningSeconds: 0.01,
     text: "long",
     ageSeconds: 0,

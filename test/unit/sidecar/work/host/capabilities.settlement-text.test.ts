@@ -22,11 +22,11 @@ async function pulled() {
   const { lease } = await cluster.pull(both, "echo");
   const settle = (verb: Settlement) =>
     cluster.after(both.node.capabilities.settle(lease, verb), 1_000);
-  return { settle, item: () => both.node.demands.item(ticket) };
+  return { settle, job: () => both.node.demands.job(ticket) };
 }
 
 test.each(verbs)("the error of a $kind is truncated and made valid Unicode", async (verb) => {
-  const { settle, item } = await pulled();
+  const { settle, job } = await pulled();
   expect(await settle(verb)).toMatchObject({ ok: true, value: { state: "dead" } });
   const carried = {
     code: `${"C".repeat(63)}\ufffd`,
@@ -34,7 +34,7 @@ test.each(verbs)("the error of a $kind is truncated and made valid Unicode", asy
     retryable: false,
     details: '"\ufffd"',
   };
-  expect(item()).toMatchObject({ value: { outcome: { kind: "error", error: carried } } });
+  expect(job()).toMatchObject({ value: { outcome: { kind: "error", error: carried } } });
 });
 
 test("the reason of a release may contain a lone surrogate", async () => {

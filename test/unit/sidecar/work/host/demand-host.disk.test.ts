@@ -32,9 +32,9 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
     add: (options?: AddOptions): Promise<string> =>
       cluster.after(cluster.add(pod.web, "echo", options), 100),
     cancel: (ticket: string): Promise<unknown> => cluster.after(pod.web.work.cancel(ticket), 100),
-    /** The state of an item, or the code of the refusal. */
+    /** The state of a job, or the code of the refusal. */
     lookUp(this: void, ticket: string): string {
-      const found = pod.web.node.demands.item(ticket);
+      const found = pod.web.node.demands.job(ticket);
       return found.ok ? found.value.state : found.refusal.code;
     },
     /** Kills the sidecar, and starts the next one on this disk. */
@@ -50,7 +50,7 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
 }
 
 describe("after a restart", () => {
-  test("an item that was dropped is never reported as lost", async () => {
+  test("a job that was dropped is never reported as lost", async () => {
     const pod = await podWith({ retention: { maxAgeMs: 1_000 } });
     const ticket = await pod.add();
     await pod.cancel(ticket);
@@ -62,7 +62,7 @@ describe("after a restart", () => {
     }
   });
 
-  test("an item that a power cut has lost is reported as lost, also if its sequence is reused", async () => {
+  test("a job that a power cut has lost is reported as lost, also if its sequence is reused", async () => {
     const pod = await podWith();
     const kept = await pod.add();
     const synced = pod.disk.copy();
@@ -73,20 +73,20 @@ describe("after a restart", () => {
     expect([kept, lost, later].map(pod.lookUp)).toEqual(["ready", "QUEUE_LOST", "ready"]);
   });
 
-  test("an item whose write was cut off before the header is not reported as lost", async () => {
-    const pod = await podWith({ retention: { maxItems: 0 } });
+  test("a job whose write was cut off before the header is not reported as lost", async () => {
+    const pod = await podWith({ retention: { maxJobs: 0 } });
     await pod.add();
     const header = [...pod.disk.list("echo/1")].filter(({ key }) => key === "header");
     const ticket = await pod.add();
-    await pod.disk.write("echo/1", { items: header, isSnapshot: false }, 0);
+    await pod.disk.write("echo/1", { jobs: header, isSnapshot: false }, 0);
     await pod.restart();
     await pod.cancel(ticket);
     await pod.add();
     expect([header.length, pod.lookUp(ticket)]).toEqual([1, "OUTCOME_DROPPED"]);
   });
 
-  test.each(["new", "damaged"])("an item that a %s disk lacks is reported as lost", async (how) => {
-    const pod = await podWith({ retention: { maxItems: 0 } });
+  test.each(["new", "damaged"])("a job that a %s disk lacks is reported as lost", async (how) => {
+    const pod = await podWith({ retention: { maxJobs: 0 } });
     const [missing, kept] = [await pod.add(), await pod.add()];
     await pod.cancel(missing);
     await pod.add();
@@ -97,7 +97,7 @@ describe("after a restart", () => {
     expect(pod.lookUp(kept)).toBe(how === "new" ? "QUEUE_LOST" : "ready");
   });
 
-  test("a running item comes again with a higher attempt, which does not count", async () => {
+  test("a running job comes again with a higher attempt, which does not count", async () => {
     const pod = await podWith({ retry: { maxAttempts: 1 } });
     const { cluster, worker } = pod;
     const ticket = await pod.add();
@@ -115,7 +115,7 @@ describe("after a restart", () => {
 
   test("keys, holds and schedule times continue, and leave the disk when they end", async () => {
     const schedules = [{ name: "tick", cron: "* * * * *" }];
-    const pod = await podWith({ retention: { maxItems: 0 }, schedules });
+    const pod = await podWith({ retention: { maxJobs: 0 }, schedules });
     const { cluster, worker } = pod;
     const keyed = await pod.add({ idempotencyKey: "once" });
     await pod.cancel(keyed);
@@ -129,7 +129,7 @@ describe("after a restart", () => {
     expect(await pod.add({ idempotencyKey: "once" })).toBe(keyed);
     expect(await pod.add({ uniqueKey: "one" })).toBe(unique);
     expect(pod.web.node.demands.hosts.get("echo")?.snapshot()).toMatchObject({
-      limited: { items: 1, by: ["holdKey"] },
+      limited: { jobs: 1, by: ["holdKey"] },
       schedules: [{ added: 1, skipped: 1 }],
     });
     const entries = () => [0, 1].flatMap((slot) => [...pod.disk.list(`echo/${slot}`)]).length;
@@ -138,7 +138,7 @@ describe("after a restart", () => {
     expect(entries()).toBe(before - 1);
   });
 
-  test("an item still has its holds and its runAt, and a long delay goes on", async () => {
+  test("a job still has its holds and its runAt, and a long delay goes on", async () => {
     const pod = await podWith({});
     const { cluster, worker } = pod;
     const later = await pod.add({ delayMs: 365 * 86_400_000 });
@@ -147,8 +147,8 @@ describe("after a restart", () => {
     const failed = { kind: "fail", error, holdKeyMs: 10 } as const;
     await cluster.after(worker.node.capabilities.settle(lease, failed), 100);
     await pod.restart();
-    const item = await cluster.pull(worker, "echo");
-    expect(item).toMatchObject({ attempt: 1, holds: 1, scheduledEpochMs: 1_234 });
+    const job = await cluster.pull(worker, "echo");
+    expect(job).toMatchObject({ attempt: 1, holds: 1, scheduledEpochMs: 1_234 });
     expect(pod.lookUp(later)).toBe("delayed");
   });
 });
@@ -171,7 +171,7 @@ test("neither a reply nor a delivery leaves before the disk has its change", asy
   expect(responses).toBe(2);
 });
 
-test("while its disk fails, a queue refuses adds and works off its items", async () => {
+test("while its disk fails, a queue refuses adds and works off its jobs", async () => {
   const pod = await podWith();
   const { cluster, worker, disk } = pod;
   const ticket = await pod.add();
@@ -198,7 +198,7 @@ describe("at a planned stop", () => {
     const pod = await podWith({}, { isPersistent: true });
     const { cluster, web } = pod;
     const ticket = await pod.add();
-    const waiting = web.node.demands.waitForItem(ticket, 60_000);
+    const waiting = web.node.demands.waitForJob(ticket, 60_000);
     await cluster.after(web.node.drain(), 100);
     web.node.close("the sidecar ends");
     expect(await cluster.after(waiting, 100)).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
@@ -206,7 +206,7 @@ describe("at a planned stop", () => {
     expect(pod.lookUp(ticket)).toBe("ready");
   });
 
-  test("an add that waits for the disk learns that its item may exist", async () => {
+  test("an add that waits for the disk learns that its job may exist", async () => {
     const { cluster, web, disk } = await podWith({}, { isPersistent: true });
     disk.beforeWrite = () => Promise.withResolvers<void>().promise;
     const added = web.work.add("echo", new Uint8Array(), {});
@@ -215,7 +215,7 @@ describe("at a planned stop", () => {
     expect(await added).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
-  test("a pod without a claim works off its items first", async () => {
+  test("a pod without a claim works off its jobs first", async () => {
     const { cluster, worker, web, add } = await podWith();
     await add();
     let isDrained = false;
@@ -227,7 +227,7 @@ describe("at a planned stop", () => {
   });
 });
 
-/** A node with a queue on a volume that has room for 24 MiB of items. */
+/** A node with a queue on a volume that has room for 24 MiB of jobs. */
 async function onSmallVolume() {
   const log = new WriteAheadLog(temporaryFolder(), silentLogger, 96 * mebibyte);
   onTestFinished(() => log.close());
@@ -239,7 +239,7 @@ async function onSmallVolume() {
     work.add("echo", bytes, { idempotencyKey: key }, { signal });
 }
 
-test("repeated adds of one item do not use up the disk quota", async () => {
+test("repeated adds of one job do not use up the disk quota", async () => {
   const add = await onSmallVolume();
   const first = await add("same");
   for (let count = 0; count < 40; count += 1) expect(await add("same")).toEqual(first);
@@ -269,7 +269,7 @@ test("concurrent adds cannot exceed the disk quota", async () => {
   expect(added.filter(({ ok }) => ok)).toHaveLength(24);
 });
 
-test("a Demand that comes back with other message types inherits no items from the disk", async () => {
+test("a Demand that comes back with other message types inherits no jobs from the disk", async () => {
   const pod = await podWith();
   const ticket = await pod.add();
   pod.web.configure({});

@@ -25,10 +25,10 @@ test("a pod needs no authority, sends nothing to other pods, and has no heartbea
   expect(ticks).not.toHaveBeenCalled();
 });
 
-test("a stopping pod refuses adds, and works off its items, even with a new worker", async () => {
+test("a stopping pod refuses adds, and works off its jobs, even with a new worker", async () => {
   const cluster = new NodeCluster();
   const web = await cluster.start("web", { demands });
-  const waiting = web.node.demands.waitForItem(await cluster.add(web, "echo"), 60_000);
+  const waiting = web.node.demands.waitForJob(await cluster.add(web, "echo"), 60_000);
   let isDrained = false;
   void web.node.drain().then(() => (isDrained = true));
   await expect(cluster.add(web, "echo")).rejects.toThrow("DRAINING");
@@ -40,12 +40,12 @@ test("a stopping pod refuses adds, and works off its items, even with a new work
   expect(await waiting).toMatchObject({ value: { state: "done" } });
 });
 
-test("the items that are left at the end get an outcome and a warning", async () => {
+test("the jobs that are left at the end get an outcome and a warning", async () => {
   const cluster = new NodeCluster();
   const warn = vi.fn();
   const web = await cluster.start("web", { demands, logger: { ...silentLogger, warn } });
-  const waiting = web.node.demands.waitForItem(await cluster.add(web, "echo"), 60_000);
+  const waiting = web.node.demands.waitForJob(await cluster.add(web, "echo"), 60_000);
   web.node.close("the grace period is over");
   expect(await waiting).toMatchObject({ value: { outcome: { system: { code: "SHUTDOWN" } } } });
-  expect(warn.mock.calls).toMatchObject([[{ demand: "echo", items: 1 }, expect.any(String)]]);
+  expect(warn.mock.calls).toMatchObject([[{ demand: "echo", jobs: 1 }, expect.any(String)]]);
 });

@@ -19,8 +19,8 @@ describe("a worker", () => {
     const settled = capabilities.settle(lease, { kind: "complete", result: echoResult });
     expect(await pods.cluster.after(settled, 1_000)).toMatchObject({ ok: true });
     expect(offered()).toEqual([pods.role("primary").nodeId]);
-    const item = await pods.value(pods.role("primary").work.item(ticket));
-    expect(item).toMatchObject({ state: "done", acquired: 1, failed: 0 });
+    const job = await pods.value(pods.role("primary").work.job(ticket));
+    expect(job).toMatchObject({ state: "done", acquired: 1, failed: 0 });
   });
 
   test("says that it waits for a primary while that does not respond", async () => {
@@ -61,11 +61,11 @@ test("the primary judges the runAt of a forwarded add", async () => {
   const added = pods.add(pods.role("forwarder"), { runAtEpochMs: 9e12 });
   await expect(added).rejects.toThrow(/INVALID_ARGUMENT/);
   const ticket = await pods.add(pods.role("forwarder"), { runAtEpochMs: 5 });
-  expect(await pods.value(work.item(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(work.job(ticket))).toMatchObject({ state: "ready" });
 });
 
 describe("an outcome", () => {
-  test("goes to the pod that added the item, whose stream resumes across a failover", async () => {
+  test("goes to the pod that added the job, whose stream resumes across a failover", async () => {
     const pods = await ReplicatedPods.start();
     const [adder, backup] = [pods.role("forwarder"), pods.role("backup")];
     const [feed, otherFeed] = [pods.feed(adder), pods.feed(backup)];
@@ -73,13 +73,13 @@ describe("an outcome", () => {
     await pods.work();
     await pods.kill(pods.role("primary"));
     await pods.work();
-    expect(feed.map(({ item }) => item.ticket)).toEqual(tickets);
+    expect(feed.map(({ job }) => job.ticket)).toEqual(tickets);
     const {
       lastAttempts: _,
       batches: _batches,
       ...looked
-    } = await pods.value(adder.work.item(tickets[0] ?? ""));
-    expect(feed[0]?.item).toEqual({
+    } = await pods.value(adder.work.job(tickets[0] ?? ""));
+    expect(feed[0]?.job).toEqual({
       ...looked,
       createdAtMs: expect.closeTo(looked.createdAtMs, -2),
     });
@@ -94,7 +94,7 @@ describe("an outcome", () => {
     const [_unwanted, wanted] = [await add(), await add()];
     adder.work.watch(wanted, {});
     for (let count = 0; count < 2; count++) await pods.work();
-    expect(feed.map(({ item }) => item.ticket)).toEqual([wanted]);
+    expect(feed.map(({ job }) => job.ticket)).toEqual([wanted]);
   });
 
   test("whose caller has left comes only for a wait that still runs", async () => {
@@ -103,17 +103,17 @@ describe("an outcome", () => {
     const [feed, waiter] = [pods.feed(adder), {}];
     const add = () => pods.add(adder, { waiter });
     const [timedOut, awaited] = [await add(), await add()];
-    void adder.work.waitForItem(awaited, 300_000);
-    await pods.value(adder.work.waitForItem(timedOut, 100));
+    void adder.work.waitForJob(awaited, 300_000);
+    await pods.value(adder.work.waitForJob(timedOut, 100));
     for (const ticket of [timedOut, awaited]) adder.work.unwatch(ticket, waiter);
     for (let count = 0; count < 2; count++) await pods.work();
-    expect(feed.map(({ item }) => item.ticket)).toEqual([awaited]);
+    expect(feed.map(({ job }) => job.ticket)).toEqual([awaited]);
   });
 });
 
 describe("an add", () => {
   test("that waits for capacity keeps waiting through a failover", async () => {
-    const pods = await ReplicatedPods.start(3, { queue: { maxItems: 1, overflow: "wait" } });
+    const pods = await ReplicatedPods.start(3, { queue: { maxJobs: 1, overflow: "wait" } });
     const adder = pods.role("forwarder");
     await pods.add(pods.role("backup"));
     const gone = new AbortController();
@@ -140,7 +140,7 @@ describe("an add", () => {
   });
 });
 
-test("each item is counted once, and no counter decreases when the primary changes", async () => {
+test("each job is counted once, and no counter decreases when the primary changes", async () => {
   const pods = await ReplicatedPods.start();
   const registries = pods.all.map(({ node }) => {
     const metrics = createMetrics();
@@ -155,8 +155,8 @@ test("each item is counted once, and no counter decreases when the primary chang
   for (const pod of pods.all) await pods.add(pod);
   pods.role("primary").node.demands.stopping();
   await pods.cluster.time.elapse(2_000);
-  expect(await series("pending_items")).toEqual([3]);
-  expect(await series("items_added_total")).toEqual([0, 0, 3]);
+  expect(await series("pending_jobs")).toEqual([3]);
+  expect(await series("jobs_added_total")).toEqual([0, 0, 3]);
   expect(await series("primary")).toEqual([0, 0, 1]);
   expect(await series("redundant")).toEqual([1]);
   expect(new Set(await series("term"))).toEqual(
@@ -164,9 +164,9 @@ test("each item is counted once, and no counter decreases when the primary chang
   );
   const counts = pods.all.map(async ({ node, work }) => {
     const rows = await node.ownQueues.list({ limit: 10, state: "ready" });
-    const { unsavedItems } = node.demands.hosts.get("echo")?.store.exposure ?? {};
+    const { unsavedJobs } = node.demands.hosts.get("echo")?.store.exposure ?? {};
     const [view] = work.demands();
-    return [view?.counts.ready, rows.ok && rows.value.items.length, unsavedItems].join();
+    return [view?.counts.ready, rows.ok && rows.value.jobs.length, unsavedJobs].join();
   });
   expect((await Promise.all(counts)).sort()).toEqual(["0,0,0", "0,0,0", "3,3,3"]);
 });
@@ -180,7 +180,7 @@ describe("a pod that stops", () => {
     expect(await pods.stop(primary)).toBeLessThan(2_000);
     expect(await pods.cluster.after(added, 0)).toMatchObject({ ok: true });
     await pods.kill(pods.role("primary"));
-    expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(adder.work.job(ticket))).toMatchObject({ state: "ready" });
   });
 
   test("as a Kubernetes Job, exits as soon as its adds are acknowledged", async () => {
@@ -192,7 +192,7 @@ describe("a pod that stops", () => {
     expect(pods.warnings).toEqual([]);
   });
 
-  test("as the last one, refuses adds and stays until its items are done", async () => {
+  test("as the last one, refuses adds and stays until its jobs are done", async () => {
     const pods = await ReplicatedPods.start(1);
     const last = pods.role("primary");
     await pods.add(last);
@@ -201,12 +201,12 @@ describe("a pod that stops", () => {
     expect(await pods.code(last.work.add("echo", noBytes, {}))).toBe("DRAINING");
     await pods.cluster.time.elapse(5_000);
     expect(isDrained).toBe(false);
-    expect(pods.warnings).toEqual([expect.stringContaining("unfinished items are lost")]);
+    expect(pods.warnings).toEqual([expect.stringContaining("unfinished jobs are lost")]);
     await pods.work();
     expect(isDrained).toBe(true);
   });
 
-  test("as the last one, reports its dead items to the authority", async () => {
+  test("as the last one, reports its dead jobs to the authority", async () => {
     const pods = await ReplicatedPods.start(1);
     await pods.add(pods.role("primary"));
     const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
@@ -214,7 +214,7 @@ describe("a pod that stops", () => {
     await pods.stop(pods.role("primary"));
     await pods.cluster.time.elapse(100);
     const last = pods.cluster.authority.lastDecision;
-    expect(last).toMatchObject({ cause: "abandoned", deadItems: 1 });
+    expect(last).toMatchObject({ cause: "abandoned", deadJobs: 1 });
   });
 
   test.for([
@@ -229,7 +229,7 @@ describe("a pod that stops", () => {
     for (const name of ["web-1", "web-2"]) {
       const next = await pods.startPod(name);
       await pods.cluster.time.elapse(6_000);
-      expect(await pods.code(next.work.item(ticket))).toBe(code);
+      expect(await pods.code(next.work.job(ticket))).toBe(code);
       await pods.stop(next);
     }
   });
@@ -242,13 +242,13 @@ describe("a pod that stops", () => {
     expect(await pods.stop(backup)).toBeLessThan(1_000);
   });
 
-  test("together with all others, reports that the items are lost", async () => {
+  test("together with all others, reports that the jobs are lost", async () => {
     const pods = await ReplicatedPods.start(2);
     await pods.add(pods.role("backup"));
     for (const { node } of pods.all) node.demands.stopping();
     await pods.cluster.time.elapse(3_000);
     await pods.kill(...pods.all);
-    expect(pods.warnings).toEqual([expect.stringContaining("unfinished items are lost")]);
+    expect(pods.warnings).toEqual([expect.stringContaining("unfinished jobs are lost")]);
   });
 
   test("together with all others, does not wait if there is no work", async () => {
@@ -287,7 +287,7 @@ describe("the next primary", () => {
   });
 });
 
-test("the items of a schedule have its kind", async () => {
+test("the jobs of a schedule have its kind", async () => {
   const schedules = [{ name: "tick", cron: "* * * * *", kind: "reports/daily" }];
   const pods = await ReplicatedPods.start(2, { schedules });
   await pods.cluster.time.elapse(60_000);
@@ -296,7 +296,7 @@ test("the items of a schedule have its kind", async () => {
 });
 
 describe("a removed Demand", () => {
-  test("keeps its items and its backup until it is added again", async () => {
+  test("keeps its jobs and its backup until it is added again", async () => {
     const pods = await ReplicatedPods.start();
     const adder = pods.role("forwarder");
     const feed = pods.feed(adder);
@@ -305,7 +305,7 @@ describe("a removed Demand", () => {
     expect(await pods.code(adder.work.add("echo", noBytes, {}))).toBe("UNKNOWN_DEMAND");
     await pods.cluster.time.elapse(60_000);
     expect(pods.role("primary").work.demands()[0]?.replication?.isRedundant).toBe(true);
-    expect(await pods.value(adder.work.item(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(adder.work.job(ticket))).toMatchObject({ state: "ready" });
     for (const pod of pods.all) pod.configure(pods.spec);
     await pods.cluster.time.elapse(12_000);
     await pods.kill(pods.role("primary"));
@@ -344,7 +344,7 @@ test("a deposed pod stays while no member does and a pod can come, and hands its
   const started = await pods.startPod("web-2");
   authority.isPodPending = false;
   await time.elapse(20_000);
-  expect(await pods.value(started.work.item(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(started.work.job(ticket))).toMatchObject({ state: "ready" });
 });
 
 test("a pod that has left, but still runs, saves the queue and stays to hand it on", async () => {
@@ -369,5 +369,5 @@ test("a pod that has left, but still runs, saves the queue and stays to hand it 
   await time.elapse(10_000);
   expect(hasEnded).toBe(true);
   expect(authority.termOf("echo")?.queueId).toBeGreaterThan(queueId);
-  expect(await pods.value(started.work.item(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(started.work.job(ticket))).toMatchObject({ state: "ready" });
 });

@@ -5,7 +5,7 @@ import { NodeCluster } from "../../../../support/node-cluster.ts";
 const mib = 1_048_576;
 const request = new Uint8Array(mib);
 
-/** A sidecar with 80 MiB, 30 dead items of 1 MiB, and `open` more in another queue. */
+/** A sidecar with 80 MiB, 30 dead jobs of 1 MiB, and `open` more in another queue. */
 async function rig(open: number) {
   const cluster = new NodeCluster();
   const other = { name: "other", response: "echo.v1.Ask" };
@@ -31,19 +31,19 @@ async function rig(open: number) {
   return { look, add };
 }
 
-test("dead items are retained when open items fill the memory", async () => {
+test("dead jobs are retained when open jobs fill the memory", async () => {
   const { look } = await rig(20);
   expect([look(5 * mib)?.counts.dead, look(5 * mib)?.counts.dead]).toEqual([30, 30]);
 });
 
-test("the oldest dead items are dropped when memory is critical, and the status shows it", async () => {
+test("the oldest dead jobs are dropped when memory is critical, and the status shows it", async () => {
   const { look } = await rig(20);
   expect(look(0, "critical")?.counts.dead).toBe(30);
   const dropped = { counts: { dead: 25 }, deadDropped: expect.any(String) };
   expect(look(5 * mib, "critical")).toMatchObject(dropped);
 });
 
-test("dead items are dropped down to a minimum once an add is refused for memory", async () => {
+test("dead jobs are dropped down to a minimum once an add is refused for memory", async () => {
   const { look, add } = await rig(0);
   expect(look(1)?.counts.dead).toBe(30);
   expect(await add()).toMatchObject({ refusal: { code: "QUEUE_FULL" } });

@@ -1,4 +1,4 @@
-/** What becomes of the items of a demand that the configuration no longer has. */
+/** What becomes of the jobs of a demand that the configuration no longer has. */
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import {
@@ -24,7 +24,7 @@ async function pair(more: ClusterNodeSpec = {}) {
   return { cluster, producer, provider };
 }
 
-/** An item that the provider works on. */
+/** A job that the provider works on. */
 async function working(cluster: NodeCluster, producer: ClusterNode, provider: ClusterNode) {
   const ticket = await cluster.add(producer, "echo");
   const presence = provider.node.capabilities.openPresence("echo");
@@ -41,7 +41,7 @@ function providersOf({ node }: ClusterNode): Record<string, string[]> {
 }
 
 describe("a removed demand", () => {
-  it("retains waiting items, and grants them only once its manifest is back", async () => {
+  it("retains waiting jobs, and grants them only once its manifest is back", async () => {
     const { cluster, producer, provider } = await pair();
     await cluster.time.elapse(1_000);
     const ticket = await cluster.add(producer, "echo");
@@ -51,7 +51,7 @@ describe("a removed demand", () => {
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
   });
 
-  it("releases a provider that holds none of its items, so that it can serve others", async () => {
+  it("releases a provider that holds none of its jobs, so that it can serve others", async () => {
     const cluster = new NodeCluster();
     const producer = await cluster.start("producer", present);
     const capabilities = [{ name: "echo", maxDemands: 1 }];
@@ -77,17 +77,17 @@ describe("a removed demand", () => {
     expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
   });
 
-  it("records the results of running items", async () => {
+  it("records the results of running jobs", async () => {
     const { cluster, producer, provider } = await pair();
     const { ticket, lease } = await working(cluster, producer, provider);
     producer.configure(absent);
     await cluster.time.elapse(60_000);
     const settled = provider.node.capabilities.settle(lease, { kind: "complete", result });
     expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
-    expect(producer.node.demands.item(ticket)).toMatchObject({ value: { outcome: { result } } });
+    expect(producer.node.demands.job(ticket)).toMatchObject({ value: { outcome: { result } } });
   });
 
-  it("refuses adds with the reason, but allows cancelling a retained item", async () => {
+  it("refuses adds with the reason, but allows cancelling a retained job", async () => {
     const { cluster, producer } = await pair();
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
@@ -109,11 +109,11 @@ describe("a removed demand", () => {
     expect(providersOf(producer)).toEqual({ echo: [] });
   });
 
-  it("drops its items after 10 minutes, and gives waiting callers the reason", async () => {
+  it("drops its jobs after 10 minutes, and gives waiting callers the reason", async () => {
     const { cluster, producer } = await pair();
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
-    const ended = producer.node.demands.waitForItem(ticket, 2 * keptMs);
+    const ended = producer.node.demands.waitForJob(ticket, 2 * keptMs);
     await cluster.time.elapse(keptMs - 1_000);
     // The same configuration again does not prolong it.
     producer.configure(absent);
@@ -134,14 +134,14 @@ describe("a removed demand", () => {
       producer.configure(present);
       await cluster.time.elapse(1_000);
     }
-    expect(producer.node.demands.item(ticket)).toMatchObject({ value: { state: "ready" } });
+    expect(producer.node.demands.job(ticket)).toMatchObject({ value: { state: "ready" } });
     const until = new Date(cluster.nowEpochMs()).toISOString();
     expect(logged).toHaveLength(3);
-    expect(logged[2]).toEqual({ demand: "echo", items: 1, until });
+    expect(logged[2]).toEqual({ demand: "echo", jobs: 1, until });
   });
 
   it.each<[string, ClusterNodeSpec]>([
-    ["never had an item", {}],
+    ["never had a job", {}],
     ["was closed by its program", { endsRemoved: true }],
   ])("closes at once, with its outcome streams, if it %s", async (_, more) => {
     const { cluster, producer } = await pair(more);
@@ -158,7 +158,7 @@ describe("a removed demand", () => {
     const { ticket, lease } = await working(cluster, producer, provider);
     const reasons: string[] = [];
     provider.node.capabilities.onLeaseEnded(lease, (reason) => reasons.push(reason));
-    const ended = producer.node.demands.waitForItem(ticket, 60_000);
+    const ended = producer.node.demands.waitForJob(ticket, 60_000);
     producer.configure(absent);
     producer.configure({ demands: [{ ...demand, response: "echo.v1.Ask" }] });
     expect(await ended).toMatchObject(removedOutcome);
@@ -170,7 +170,7 @@ describe("a removed demand", () => {
     expect(await cluster.after(late, 1_000)).toMatchObject({ refusal: { detail: why } });
   });
 
-  it("is drained once no item is running, even if some wait, and leaves no timer", async () => {
+  it("is drained once no job is running, even if some wait, and leaves no timer", async () => {
     const { cluster, producer, provider } = await pair();
     const { lease } = await working(cluster, producer, provider);
     await cluster.add(producer, "echo", { delayMs: 300_000 });

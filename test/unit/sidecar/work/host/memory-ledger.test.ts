@@ -22,18 +22,18 @@ describe("with the default limits", { tags: "slow" }, () => {
     }
   }
 
-  test("a queue takes 100,000 small items", () => {
+  test("a queue takes 100,000 small jobs", () => {
     expect(fill(new DemandRig(), 128)).toMatchObject({ bound: 100_000, value: 100_000 });
   });
 
-  test("a queue takes 256 MiB of large items", () => {
+  test("a queue takes 256 MiB of large jobs", () => {
     expect(fill(new DemandRig(), 100_000)).toMatchObject({ bound: 256 * mib });
   });
 
-  test("a queue refuses small items while twice their heap still fits", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1_000_000 } });
+  test("a queue refuses small jobs while twice their heap still fits", () => {
+    const rig = new DemandRig({ queue: { maxJobs: 1_000_000 } });
     expect(fill(rig, 128)).toMatchObject({ code: "QUEUE_FULL", bound: limit.heapBytes });
-    expect(rig.queue.openItems).toBeLessThan(130_000);
+    expect(rig.queue.openJobs).toBeLessThan(130_000);
   });
 });
 
@@ -43,7 +43,7 @@ function limitTo(totalMib: number, ...pods: readonly Pick<Pod, "memory">[]): voi
     memory.limits = { ...memory.limits, limitBytes: 8 * totalMib * mib };
 }
 
-/** Adds items of 1 MiB until one is refused. */
+/** Adds jobs of 1 MiB until one is refused. */
 async function fillUp(pods: ReplicatedPods, at: Pod) {
   for (let added = 0; ; added++) {
     const result = await pods.response(at.work.add("echo", new Uint8Array(mib), {}));
@@ -51,8 +51,8 @@ async function fillUp(pods: ReplicatedPods, at: Pod) {
   }
 }
 
-const openItems = (pods: ReplicatedPods) =>
-  pods.role("primary").node.demands.hosts.get("echo")?.queue.openItems;
+const openJobs = (pods: ReplicatedPods) =>
+  pods.role("primary").node.demands.hosts.get("echo")?.queue.openJobs;
 
 describe("a replicated queue", () => {
   test.each(["primary", "backup"] as const)("refuses what its %s cannot hold", async (role) => {
@@ -73,7 +73,7 @@ describe("a replicated queue", () => {
     await pods.cluster.time.elapse(2_000);
     await pods.stop(pods.role("primary"));
     await pods.cluster.time.elapse(2_000);
-    expect(openItems(pods)).toBe(added);
+    expect(openJobs(pods)).toBe(added);
   });
 
   test.each(["small", "critical"])("is declined by a pod whose memory is %s", async (how) => {
@@ -101,7 +101,7 @@ describe("a replicated queue", () => {
     await pods.add(pods.role("forwarder"));
     const waiting = work.add("echo", new Uint8Array(2 * mib), {});
     await pods.cluster.time.elapse(30_000);
-    expect(openItems(pods)).toBe(1);
+    expect(openJobs(pods)).toBe(1);
     limitTo(4, pods.role("backup"));
     expect(await pods.code(waiting)).toBe("ok");
   });
@@ -135,7 +135,7 @@ describe("the Demands of a sidecar", () => {
     expect(await add("other", 100)).toMatchObject({ ok: true });
   });
 
-  test("drop dead items when the pod is nearly full, also for an idle Demand", async () => {
+  test("drop dead jobs when the pod is nearly full, also for an idle Demand", async () => {
     const { web, add, addDead, dead } = await twoDemands();
     limitTo(16, web);
     await addDead(11);
@@ -146,7 +146,7 @@ describe("the Demands of a sidecar", () => {
     expect(dead()).toBe(9);
   });
 
-  test("leave dead items half of the charge, and refuse adds instead", async () => {
+  test("leave dead jobs half of the charge, and refuse adds instead", async () => {
     const { web, add, addDead, dead } = await twoDemands();
     limitTo(16, web);
     await addDead(6);
@@ -156,7 +156,7 @@ describe("the Demands of a sidecar", () => {
     expect(dead()).toBe(6);
   });
 
-  test("drop more dead items when the charge is beyond the reserve", async () => {
+  test("drop more dead jobs when the charge is beyond the reserve", async () => {
     const { web, add, addDead, dead } = await twoDemands();
     await addDead(6);
     await add("other", 3 * mib);
@@ -167,7 +167,7 @@ describe("the Demands of a sidecar", () => {
   });
 });
 
-test("a pod takes a replica whose ended items do not fit, and the primary evicts them", async () => {
+test("a pod takes a replica whose ended jobs do not fit, and the primary evicts them", async () => {
   const pods = await ReplicatedPods.start();
   const third = pods.role("forwarder");
   const error = { code: "NO", message: "", retryable: false, details: "" };
@@ -181,5 +181,5 @@ test("a pod takes a replica whose ended items do not fit, and the primary evicts
   await pods.cluster.time.elapse(15_000);
   expect(pods.role("backup")).toBe(third);
   expect(pods.role("primary").node.demands.hosts.get("echo")?.report().counts.dead).toBe(3);
-  expect(openItems(pods)).toBe(1);
+  expect(openJobs(pods)).toBe(1);
 });

@@ -31,7 +31,7 @@ test("only a pod of the Demand gets a response", async () => {
   expect(await isAnswered(pods.role("forwarder"))).toBe(true);
 });
 
-test("adds and outcomes survive lost connections, and each add makes one item", async () => {
+test("adds and outcomes survive lost connections, and each add makes one job", async () => {
   const pods = await ReplicatedPods.start();
   const [primary, forwarder] = [pods.role("primary"), pods.role("forwarder")];
   const feed = pods.feed(forwarder);
@@ -46,7 +46,7 @@ test("adds and outcomes survive lost connections, and each add makes one item", 
   expect(primary.work.demands()[0]?.counts.ready).toBe(3);
   for (const _ of tickets) await pods.work();
   await pods.cluster.time.elapse(2_000);
-  expect(feed.map(({ item }) => item.ticket)).toEqual(tickets);
+  expect(feed.map(({ job }) => job.ticket)).toEqual(tickets);
   expect(pods.role("primary")).toBe(primary);
 });
 

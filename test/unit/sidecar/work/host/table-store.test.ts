@@ -56,7 +56,7 @@ function useHourlyToken(rig: DemandRig): void {
   running("a")(rig);
 }
 
-function dropItem(rig: DemandRig): void {
+function dropJob(rig: DemandRig): void {
   rig.queue.paging.forget(rig.add({ fairnessKey: "a" }));
 }
 
@@ -69,7 +69,7 @@ describe("a row that the window does not load", () => {
     ["rateLimit is not reached", { rateLimit: { demand: fast, perKey: fast } }],
     ["another key is at its limit", { maxRunning: { perKey: 1 } }, running("b")],
     ["another key is held", {}, held("b")],
-    ["its key has tokens again", { rateLimit: { perKey: { perSecond: 1, burst: 999 } } }, dropItem],
+    ["its key has tokens again", { rateLimit: { perKey: { perSecond: 1, burst: 999 } } }, dropJob],
   ])("is a stall if %s", async ([, limits, prepare]) => {
     expect(await reportsStall(limits, prepare)).toBe(true);
   });

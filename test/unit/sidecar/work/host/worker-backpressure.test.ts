@@ -1,17 +1,17 @@
-/** A worker answers small items with large results, faster than the queue can pass them on. */
+/** A worker answers small jobs with large results, faster than the queue can pass them on. */
 import { describe, expect, test, vi } from "vitest";
 import type { QueueStore } from "../../../../../sidecar/work/host/host-components.ts";
-import type { ItemInfo } from "../../../../../sidecar/work/service/work-service.ts";
+import type { JobInfo } from "../../../../../sidecar/work/service/work-service.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 
 /** A text of a little less than 2 MiB in field 1. Eight fit into a queue's part of the budget. */
 const result = Buffer.concat([Buffer.from([10, 128, 128, 127]), Buffer.alloc(127 * 2 ** 14, "a")]);
-const items = 12;
+const jobs = 12;
 
 describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
   async function rig(store?: QueueStore) {
     const cluster = new NodeCluster();
-    const capabilities = [{ name: "echo", concurrency: items }];
+    const capabilities = [{ name: "echo", concurrency: jobs }];
     const isLocal = where === "the same pod";
     const producer = await cluster.start("producer", {
       demands: [{ name: "echo", ...(store && { durability: "disk" as const }) }],
@@ -22,7 +22,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
       ? producer
       : await cluster.start("worker", { capabilities, peers: ["producer"] });
     const leases: string[] = [];
-    for (let count = 0; count < items; count++) {
+    for (let count = 0; count < jobs; count++) {
       await cluster.add(producer, "echo");
       leases.push((await cluster.pull(worker, "echo")).lease);
     }
@@ -58,7 +58,7 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     await time.elapse(500);
     expect(done()).toBe(9);
     disk.resolve();
-    await time.until(() => done() === items, 400, "all results");
+    await time.until(() => done() === jobs, 400, "all results");
     expect(closeLink).not.toHaveBeenCalled();
   });
 
@@ -66,19 +66,19 @@ describe.each(["another pod", "the same pod"])("a worker in %s", (where) => {
     tags: "slow",
   }, async () => {
     const { time, demands, done, completeAll } = await rig();
-    const unread: ItemInfo[] = [];
+    const unread: JobInfo[] = [];
     // A result that two readers wait for counts once.
     for (let count = 0; count < 2; count++) {
-      demands.hosts.get("echo")?.outcomes.subscribe({}, ({ item }) => {
-        unread.push(item);
-        demands.countReader(item, 1);
+      demands.hosts.get("echo")?.outcomes.subscribe({}, ({ job }) => {
+        unread.push(job);
+        demands.countReader(job, 1);
       });
     }
     await completeAll();
     await time.elapse(20_000);
     expect(done()).toBe(9);
-    for (const item of unread.splice(0)) demands.countReader(item, -1);
-    await time.until(() => done() === items, 30_000, "all results");
-    expect(demands.hosts.get("echo")?.snapshot().totals).toMatchObject({ granted: items });
+    for (const job of unread.splice(0)) demands.countReader(job, -1);
+    await time.until(() => done() === jobs, 30_000, "all results");
+    expect(demands.hosts.get("echo")?.snapshot().totals).toMatchObject({ granted: jobs });
   });
 });

@@ -15,7 +15,7 @@ function open(fs: FakeFileSystem): WriteAheadLog {
 }
 
 function commit(log: WriteAheadLog, key: string): Promise<void> {
-  return log.commit("mails", { items: [{ key, bytes: Buffer.from(key) }], isSnapshot: false }, 0);
+  return log.commit("mails", { jobs: [{ key, bytes: Buffer.from(key) }], isSnapshot: false }, 0);
 }
 
 /** The disk with other contents of one file, or without it. */

@@ -16,8 +16,8 @@ const queue = "mails";
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] }));
 afterEach(() => void vi.useRealTimers());
 
-/** A value by key. Undefined deletes the item. */
-type Items = Readonly<Record<string, string | undefined>>;
+/** A value by key. Undefined deletes the job. */
+type Jobs = Readonly<Record<string, string | undefined>>;
 
 /** A point at which the power can fail, and the states that recovery may then find. */
 interface CrashPoint {
@@ -25,12 +25,12 @@ interface CrashPoint {
   readonly allowed: readonly string[];
 }
 
-function itemsOf(log: WriteAheadLog): Items {
+function jobsOf(log: WriteAheadLog): Jobs {
   return Object.fromEntries([...log.list(queue)].map(({ key, bytes }) => [key, String(bytes)]));
 }
 
-function stateOf(items: Items): string {
-  const entries = Object.entries(items).filter(([, value]) => value !== undefined);
+function stateOf(jobs: Jobs): string {
+  const entries = Object.entries(jobs).filter(([, value]) => value !== undefined);
   return entries.toSorted().join(" ");
 }
 
@@ -39,7 +39,7 @@ class Run {
   readonly points: CrashPoint[] = [];
   readonly fs: FakeFileSystem;
   readonly log: WriteAheadLog;
-  #items: Items;
+  #jobs: Jobs;
   #allowed: readonly string[];
 
   constructor(start?: CrashPoint) {
@@ -47,40 +47,40 @@ class Run {
     this.fs = new FakeFileSystem(start?.disk);
     this.fs.onChange = () => void this.points.push({ disk: this.fs.state, allowed: this.#allowed });
     this.log = new WriteAheadLog(folder, silentLogger, volumeBytes, this.fs);
-    this.#items = itemsOf(this.log);
+    this.#jobs = jobsOf(this.log);
   }
 
-  async change(method: "write" | "commit", changes: Items, isSnapshot = false): Promise<void> {
-    this.#items = { ...(isSnapshot ? {} : this.#items), ...changes };
-    this.#allowed = [...this.#allowed, stateOf(this.#items)];
-    const items = Object.entries(changes).map(([key, value]) => ({
+  async change(method: "write" | "commit", changes: Jobs, isSnapshot = false): Promise<void> {
+    this.#jobs = { ...(isSnapshot ? {} : this.#jobs), ...changes };
+    this.#allowed = [...this.#allowed, stateOf(this.#jobs)];
+    const jobs = Object.entries(changes).map(([key, value]) => ({
       key,
       bytes: value === undefined ? undefined : Buffer.from(value),
     }));
-    await this.log[method](queue, { items, isSnapshot }, 0);
+    await this.log[method](queue, { jobs, isSnapshot }, 0);
     if (method === "commit") this.expectDurable();
   }
 
   /** From now on, a power cut must not lose any change so far. */
   expectDurable(): void {
-    this.#allowed = [stateOf(this.#items)];
+    this.#allowed = [stateOf(this.#jobs)];
     this.fs.onChange();
   }
 }
 
-/** Changes a few items at random, partly during compactions, and closes the log. */
+/** Changes a few jobs at random, partly during compactions, and closes the log. */
 async function randomRun(methods: readonly ("write" | "commit")[], steps: number): Promise<Run> {
   const random = new SeededRandom(1);
   const run = new Run();
-  // This item never changes, so compaction has to copy it.
+  // This job never changes, so compaction has to copy it.
   const constant = { constant: "0" };
   await run.change("commit", constant);
   for (let step = 1; step <= steps; step += 1) {
     const keys = [random.pick(["a", "b", "c"]), random.pick(["c", "d", "e"])];
     const changes = keys.map((key) => [key, random.chance(0.3) ? undefined : String(step)]);
     const isSnapshot = random.chance(0.05);
-    const items = { ...(isSnapshot && constant), ...Object.fromEntries(changes) };
-    await run.change(random.pick(methods), items, isSnapshot);
+    const jobs = { ...(isSnapshot && constant), ...Object.fromEntries(changes) };
+    await run.change(random.pick(methods), jobs, isSnapshot);
     if (random.chance(0.5)) await run.fs.idle();
   }
   await run.log.close();
@@ -93,7 +93,7 @@ function expectRecovery(points: readonly CrashPoint[]): void {
   for (const { disk, allowed } of points) {
     for (const left of afterPowerCut(disk)) {
       const log = new WriteAheadLog(folder, silentLogger, volumeBytes, new FakeFileSystem(left));
-      const state = stateOf(itemsOf(log));
+      const state = stateOf(jobsOf(log));
       // `expect` is too slow to call for each of the disks.
       if (allowed.includes(state) && !log.isDamaged) continue;
       expect(allowed, `recovered from ${left.names.join(", ")}`).toContain(state);
@@ -121,7 +121,7 @@ test("a write survives a power cut a second later", async () => {
   expectRecovery(run.points);
 });
 
-test("a power cut does not bring back an item whose tombstone was compacted", async () => {
+test("a power cut does not bring back a job whose tombstone was compacted", async () => {
   const run = new Run();
   const large = "x".repeat(100);
   await run.change("commit", { a: large });

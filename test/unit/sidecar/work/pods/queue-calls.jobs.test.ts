@@ -10,7 +10,7 @@ import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
 const id = "1.parent.0.mails";
 const page = create(BatchCallSchema, {
   id,
-  page: { items: [{ options: { kind: "mail" } }, {}], next: "a" },
+  page: { jobs: [{ options: { kind: "mail" } }, {}], next: "a" },
 });
 const look = create(BatchCallSchema, { id });
 const checkpoint = Uint8Array.of(7);
@@ -28,8 +28,8 @@ describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
     const counts = { pages: 1, cursor: "a", open: 1, done: 1 };
     expect(await pods.value(pod.work.batch("echo", page))).toMatchObject(counts);
     expect(await pods.add(pod, { ...options, delayMs: 600_000 })).toBe(ticket);
-    const { items } = await pods.value(pod.work.items("echo", { filter: {}, limit: 9 }));
-    expect(items).toMatchObject([
+    const { jobs } = await pods.value(pod.work.jobs("echo", { filter: {}, limit: 9 }));
+    expect(jobs).toMatchObject([
       { kind: "mail", batch: id },
       { batch: id },
       { kind: "own", state: "ready" },
@@ -52,8 +52,8 @@ test.each<[string, Settlement]>([
   const save = { kind: "save", checkpoint: Buffer.from(JSON.stringify({ steps })) } as const;
   for (const it of [save, end]) await pods.value(worker.node.capabilities.settle(lease, it));
   await pods.kill(pods.role("primary"));
-  const item = await pods.value(pod.work.item(ticket));
-  expect([item.state, item.batches]).toEqual([state, [{ name: "send", demand: "mails", id }]]);
+  const job = await pods.value(pod.work.job(ticket));
+  expect([job.state, job.batches]).toEqual([state, [{ name: "send", demand: "mails", id }]]);
 });
 
 test("neither a save nor a look is answered before the backup has confirmed it", async () => {

@@ -1,25 +1,25 @@
 import { describe, expect, test } from "vitest";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
-import { cursorAfter } from "../../../../../sidecar/work/service/item-pages.ts";
-import type { ItemsPage } from "../../../../../sidecar/work/service/work-service.ts";
+import { cursorAfter } from "../../../../../sidecar/work/service/job-pages.ts";
+import type { JobsPage } from "../../../../../sidecar/work/service/work-service.ts";
 import { echoResult, ReplicatedPods } from "../../../../support/replicated-pods.ts";
 
 const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
 
 describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) => {
-  test("every call works with the items that other pods added", async () => {
+  test("every call works with the jobs that other pods added", async () => {
     const pods = await ReplicatedPods.start();
     const { work } = pods.role(role);
     const tickets = [];
     for (const pod of pods.all) tickets.push(await pods.add(pod));
     const [done = "", dead = "", cancelled = ""] = tickets;
-    const listed = await pods.value(work.items("echo", { filter: {}, limit: 10 }));
-    expect(listed.items.map(({ ticket }) => ticket).sort()).toEqual(tickets.toSorted());
+    const listed = await pods.value(work.jobs("echo", { filter: {}, limit: 10 }));
+    expect(listed.jobs.map(({ ticket }) => ticket).sort()).toEqual(tickets.toSorted());
     const nodeId = pods.role("primary").nodeId;
     expect(await pods.value(work.explain(done))).toMatchObject({ state: "ready", nodeId });
     expect(await pods.value(work.cancel(cancelled))).toMatchObject({ state: "cancelled" });
 
-    const waits = [done, dead].map((ticket) => work.waitForItem(ticket, 30_000));
+    const waits = [done, dead].map((ticket) => work.waitForJob(ticket, 30_000));
     await pods.work();
     await pods.work({ kind: "reject", error });
     expect(await pods.response(Promise.all(waits))).toMatchObject([
@@ -38,14 +38,12 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
       providers: [{ id: "worker" }],
       replication: { role, primary: nodeId, countsFrom: nodeId, isRedundant: true },
     });
-    const badCursor = await pods.response(
-      work.items("echo", { filter: {}, limit: 1, cursor: "x" }),
-    );
+    const badCursor = await pods.response(work.jobs("echo", { filter: {}, limit: 1, cursor: "x" }));
     expect(badCursor).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
     expect(pods.warnings).toEqual([]);
   });
 
-  test("a redrive counts the items that it skips for newer requests", async () => {
+  test("a redrive counts the jobs that it skips for newer requests", async () => {
     const pods = await ReplicatedPods.start();
     const pod = pods.role(role);
     for (let count = 0; count < 2; count++) {
@@ -81,28 +79,28 @@ describe("while the primary is cut off", () => {
     const pods = await ReplicatedPods.start();
     const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
     const ticket = await pods.add(primary);
-    const waiting = work.waitForItem(ticket, 60_000);
+    const waiting = work.waitForJob(ticket, 60_000);
     pods.cutOff(primary);
-    expect(await pods.value(work.item(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(work.job(ticket))).toMatchObject({ state: "ready" });
     await pods.work();
     expect(await pods.cluster.after(waiting, 100)).toMatchObject({ value: { state: "done" } });
   });
 
-  test("it returns QUEUE_AWAY both for its own items and for items added later", async () => {
+  test("it returns QUEUE_AWAY both for its own jobs and for jobs added later", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, other] = [pods.role("primary"), pods.role("forwarder")];
     const ticket = await pods.add(primary);
     pods.cluster.authority.isUnavailable = true;
     pods.cutOff(primary);
-    const calls = [primary.work.cancel(ticket), primary.work.item(ticket)];
+    const calls = [primary.work.cancel(ticket), primary.work.job(ticket)];
     for (const call of calls) expect(await pods.code(call)).toBe("QUEUE_AWAY");
     expect(primary.work.demands()[0]?.replication).toMatchObject({ isStalled: true });
     pods.cluster.authority.isUnavailable = false;
     const later = await pods.add(other);
-    expect(await pods.code(primary.work.item(later))).toBe("QUEUE_AWAY");
+    expect(await pods.code(primary.work.job(later))).toBe("QUEUE_AWAY");
     pods.cutOff(primary, "heal");
     // The cancel never reached the backup.
-    expect(await pods.value(primary.work.item(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(primary.work.job(ticket))).toMatchObject({ state: "ready" });
   });
 
   test("a view at another pod reports that it has no counts", async () => {
@@ -114,32 +112,32 @@ describe("while the primary is cut off", () => {
   });
 });
 
-test("pages list each item once, whichever pod serves each page", async () => {
+test("pages list each job once, whichever pod serves each page", async () => {
   const pods = await ReplicatedPods.start();
   const tickets = [];
   for (const pod of [...pods.all, ...pods.all]) tickets.push(await pods.add(pod));
   const listed: string[] = [];
   let cursor: string | undefined;
   for (const { work } of pods.all) {
-    const page: ItemsPage = await pods.value(work.items("echo", { filter: {}, limit: 2, cursor }));
-    cursor = page.items.map(cursorAfter).at(-1);
-    listed.push(...page.items.map(({ ticket }) => ticket));
+    const page: JobsPage = await pods.value(work.jobs("echo", { filter: {}, limit: 2, cursor }));
+    cursor = page.jobs.map(cursorAfter).at(-1);
+    listed.push(...page.jobs.map(({ ticket }) => ticket));
     expect(page.more).toBe(listed.length < 6);
   }
   expect(listed.toSorted()).toEqual(tickets.toSorted());
 });
 
-test("a missing item is correctly reported as unknown, dropped or lost", async () => {
-  const pods = await ReplicatedPods.start(3, { retention: { maxItems: 1 } });
+test("a missing job is correctly reported as unknown, dropped or lost", async () => {
+  const pods = await ReplicatedPods.start(3, { retention: { maxJobs: 1 } });
   const pod = pods.role("forwarder");
   const queueId = pods.cluster.authority.termOf("echo")?.queueId;
   const invented = new Tickets(pod, new Uint8Array(16)).of("echo", queueId).write(1);
   const tickets = [await pods.add(pod), await pods.add(pod), await pods.add(pod)];
-  expect(await pods.code(pod.work.item(invented))).toBe("UNKNOWN_TICKET");
+  expect(await pods.code(pod.work.job(invented))).toBe("UNKNOWN_TICKET");
   await pods.work();
   await pods.work();
-  expect(await pods.code(pod.work.item(tickets[0] ?? ""))).toBe("OUTCOME_DROPPED");
-  const waiting = pod.work.waitForItem(tickets[2] ?? "", 30_000);
+  expect(await pods.code(pod.work.job(tickets[0] ?? ""))).toBe("OUTCOME_DROPPED");
+  const waiting = pod.work.waitForJob(tickets[2] ?? "", 30_000);
   await pods.kill(pods.role("primary"), pods.role("backup"));
   expect(await pods.cluster.after(waiting, 1_000)).toMatchObject({
     refusal: { code: "QUEUE_LOST" },

@@ -1,7 +1,7 @@
 /** Calls with the ticket of a group of one. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
-import { ItemInfoSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { JobInfoSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import type { Result } from "../../../../../sidecar/refusals/refusal.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
@@ -14,7 +14,7 @@ const demands = [{ name: "echo", durability: "memory" as const }];
 const capabilities = [{ name: "echo" }];
 const result = new Uint8Array([0x10, 0x05]);
 
-/** Two pods of one Demand that know each other, with a worker; one has an item. */
+/** Two pods of one Demand that know each other, with a worker; one has a job. */
 async function twoPods() {
   const cluster = new NodeCluster();
   const first = await cluster.start("web-0", { demands });
@@ -28,16 +28,16 @@ async function twoPods() {
   return { cluster, first, second, worker, ticket, at };
 }
 
-describe("an item of another pod of the Demand", () => {
+describe("a job of another pod of the Demand", () => {
   test("is found by its ticket, waited for, and its result read", async () => {
     const { cluster, second, worker, ticket, at } = await twoPods();
     const work = second.work;
     const shown = { ticket, demand: "echo", state: "ready", acquired: 0, failed: 0 };
-    expect(await at(work.item(ticket))).toMatchObject({ ok: true, value: shown });
-    const waiting = work.waitForItem(ticket, 60_000);
+    expect(await at(work.job(ticket))).toMatchObject({ ok: true, value: shown });
+    const waiting = work.waitForJob(ticket, 60_000);
     await cluster.time.elapse(25_000);
-    const item = await cluster.pull(worker, "echo");
-    await at(worker.node.capabilities.settle(item.lease, { kind: "complete", result }));
+    const job = await cluster.pull(worker, "echo");
+    await at(worker.node.capabilities.settle(job.lease, { kind: "complete", result }));
     const outcome = { run: 1, kind: "result", result };
     expect(await at(waiting)).toMatchObject({ value: { state: "done", outcome } });
     expect(await at(work.cancel(ticket))).toMatchObject({ refusal: { code: "ALREADY_ENDED" } });
@@ -49,38 +49,38 @@ describe("an item of another pod of the Demand", () => {
     const explained = await at(work.explain(ticket));
     expect(explained).toEqual(await first.work.explain(ticket));
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
-    const item = await cluster.pull(worker, "echo");
-    await at(worker.node.capabilities.settle(item.lease, { kind: "reject", error }));
+    const job = await cluster.pull(worker, "echo");
+    await at(worker.node.capabilities.settle(job.lease, { kind: "reject", error }));
     const dead = { state: "dead", request: new Uint8Array(), lastAttempts: [{ code: "BAD" }] };
-    expect(await at(work.item(ticket))).toMatchObject({ value: dead });
+    expect(await at(work.job(ticket))).toMatchObject({ value: dead });
     expect(await at(work.redrive(ticket))).toMatchObject({ value: { state: "ready" } });
     expect(await at(work.cancel(ticket))).toMatchObject({ value: { state: "cancelled" } });
   });
 
-  test("can be looked up while over a thousand waits for another item are open", {
+  test("can be looked up while over a thousand waits for another job are open", {
     tags: "slow",
   }, async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const work = second.work;
     const others = await cluster.add(first, "echo");
-    const waits = Array.from({ length: 1_100 }, () => work.waitForItem(ticket, 30_000));
+    const waits = Array.from({ length: 1_100 }, () => work.waitForJob(ticket, 30_000));
     await cluster.time.elapse(5_000);
-    expect(await at(work.item(others))).toMatchObject({ value: { state: "ready" } });
+    expect(await at(work.job(others))).toMatchObject({ value: { state: "ready" } });
     await cluster.time.elapse(30_000);
     const states = (await Promise.all(waits)).map((it) => (it.ok ? it.value.state : it.refusal));
     expect(new Set(states)).toEqual(new Set(["ready"]));
   });
 
-  test("can be looked up during a wait for another item, also after a reconnect", async () => {
+  test("can be looked up during a wait for another job, also after a reconnect", async () => {
     const { cluster, first, second, ticket, at } = await twoPods();
     const work = second.work;
     const others = await cluster.add(first, "echo");
-    const waiting = work.waitForItem(ticket, 60_000);
+    const waiting = work.waitForJob(ticket, 60_000);
     await cluster.time.elapse(1_000);
     cluster.network.cut("web-0", "web-1");
     await cluster.time.elapse(4_000);
     // The long wait has been sent again.
-    expect(await at(work.item(others))).toMatchObject({ value: { state: "ready" } });
+    expect(await at(work.job(others))).toMatchObject({ value: { state: "ready" } });
     await cluster.after(waiting, 60_000);
   });
 
@@ -89,17 +89,17 @@ describe("an item of another pod of the Demand", () => {
     const work = second.work;
     await first.kill();
     // It is known still, and does not answer.
-    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     const again = await cluster.start("web-0", { demands });
     await cluster.time.elapse(10_000);
     introducePeers(again, second);
-    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
+    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
   });
 
   test("gets QUEUE_AWAY at a new pod that does not know the other pods yet", async () => {
     const { cluster, ticket, at } = await twoPods();
     const { work } = await cluster.start("web-2", { demands });
-    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
   test("is not disclosed to a pod that merely claims to have the Demand", async () => {
@@ -111,9 +111,9 @@ describe("an item of another pod of the Demand", () => {
     });
     await cluster.time.elapse(10_000);
     const work = stranger.work;
-    expect(await at(work.item(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     introducePeers(first, stranger);
-    expect(await at(work.item(ticket))).toMatchObject({ value: { state: "ready" } });
+    expect(await at(work.job(ticket))).toMatchObject({ value: { state: "ready" } });
   });
 
   test("is not disclosed to an unverified pod before the operator lists the Demand's pods", async () => {
@@ -126,7 +126,7 @@ describe("an item of another pod of the Demand", () => {
     });
     await cluster.time.elapse(10_000);
     const ticket = await cluster.add(first, "echo");
-    const asked = cluster.after(stranger.work.item(ticket), 20_000);
+    const asked = cluster.after(stranger.work.job(ticket), 20_000);
     expect(await asked).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
@@ -140,7 +140,7 @@ describe("an item of another pod of the Demand", () => {
     await cluster.time.elapse(1_000);
     const work = second.work;
     const tickets = [await cluster.add(first, "echo"), await cluster.add(first, "secret")];
-    const found = tickets.map((ticket) => cluster.after(work.item(ticket), 20_000));
+    const found = tickets.map((ticket) => cluster.after(work.job(ticket), 20_000));
     expect(await Promise.all(found)).toMatchObject([{ ok: true }, { ok: false }]);
   });
 
@@ -153,12 +153,12 @@ describe("an item of another pod of the Demand", () => {
         const message = decodeRequest(bytes);
         if (message === undefined) return;
         asked += 1;
-        const item = create(ItemInfoSchema, { ticket, state: "ready" });
-        channels.send(link, encodeResponse(message.call, { case: "item", value: item }));
+        const job = create(JobInfoSchema, { ticket, state: "ready" });
+        channels.send(link, encodeResponse(message.call, { case: "job", value: job }));
       },
       onLost: () => undefined,
     }));
-    const waiting = second.work.waitForItem(ticket, 5_000);
+    const waiting = second.work.waitForJob(ticket, 5_000);
     expect(await cluster.after(waiting, 6_000)).toMatchObject({ value: { state: "ready" } });
     expect(asked).toBeGreaterThan(1);
     expect(asked).toBeLessThan(55);
@@ -166,7 +166,7 @@ describe("an item of another pod of the Demand", () => {
 
   test("is found by every call of a burst", async () => {
     const { cluster, second, ticket } = await twoPods();
-    const burst = Array.from({ length: 2_500 }, () => second.work.item(ticket));
+    const burst = Array.from({ length: 2_500 }, () => second.work.job(ticket));
     const found = await cluster.after(Promise.all(burst), 20_000);
     expect(found.filter(({ ok }) => !ok)).toEqual([]);
   });
@@ -183,10 +183,10 @@ describe("an item of another pod of the Demand", () => {
       (nodeId) => new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo"),
     );
     for (let sequence = 1; sequence <= 1_100; sequence += 1) {
-      for (const tickets of givers) void work.item(tickets.write(sequence));
+      for (const tickets of givers) void work.job(tickets.write(sequence));
     }
     await cluster.time.elapse(1_000);
-    expect(await at(work.item(ticket))).toMatchObject({ value: { ticket } });
+    expect(await at(work.job(ticket))).toMatchObject({ value: { ticket } });
   });
 
   test("is not disclosed to a pod without the Demand", async () => {
@@ -206,13 +206,13 @@ describe("an item of another pod of the Demand", () => {
   });
 });
 
-/** The state of an item, or the code of the refusal. */
+/** The state of a job, or the code of the refusal. */
 async function lookUp(cluster: NodeCluster, pod: ClusterNode, ticket: string): Promise<string> {
-  const found = await cluster.after(pod.work.item(ticket), 20_000);
+  const found = await cluster.after(pod.work.job(ticket), 20_000);
   return found.ok ? found.value.state : found.refusal.code;
 }
 
-test("a pod without the Demand does not report its items as lost", async () => {
+test("a pod without the Demand does not report its jobs as lost", async () => {
   const { cluster, worker, ticket } = await twoPods();
   const other = await cluster.start("other", { demands: [{ name: "mails" }] });
   for (const pod of [worker, other]) {
@@ -233,7 +233,7 @@ describe.each(["is still listed", "is no longer listed"])(
       const { cluster, first, second, ticket, at } = await twoPods();
       await first.kill();
       if (how === "is no longer listed") introducePeers(second);
-      const wait = (waitMs: number) => second.work.waitForItem(ticket, waitMs);
+      const wait = (waitMs: number) => second.work.waitForJob(ticket, waitMs);
       const away = { code: "QUEUE_AWAY", detail: expect.stringContaining("web-0") };
       const retry = { ...away, retryAfterMs: expect.any(Number) };
       expect(await cluster.after(wait(45_000), 55_000)).toEqual({ ok: false, refusal: retry });
@@ -244,7 +244,7 @@ describe.each(["is still listed", "is no longer listed"])(
 
 test("the minute begins again when the issuer has responded", async () => {
   const { cluster, second, ticket } = await twoPods();
-  const waiting = second.work.waitForItem(ticket, 200_000);
+  const waiting = second.work.waitForJob(ticket, 200_000);
   for (let outages = 0; outages < 2; outages++) {
     cluster.network.halfOpen("web-0", "web-1");
     await cluster.time.elapse(40_000);
@@ -256,7 +256,7 @@ test("the minute begins again when the issuer has responded", async () => {
 
 test("with Disk, a ticket reaches the pod that has its issuer's disk, and no other calls it lost", async () => {
   const onDisk = (disk = new MemoryDisk()) => ({
-    demands: [{ name: "echo", durability: "disk" as const, retainedItems: 0 }],
+    demands: [{ name: "echo", durability: "disk" as const, retainedJobs: 0 }],
     openStore: () => disk,
   });
   const cluster = new NodeCluster();
@@ -290,15 +290,15 @@ test("lists, redrives and discards cover one pod, and name it", async () => {
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
   const { lease } = await cluster.pull(worker, "echo");
   await at(worker.node.capabilities.settle(lease, { kind: "reject", error }));
-  const list = (pod: ClusterNode) => at(pod.work.items("echo", { filter: {}, limit: 9 }));
+  const list = (pod: ClusterNode) => at(pod.work.jobs("echo", { filter: {}, limit: 9 }));
   const change = (pod: ClusterNode, action: "redrive" | "discard") =>
     at(pod.work.bulk("echo", { action, filter: {}, all: true }));
-  expect(await list(second)).toMatchObject({ value: { items: [] }, pod: "web-1" });
+  expect(await list(second)).toMatchObject({ value: { jobs: [] }, pod: "web-1" });
   expect(await change(second, "discard")).toMatchObject({
     value: { counts: { dead: 0 } },
     pod: "web-1",
   });
-  expect(await list(first)).toMatchObject({ value: { items: [{ ticket }] }, pod: "web-0" });
+  expect(await list(first)).toMatchObject({ value: { jobs: [{ ticket }] }, pod: "web-0" });
   expect(await change(first, "redrive")).toMatchObject({
     value: { counts: { dead: 1 } },
     pod: "web-0",
@@ -319,22 +319,22 @@ describe("large results", () => {
     return pods;
   }
 
-  test("shorten a page, but it has at least one item", async () => {
+  test("shorten a page, but it has at least one job", async () => {
     const { first, at } = await withResults(2);
-    const page = await at(first.work.items("echo", { filter: { state: "done" }, limit: 100 }));
-    expect(page.ok && [page.value.items.length, page.value.more]).toEqual([1, true]);
+    const page = await at(first.work.jobs("echo", { filter: { state: "done" }, limit: 100 }));
+    expect(page.ok && [page.value.jobs.length, page.value.more]).toEqual([1, true]);
   });
 
   test("reach every call of a burst from another pod", { tags: "slow" }, async () => {
     const { second, ticket, at } = await withResults(1);
-    const burst = Array.from({ length: 30 }, () => second.work.item(ticket));
+    const burst = Array.from({ length: 30 }, () => second.work.job(ticket));
     for (const call of burst) expect((await at(call)).ok).toBe(true);
   });
 });
 
 test("an error in the issuer becomes INTERNAL, and does not end it", async () => {
   const { cluster, first, second, ticket } = await twoPods();
-  vi.spyOn(first.node.demands, "waitForItem").mockRejectedValueOnce(new Error("a bug"));
+  vi.spyOn(first.node.demands, "waitForJob").mockRejectedValueOnce(new Error("a bug"));
   expect(await lookUp(cluster, second, ticket)).toBe("INTERNAL");
   expect(await lookUp(cluster, second, ticket)).toBe("ready");
 });

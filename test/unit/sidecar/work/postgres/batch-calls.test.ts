@@ -18,8 +18,8 @@ test("pages that wait for a silent database are limited in their size and in the
     forgetRegistration() {},
   };
   const calls = new BatchCalls(table as unknown as DemandTable, { nowMs: () => nowMs });
-  const items = [{ request: new Uint8Array(15 * 1_048_576) }];
-  const call = create(BatchCallSchema, { id: "1.parent.0.send", page: { items } });
+  const jobs = [{ request: new Uint8Array(15 * 1_048_576) }];
+  const call = create(BatchCallSchema, { id: "1.parent.0.send", page: { jobs } });
   const send = () => calls.call(call, 0).then((it) => it.ok || it.refusal.code);
   const waiting = [send(), send(), send(), send()];
   expect(await send()).toBe("TOO_MANY_WAITERS");

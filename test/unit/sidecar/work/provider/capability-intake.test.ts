@@ -1,4 +1,4 @@
-/** Credit for free slots only, STARTED before the item, pulls. */
+/** Credit for free slots only, STARTED before the job, pulls. */
 import { describe, expect, test } from "vitest";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 
@@ -18,7 +18,7 @@ describe("a provider's credit", () => {
     expect(demand.limit()).toBe(4);
   });
 
-  test("excludes the slot of a running item until the item is settled", () => {
+  test("excludes the slot of a running job until the job is settled", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const demand = rig.join("web-0");
     const call = rig.pull();
@@ -85,7 +85,7 @@ describe("a delivery with invalid values from the demand", () => {
 });
 
 describe("a pull", () => {
-  test("returns all items that arrived together, up to its max", () => {
+  test("returns all jobs that arrived together, up to its max", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
     const [first, second] = [rig.pull(2), rig.pull(2)];
@@ -94,7 +94,7 @@ describe("a pull", () => {
     expect(rig.pulled(second)).toHaveLength(1);
   });
 
-  test("that timed out leaves a late item parked briefly for the next pull", () => {
+  test("that timed out leaves a late job parked briefly for the next pull", () => {
     const rig = new CapabilityRig({ parkMs: 200 });
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -105,7 +105,7 @@ describe("a pull", () => {
     expect(demand.received("release")).toEqual([]);
   });
 
-  test("that timed out has its late item released unstarted if no pull follows", () => {
+  test("that timed out has its late job released unstarted if no pull follows", () => {
     const rig = new CapabilityRig({ parkMs: 200 });
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -117,7 +117,7 @@ describe("a pull", () => {
     expect(rig.snapshot().running).toBe(0);
   });
 
-  test("gets no item after its caller has disconnected", () => {
+  test("gets no job after its caller has disconnected", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     const call = rig.pull();
@@ -157,17 +157,17 @@ describe("a pull", () => {
   });
 });
 
-test("a kind or a batch that no header could carry is left out of a pulled item", () => {
+test("a kind or a batch that no header could carry is left out of a pulled job", () => {
   const rig = new CapabilityRig();
   const demand = rig.join("web-0");
   const call = rig.pull();
   demand.deliverWith({ kind: "a\nb", batch: "1.parent.0.a\nb" });
-  const [item] = rig.pulled(call);
-  expect([item?.attempt, item?.kind, item?.batch]).toEqual([1, undefined, undefined]);
+  const [job] = rig.pulled(call);
+  expect([job?.attempt, job?.kind, job?.batch]).toEqual([1, undefined, undefined]);
 });
 
 describe.each([0, 2])("a pull that waits for %d ms", (waitMs) => {
-  const empty = { kind: "pulled", items: [] };
+  const empty = { kind: "pulled", jobs: [] };
 
   function pullBeside(backlog: number) {
     const rig = new CapabilityRig({ concurrency: 1 });
@@ -178,14 +178,14 @@ describe.each([0, 2])("a pull that waits for %d ms", (waitMs) => {
     return { rig, demand, call };
   }
 
-  test("gets a ready item, although that takes longer", () => {
+  test("gets a ready job, although that takes longer", () => {
     const { rig, demand, call } = pullBeside(20);
     rig.elapse(300);
     demand.deliver(1);
     expect(rig.pulled(call)).toHaveLength(1);
   });
 
-  test("ends in time if no item is ready", () => {
+  test("ends in time if no job is ready", () => {
     const { rig, call } = pullBeside(0);
     expect(rig.reply(call)).toEqual(empty);
   });
@@ -198,7 +198,7 @@ describe.each([0, 2])("a pull that waits for %d ms", (waitMs) => {
     expect(rig.reply(call)).toEqual(empty);
   });
 
-  test("ends as soon as it hears that others have taken the items", () => {
+  test("ends as soon as it hears that others have taken the jobs", () => {
     const { rig, demand, call } = pullBeside(20);
     demand.backlog(0);
     expect(rig.reply(call)).toEqual(empty);

@@ -41,7 +41,7 @@ describe("a capability whose application is restarted", () => {
     expect(demand.received(sent)).toHaveLength(1);
   });
 
-  test("takes no items until the old process has gone, and then releases what that has left", () => {
+  test("takes no jobs until the old process has gone, and then releases what that has left", () => {
     const { rig, demand } = restarting();
     demand.creditTaken();
     expect([creditOf(rig), demand.received("release").length]).toEqual([0, 0]);
@@ -66,7 +66,7 @@ describe("a quiesced capability", () => {
     expect(demand.received("fail")).toEqual([]);
   });
 
-  test("finishes its running items, keeps its channels, and then is idle", () => {
+  test("finishes its running jobs, keeps its channels, and then is idle", () => {
     const { rig, demand, lease } = quiesced();
     demand.creditTaken();
     rig.elapse(1_000);

@@ -9,7 +9,7 @@ import {
 import { rigContract } from "../../../../support/demand-rig.ts";
 import { poolOptions } from "../../../../support/engine-options.ts";
 
-/** A pool whose application, with a presence, works on items 1 … count of web-0. */
+/** A pool whose application, with a presence, works on jobs 1 … count of web-0. */
 function present(count = 1): {
   rig: CapabilityRig;
   demand: RigDemand;
@@ -47,7 +47,7 @@ describe("a presence", () => {
     expect(rig.effects.some(({ type }) => type === "leaseEnded")).toBe(false);
   });
 
-  test("fails its started items when it closes", () => {
+  test("fails its started jobs when it closes", () => {
     const { rig, demand } = present();
     rig.handle({ type: "presenceClosed", presence: "app" });
     expect(demand.received("fail")).toMatchObject([
@@ -114,7 +114,7 @@ describe("after a lost connection", () => {
     expect(rig.lastChannel("web-0").received("hello")).toMatchObject([{ held: [] }]);
   });
 
-  test("items not yet handed out are dropped, since STARTED cannot be sent", () => {
+  test("jobs not yet handed out are dropped, since STARTED cannot be sent", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -150,7 +150,7 @@ describe("after a lost connection", () => {
 });
 
 describe("a draining pool", () => {
-  test("completes waiting pulls, refuses new ones, and leaves once its items finish", () => {
+  test("completes waiting pulls, refuses new ones, and leaves once its jobs finish", () => {
     const { rig, demand, leases } = present();
     const waiting = rig.pull();
     rig.handle({ type: "drain" });
@@ -164,7 +164,7 @@ describe("a draining pool", () => {
     expect(effects).toContainEqual({ type: "want", nodeIds: [] });
   });
 
-  test("releases items that have not started", () => {
+  test("releases jobs that have not started", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -174,7 +174,7 @@ describe("a draining pool", () => {
     expect(demand.received("release")).toHaveLength(1);
   });
 
-  test("releases running items after the grace period, so a killed program fails none", () => {
+  test("releases running jobs after the grace period, so a killed program fails none", () => {
     const { rig, demand, leases } = present();
     rig.handle({ type: "drain" });
     expect(rig.handle({ type: "releaseRunning", reason: "the grace is over" })).toContainEqual(
@@ -186,7 +186,7 @@ describe("a draining pool", () => {
     expect(demand.settled(1)).toContainEqual({ type: "drained" });
   });
 
-  test("releases the remaining items with the reason when it is closed", () => {
+  test("releases the remaining jobs with the reason when it is closed", () => {
     const { rig, demand, leases } = present();
     rig.handle({ type: "drain" });
     const effects = rig.handle({ type: "close", reason: "the grace is over" });
@@ -215,7 +215,7 @@ describe("a change of options", () => {
 });
 
 describe("the pool's snapshot", () => {
-  test("shows channels, slots and why no items arrive", () => {
+  test("shows channels, slots and why no jobs arrive", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
     expect(rig.snapshot().notDelivering).toBe("no Demand with the same contract is known");
     const demand = rig.connect("web-0");

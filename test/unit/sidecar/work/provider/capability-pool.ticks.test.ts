@@ -98,9 +98,9 @@ describe("a tick of many inputs", () => {
     const { rig, demands, call } = twoDemands(4);
     const [left] = demands;
     left.deliver(1);
-    const [item] = rig.pulled(call);
+    const [job] = rig.pulled(call);
     const effects = rig.tick(() => {
-      rig.leaseAction(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
+      rig.leaseAction(job?.lease ?? "", { kind: "complete", result: new Uint8Array() });
       rig.handle({ type: "close", reason: "the grace is over" });
     });
     expect(saidTo(effects, left)).toEqual(["complete", "leave"]);

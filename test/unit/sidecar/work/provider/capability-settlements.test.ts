@@ -12,7 +12,7 @@ import {
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
 const complete: Settlement = { kind: "complete", result: new Uint8Array([1]) };
 
-/** A pool that works on item 1 of web-0. */
+/** A pool that works on job 1 of web-0. */
 function working(options: ConstructorParameters<typeof CapabilityRig>[0] = {}): {
   rig: CapabilityRig;
   demand: RigDemand;
@@ -204,7 +204,7 @@ describe("a cancellation", () => {
     expect(rig.snapshot().running).toBe(0);
   });
 
-  test("drops an item that was not yet handed out", () => {
+  test("drops a job that was not yet handed out", () => {
     const rig = new CapabilityRig();
     const demand = rig.join("web-0");
     rig.pull(1, 500);
@@ -392,7 +392,7 @@ describe("a checkpoint", () => {
 });
 
 describe("the running step", () => {
-  function withTwoItems() {
+  function withTwoJobs() {
     const rig = new CapabilityRig({ concurrency: 2 });
     const demand = rig.join("web-0");
     rig.handle({ type: "presenceOpened", presence: "p" });
@@ -406,7 +406,7 @@ describe("the running step", () => {
   }
 
   test("costs one renewal a second, however often it changes, and is no progress", () => {
-    const { rig, demand, begin } = withTwoItems();
+    const { rig, demand, begin } = withTwoJobs();
     for (let count = 1; count <= 100; count++) {
       begin(`step ${count}`);
       rig.elapse(10);
@@ -420,7 +420,7 @@ describe("the running step", () => {
   });
 
   test("is named when its program crashes", () => {
-    const { rig, demand, begin } = withTwoItems();
+    const { rig, demand, begin } = withTwoJobs();
     begin("ship");
     rig.handle({ type: "presenceClosed", presence: "p" });
     expect(demand.received("fail").map((it) => it.error?.step)).toEqual([undefined, "ship"]);

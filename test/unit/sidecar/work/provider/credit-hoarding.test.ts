@@ -1,4 +1,4 @@
-/** Credit that a demand keeps while items wait elsewhere. */
+/** Credit that a demand keeps while jobs wait elsewhere. */
 import { describe, expect, test } from "vitest";
 import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
 
@@ -6,11 +6,11 @@ interface Scene {
   readonly rig: CapabilityRig;
   /** Has all credit. */
   readonly keeper: RigDemand;
-  /** Has items and no credit. */
+  /** Has jobs and no credit. */
   readonly other: RigDemand;
 }
 
-/** One slot, which the keeper got for items that it has, or says that it has. */
+/** One slot, which the keeper got for jobs that it has, or says that it has. */
 function scene(): Scene {
   const rig = new CapabilityRig();
   const keeper = rig.join("keeper");
@@ -57,7 +57,7 @@ test("a node with seven hoarding queues holds the credit for 10 s in total, not 
     other.deliver(sequence);
     const replies = rig.effects.filter((it) => it.type === "reply");
     const reply = replies.at(-1)?.reply;
-    const lease = reply?.kind === "pulled" ? (reply.items[0]?.lease ?? "") : "";
+    const lease = reply?.kind === "pulled" ? (reply.jobs[0]?.lease ?? "") : "";
     rig.leaseAction(lease, { kind: "complete", result: new Uint8Array() });
     other.settled(sequence);
     rig.pull(1, 300_000);
@@ -81,7 +81,7 @@ test("leases from a hoarding demand are still renewed and settled", () => {
   rig.handle({ type: "presenceOpened", presence: "app" });
   const call = rig.pull(1, 1_000, "app");
   keeper.deliver(1);
-  const [item] = rig.pulled(call);
+  const [job] = rig.pulled(call);
   rig.pull(1, 300_000);
   const other = rig.join("other");
   other.backlog(5);
@@ -90,7 +90,7 @@ test("leases from a hoarding demand are still renewed and settled", () => {
   const renewals = keeper.received("renew").length;
   rig.elapse(10_000);
   expect(keeper.received("renew").length).toBeGreaterThan(renewals);
-  rig.leaseAction(item?.lease ?? "", { kind: "complete", result: new Uint8Array() });
+  rig.leaseAction(job?.lease ?? "", { kind: "complete", result: new Uint8Array() });
   expect(keeper.received("complete")).toHaveLength(1);
 });
 

@@ -41,7 +41,7 @@ describe("splitting credit", () => {
     expect(other.limit()).toBe(1);
   });
 
-  test("counts an item that was in flight during a revocation against the slots", () => {
+  test("counts a job that was in flight during a revocation against the slots", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
     const [first, second] = [rig.join("web-0"), rig.join("web-1")];
     const call = rig.pull();
@@ -60,7 +60,7 @@ interface FarEnd {
   readonly inbox: { readonly limit: number; readonly lowered: boolean }[];
   limit: number;
   delivered: number;
-  readonly answers: { readonly kind: "item" | "taken" }[];
+  readonly answers: { readonly kind: "job" | "taken" }[];
 }
 
 test("never allows more deliveries than free slots, in any order of messages", () => {
@@ -94,10 +94,10 @@ test("never allows more deliveries than free slots, in any order of messages", (
         else if (kind === "hear") hear(end);
         else if (kind === "deliver" && end.delivered < end.limit) {
           end.delivered += 1;
-          end.answers.push({ kind: "item" });
+          end.answers.push({ kind: "job" });
         } else if (kind === "answer") {
           const answer = end.answers.shift();
-          if (answer?.kind === "item") {
+          if (answer?.kind === "job") {
             end.channel.received += 1;
             held += 1;
           } else if (answer?.kind === "taken") end.channel.loweredFrom = undefined;
@@ -116,7 +116,7 @@ test("never allows more deliveries than free slots, in any order of messages", (
         // The truth: what the far ends may send, and what they have sent that has not arrived.
         let offered = 0;
         for (const one of ends) {
-          const coming = one.answers.filter((answer) => answer.kind === "item").length;
+          const coming = one.answers.filter((answer) => answer.kind === "job").length;
           const highest = Math.max(one.limit, ...one.inbox.map((told) => told.limit));
           offered += Math.max(0, highest - one.delivered) + coming;
           expect(outstandingOf(one.channel)).toBeGreaterThanOrEqual(

@@ -16,7 +16,7 @@ async function rig(count: number, more: object = {}) {
     tickets.push(await cluster.add(queue, "echo", tenant));
   const starts: { worker: string; attempt: number; atMs: number }[] = [];
   const seen = { mostLeased: 0, mostRunning: 0 };
-  /** Its program always pulls for more than its slot. @param runMs of its nth item. */
+  /** Its program always pulls for more than its slot. @param runMs of its nth job. */
   const startWorker = async (worker: string, runMs: (nth: number) => number, holdsAt = NaN) => {
     const spec = { capabilities: [{ name: "work", concurrency: 1 }], peers: ["queue"] };
     const work = (await cluster.start(worker, spec)).work;
@@ -39,16 +39,16 @@ async function rig(count: number, more: object = {}) {
     void pull();
   };
   const spanMs = (): number => (starts.at(-1)?.atMs ?? NaN) - (starts[0]?.atMs ?? NaN);
-  const items = () => Promise.all(tickets.map((it) => queue.work.item(it)));
-  return { time, starts, seen, startWorker, spanMs, items };
+  const jobs = () => Promise.all(tickets.map((it) => queue.work.job(it)));
+  return { time, starts, seen, startWorker, spanMs, jobs };
 }
 
-test("a worker with short items does not wait for the queue, and runs one in each slot", async () => {
+test("a worker with short jobs does not wait for the queue, and runs one in each slot", async () => {
   const { time, starts, seen, startWorker, spanMs } = await rig(100);
   await startWorker("worker", () => 1);
   await time.elapse(3_000);
   expect(starts).toHaveLength(100);
-  // With a round trip to the queue after each item, they would take 360 ms.
+  // With a round trip to the queue after each job, they would take 360 ms.
   expect(spanMs()).toBeLessThan(150);
   expect(seen.mostRunning).toBe(1);
 });
@@ -57,20 +57,20 @@ test.each([
   { runsMs: [12] },
   { runsMs: [39] },
   { runsMs: [4, 12, 2, 30, 7, 1, 18, 5, 45, 9] },
-  // An item that waits behind the longest is given back.
+  // A job that waits behind the longest is given back.
   { runsMs: [4, 12, 2, 30, 7, 1, 18, 5, 80, 9] },
-])("a slot hardly waits between items of $runsMs ms, and each runs once", async ({ runsMs }) => {
+])("a slot hardly waits between jobs of $runsMs ms, and each runs once", async ({ runsMs }) => {
   const { time, starts, startWorker, spanMs } = await rig(101);
   await startWorker("worker", (nth) => runsMs[nth % runsMs.length] ?? 0);
   await time.elapse(8_000);
   expect(starts.map(({ attempt }) => attempt)).toEqual(Array(101).fill(1));
   const workMs = (100 * runsMs.reduce((sum, it) => sum + it)) / runsMs.length;
-  // A round trip after each item would add 260 ms.
+  // A round trip after each job would add 260 ms.
   expect(spanMs() - workMs).toBeLessThan(130);
 });
 
 test.each([
-  { when: "items take longer than 40 ms", runMs: 41, more: {} },
+  { when: "jobs take longer than 40 ms", runMs: 41, more: {} },
   { when: "the Demand has maxRunning", runMs: 1, more: { maxRunning: { demand: 50 } } },
   {
     when: "the Demand has a rate limit",
@@ -85,7 +85,7 @@ test.each([
   expect(seen.mostLeased).toBe(1);
 });
 
-test("no item that was leased ahead starts after its worker has held the fairness key", async () => {
+test("no job that was leased ahead starts after its worker has held the fairness key", async () => {
   const { time, starts, seen, startWorker } = await rig(100);
   await startWorker("worker", () => 1, 30);
   await time.elapse(3_000);
@@ -93,8 +93,8 @@ test("no item that was leased ahead starts after its worker has held the fairnes
   expect(starts).toHaveLength(30);
 });
 
-test("a worker that turns slow keeps no item from an idle one, and costs none an attempt", async () => {
-  const { time, starts, seen, startWorker, spanMs, items } = await rig(40);
+test("a worker that turns slow keeps no job from an idle one, and costs none an attempt", async () => {
+  const { time, starts, seen, startWorker, spanMs, jobs } = await rig(40);
   await startWorker("slow", (nth) => (nth < 20 ? 1 : 10_000));
   await startWorker("idle", () => 12);
   await time.elapse(3_000);
@@ -103,9 +103,9 @@ test("a worker that turns slow keeps no item from an idle one, and costs none an
   expect(seen.mostLeased).toBeGreaterThan(5);
   expect(starts.filter(({ worker }) => worker === "slow")).toHaveLength(20);
   expect(starts.map(({ attempt }) => attempt)).toEqual(Array(40).fill(1));
-  expect(await items()).toMatchObject(Array(40).fill({ value: { acquired: 1 } }));
+  expect(await jobs()).toMatchObject(Array(40).fill({ value: { acquired: 1 } }));
   expect(spanMs()).toBeLessThan(1_000);
-  // Each start follows the last after its run and a round trip, or when the items come back.
+  // Each start follows the last after its run and a round trip, or when the jobs come back.
   const gapsMs = later.slice(1).map(({ atMs }, at) => atMs - (later[at]?.atMs ?? NaN));
   expect(Math.max(...gapsMs)).toBeLessThan(55);
 });

@@ -42,7 +42,7 @@ function joinedPool() {
   const admit = (incarnation: bigint): void =>
     hear({ case: "admit", value: { incarnation, leaseDurationMs: 15_000 } });
   const deliver = (): void =>
-    hear({ case: "deliver", value: { items: [{ lease, ticket: "AAAA" }] } });
+    hear({ case: "deliver", value: { jobs: [{ lease, ticket: "AAAA" }] } });
   const runUntil = (untilMs: number): void => {
     for (; pool.nextDeadlineMs() <= untilMs; effects.push(...pool.advance(nowMs))) {
       nowMs = Math.max(nowMs, pool.nextDeadlineMs());
@@ -51,7 +51,7 @@ function joinedPool() {
   };
   const sent = () => all("send").map(({ message }) => message.kind);
   const pulled = () =>
-    all("reply").flatMap(({ reply }) => (reply.kind === "pulled" ? reply.items : []));
+    all("reply").flatMap(({ reply }) => (reply.kind === "pulled" ? reply.jobs : []));
   announce("a", 1);
   admit(7n);
   give({ type: "pull", call: 1, max: 1, waitMs: 60_000 });

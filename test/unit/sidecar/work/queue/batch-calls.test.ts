@@ -6,7 +6,7 @@ import { FailingOver } from "../../../../support/queue-steps.ts";
 const mebibyte = 2 ** 20;
 const idOf = (level: number, name = "mails") => `${level}.parent.0.${name}`;
 
-/** Adds pages of one item. @returns how many fit. */
+/** Adds pages of one job. @returns how many fit. */
 function fill(rig: DemandRig, level: number, child: Child = {}, name = "mails"): number {
   for (let number = 0; ; number++) {
     const { code } = addPage(rig, idOf(level, name), [child], { number, next: "more" });
@@ -18,9 +18,9 @@ function fill(rig: DemandRig, level: number, child: Child = {}, name = "mails"):
 
 describe("the share of batches", () => {
   test.each([
-    [{ maxItems: 32 }, {}],
+    [{ maxJobs: 32 }, {}],
     [{ maxBytes: 320 }, { request: new Uint8Array(10) }],
-    [{ maxItemsPerKey: 32 }, { fairnessKey: "tenant" }],
+    [{ maxJobsPerKey: 32 }, { fairnessKey: "tenant" }],
   ])("halves with each level under %o, and leaves room for an ordinary add", (queue, child) => {
     const rig = new DemandRig({ queue });
     expect([1, 2, 3, 4].map((level) => fill(rig, level, child))).toEqual([16, 8, 4, 2]);
@@ -34,14 +34,14 @@ describe("the share of batches", () => {
   });
 
   test("is common to all batches of a level, and is the same after a failover", () => {
-    const queue = new FailingOver({ queue: { maxItems: 8 } });
+    const queue = new FailingOver({ queue: { maxJobs: 8 } });
     addPage(queue.rig, idOf(1, "other"), 3);
     queue.failOver();
     expect(fill(queue.rig, 1)).toBe(1);
   });
 
   test("refuses a page as a whole and at once, even where adds wait", () => {
-    const rig = new DemandRig({ queue: { maxItems: 8, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 8, overflow: "wait" } });
     addPage(rig, idOf(1), 3, { next: "a" });
     expect(addPage(rig, idOf(1), 2, { number: 1 })).toMatchObject({ code: "QUEUE_FULL" });
     expect(callBatch(rig, { id: idOf(1) })).toMatchObject({ pages: 1, open: 3, cursor: "a" });
@@ -50,8 +50,8 @@ describe("the share of batches", () => {
     expect(addPage(rig, idOf(1), 2, { number: 1 })).toMatchObject({ open: 4 });
   });
 
-  test("limits the redrive of dead children, but not that of other items", () => {
-    const queue = new FailingOver({ queue: { maxItems: 4 } });
+  test("limits the redrive of dead children, but not that of other jobs", () => {
+    const queue = new FailingOver({ queue: { maxJobs: 4 } });
     const { rig, worker } = queue;
     addPage(rig, idOf(1, "other"), 1);
     rig.add();
@@ -62,14 +62,14 @@ describe("the share of batches", () => {
     expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 1 }, isFull: true });
   });
 
-  test("is one item of each level in the smallest queue", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1 } });
+  test("is one job of each level in the smallest queue", () => {
+    const rig = new DemandRig({ queue: { maxJobs: 1 } });
     expect([1, 2, 3, 4].map((level) => fill(rig, level))).toEqual([1, 1, 1, 1]);
   });
 });
 
 describe("a queue that is full of parents", () => {
-  test.each([{ maxItems: 8 }, { maxItemsPerKey: 8 }])("takes one page under %o", (queue) => {
+  test.each([{ maxJobs: 8 }, { maxJobsPerKey: 8 }])("takes one page under %o", (queue) => {
     const rig = new DemandRig({ queue });
     while (rig.tryAdd()?.kind === "added");
     expect(addPage(rig, idOf(1), 2)).toMatchObject({ open: 2 });
@@ -91,9 +91,9 @@ describe("a queue that is full of parents", () => {
 test.each([
   [{}, 1, Array<Child>(1_001).fill({}), 1_000],
   [{}, 1, Array<Child>(5).fill({ request: new Uint8Array(4 * mebibyte) }), 16 * mebibyte - 131_072],
-  [{ maxItems: 8 }, 2, Array<Child>(3).fill({}), 2],
+  [{ maxJobs: 8 }, 2, Array<Child>(3).fill({}), 2],
   [{ maxBytes: 100 }, 1, [{ request: new Uint8Array(51) }], 50],
-  [{ maxItemsPerKey: 4 }, 1, Array<Child>(3).fill({ fairnessKey: "a" }), 2],
+  [{ maxJobsPerKey: 4 }, 1, Array<Child>(3).fill({ fairnessKey: "a" }), 2],
   [{ maxPayloadBytes: 10 }, 1, [{ request: new Uint8Array(11) }], 10],
 ])("a page that can never fit gets the limit: %o at level %d", (queue, level, children, bound) => {
   const rig = new DemandRig({ queue });

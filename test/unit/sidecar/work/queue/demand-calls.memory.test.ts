@@ -5,7 +5,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 const large = new Uint8Array(2 ** 21);
 const memory = (isShort: boolean) => ({ type: "memory", isShort, dropBytes: 0 }) as const;
 
-test("a queue short of memory refuses a large item with the reason, until memory is free", () => {
+test("a queue short of memory refuses a large job with the reason, until memory is free", () => {
   const rig = new DemandRig();
   rig.handle(memory(true));
   const detail = expect.stringContaining("spillway.dev/memory-limit");
@@ -15,7 +15,7 @@ test("a queue short of memory refuses a large item with the reason, until memory
   expect(rig.tryAdd({}, large)).toMatchObject({ kind: "added" });
 });
 
-test("a queue short of memory still accepts some small items, so others cannot starve it", () => {
+test("a queue short of memory still accepts some small jobs, so others cannot starve it", () => {
   const rig = new DemandRig();
   rig.handle(memory(true));
   const kinds = Array.from({ length: 1_000 }, () => rig.tryAdd()?.kind);

@@ -17,7 +17,7 @@ test("a queue reports the program's keys for 5 minutes", () => {
 
 describe("a full queue", () => {
   test("refuses with QUEUE_FULL, the value, the limit and when to retry", () => {
-    const rig = new DemandRig({ queue: { maxItems: 2 } });
+    const rig = new DemandRig({ queue: { maxJobs: 2 } });
     rig.add();
     rig.add();
     expect(rig.tryAdd()).toMatchObject({
@@ -25,23 +25,23 @@ describe("a full queue", () => {
       refusal: { code: "QUEUE_FULL", bound: 2, value: 2, retryAfterMs: 1_000 },
     });
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({
-      pendingItems: 2,
+      pendingJobs: 2,
       totals: { refused: 1, refusedFull: 1 },
     });
   });
 
-  test("reports a refusal for 5 minutes, however few items it holds", () => {
-    const rig = new DemandRig({ queue: { maxItems: 9, maxBytes: 100 } });
+  test("reports a refusal for 5 minutes, however few jobs it holds", () => {
+    const rig = new DemandRig({ queue: { maxJobs: 9, maxBytes: 100 } });
     rig.add({}, new Uint8Array(60));
     expect(rig.queue.snapshot(rig.nowMs).fullRefusals).toBeUndefined();
     rig.tryAdd({}, new Uint8Array(41));
     const lackAfter = (ms: number) => rig.queue.snapshot(rig.nowMs + ms).fullRefusals;
-    expect(lackAfter(299_999)).toMatch(/refused 5m ago.* 1 of 9 items and 60 of 100 bytes/);
+    expect(lackAfter(299_999)).toMatch(/refused 5m ago.* 1 of 9 jobs and 60 of 100 bytes/);
     expect(lackAfter(300_000)).toBeUndefined();
   });
 
   test("reports no refusal while callers wait with overflow wait", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
     rig.add();
     rig.tryAdd();
     expect(rig.queue.snapshot(rig.nowMs).fullRefusals).toBeUndefined();
@@ -54,8 +54,8 @@ describe("a full queue", () => {
     rig.add({}, new Uint8Array(40));
   });
 
-  test("counts leased and delayed items, but not finished ones", () => {
-    const rig = new DemandRig({ queue: { maxItems: 2 } });
+  test("counts leased and delayed jobs, but not finished ones", () => {
+    const rig = new DemandRig({ queue: { maxJobs: 2 } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
     rig.add({ delayMs: 1_000 });
@@ -65,7 +65,7 @@ describe("a full queue", () => {
   });
 
   test("makes callers wait in FIFO order with overflow wait", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
     const first = rig.add();
     expect(rig.tryAdd()).toBeUndefined();
     const waiting = rig.lastCall;
@@ -80,16 +80,16 @@ describe("a full queue", () => {
   });
 
   test("drops a waiting caller that has disconnected", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
     const first = rig.add();
     rig.tryAdd();
     rig.handle({ type: "addCancelled", call: rig.lastCall });
     rig.cancel(first);
-    expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({ pendingItems: 0, waiters: 0 });
+    expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({ pendingJobs: 0, waiters: 0 });
   });
 
   test("lets an add on each connection of a program wait", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
     rig.add();
     for (let n = 0; n < 4_096; n++) rig.tryAdd();
     expect(rig.queue.snapshot(rig.nowMs).waiters).toBe(4_096);
@@ -97,7 +97,7 @@ describe("a full queue", () => {
 
   test("limits waiting adds by count and by bytes", () => {
     const rig = new DemandRig({
-      queue: { maxItems: 1, overflow: "wait", maxWaiters: 2, maxWaitingBytes: 100 },
+      queue: { maxJobs: 1, overflow: "wait", maxWaiters: 2, maxWaitingBytes: 100 },
     });
     rig.add();
     expect(rig.tryAdd({}, new Uint8Array(60))).toBeUndefined();
@@ -109,7 +109,7 @@ describe("a full queue", () => {
   });
 
   test("refuses waiting adds when the demand drains", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
     rig.add();
     rig.tryAdd();
     const effects = rig.handle({ type: "drain" });
@@ -149,7 +149,7 @@ describe("an idempotency key", () => {
   });
 
   test("returns the ticket of a duplicate add even if the queue is full", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1 } });
+    const rig = new DemandRig({ queue: { maxJobs: 1 } });
     rig.add({ idempotencyKey: "k" });
     expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ kind: "added", created: false });
   });
@@ -221,10 +221,10 @@ describe("a long wait", () => {
 
   test("is none if runAt has passed", () => {
     const rig = rigWithDate();
-    expect(rig.item(rig.add({ runAtEpochMs: epochMs - yearMs })).state).toBe("ready");
+    expect(rig.job(rig.add({ runAtEpochMs: epochMs - yearMs })).state).toBe("ready");
   });
 
-  test("leaves a redriven item a deadline that a delivery can carry", () => {
+  test("leaves a redriven job a deadline that a delivery can carry", () => {
     const rig = rigWithDate();
     const worker = rig.provider("worker-0", 2);
     rig.add({ delayMs: yearMs, deadlineMs: yearMs + 5_000 });

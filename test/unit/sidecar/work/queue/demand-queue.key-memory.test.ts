@@ -1,17 +1,17 @@
-/** Distinct keys of any kind cost bounded memory once their items have ended. */
+/** Distinct keys of any kind cost bounded memory once their jobs have ended. */
 import { expect, test } from "vitest";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { fuzzScale } from "../../../../support/test-seed.ts";
 
-const items = 40_000 * fuzzScale;
+const jobs = 40_000 * fuzzScale;
 
-test("keys of finished items are retained only within the retention limits", {
+test("keys of finished jobs are retained only within the retention limits", {
   tags: "slow",
 }, () => {
-  const keys = { maxItems: 1_000, maxAgeMs: 86_400_000 };
+  const keys = { maxJobs: 1_000, maxAgeMs: 86_400_000 };
   const rig = new DemandRig({
-    retention: { maxItems: 0, keys },
+    retention: { maxJobs: 0, keys },
     maxRunning: { perKey: 1 },
     rateLimit: { perKey: { perSecond: 1, burst: 1 } },
   });
@@ -30,8 +30,8 @@ test("keys of finished items are retained only within the retention limits", {
   };
   const beforeBytes = heapBytesAfter(0, 10_000);
   // One forgotten entry of a Map for each key would take more than 40 bytes.
-  expect((heapBytesAfter(10_000, items) - beforeBytes) / (items - 10_000)).toBeLessThan(25);
-  expect(rig.queue.grantCount).toBeGreaterThan(items - 1_001);
+  expect((heapBytesAfter(10_000, jobs) - beforeBytes) / (jobs - 10_000)).toBeLessThan(25);
+  expect(rig.queue.grantCount).toBeGreaterThan(jobs - 1_001);
 });
 
 function heapBytes(): number {
@@ -46,9 +46,9 @@ test("with default limits, distinct keys stay below 140 MiB, and all of it is co
   tags: "slow",
 }, () => {
   const perKey = { perSecond: 0.001, burst: 1 };
-  const rig = new DemandRig({ retention: { maxItems: 0 }, rateLimit: { perKey } });
+  const rig = new DemandRig({ retention: { maxJobs: 0 }, rateLimit: { perKey } });
   const beforeBytes = heapBytes();
-  for (let count = 0; count < items; count++) {
+  for (let count = 0; count < jobs; count++) {
     const key = keyOf(count);
     rig.effects.length = 0;
     rig.cancel(rig.add({ fairnessKey: key, uniqueKey: key, idempotencyKey: key }));
@@ -58,11 +58,11 @@ test("with default limits, distinct keys stay below 140 MiB, and all of it is co
   expect(usedBytes).toBeLessThan(open + ended);
   expect(usedBytes).toBeGreaterThan((open + ended) / 2);
   // No more than 100,000 keys of each kind are kept.
-  expect((open + ended) * Math.max(1, 100_000 / items)).toBeLessThan(140 * 1_048_576);
+  expect((open + ended) * Math.max(1, 100_000 / jobs)).toBeLessThan(140 * 1_048_576);
 });
 
 test("retained keys are counted in full if each has a kind of its own", () => {
-  const rig = new DemandRig({ retention: { maxItems: 0 } });
+  const rig = new DemandRig({ retention: { maxJobs: 0 } });
   const beforeBytes = heapBytes();
   for (let count = 0; count < 10_000; count++) {
     rig.effects.length = 0;
@@ -72,7 +72,7 @@ test("retained keys are counted in full if each has a kind of its own", () => {
 });
 
 test("the oldest retained keys are evicted when memory is short", () => {
-  const rig = new DemandRig({ retention: { maxItems: 0 } });
+  const rig = new DemandRig({ retention: { maxJobs: 0 } });
   for (const idempotencyKey of "abcd") {
     rig.cancel(rig.add({ idempotencyKey }));
     rig.elapse(1);

@@ -4,35 +4,35 @@ import { DemandRig, rigContract, sentTo } from "../../../../support/demand-rig.t
 import { queueOptions } from "../../../../support/engine-options.ts";
 
 describe("delay and deadline", () => {
-  test("a delayed item is not granted before its time", () => {
+  test("a delayed job is not granted before its time", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add({ delayMs: 1_000 });
-    expect(rig.item(sequence)).toMatchObject({ state: "delayed", delayedUntilMs: 2_000 });
+    expect(rig.job(sequence)).toMatchObject({ state: "delayed", delayedUntilMs: 2_000 });
     rig.elapse(999);
     expect(worker.deliveries()).toHaveLength(0);
     rig.elapse(1);
     expect(worker.deliveries()).toHaveLength(1);
   });
 
-  test.each(["ready", "delayed"])("an item that is %s at its deadline expires", (state) => {
+  test.each(["ready", "delayed"])("a job that is %s at its deadline expires", (state) => {
     const rig = new DemandRig();
     const sequence = rig.add({ deadlineMs: 500 });
     if (state === "delayed") rig.provider("worker-0", 1).fail(undefined, { delayMs: 9_000 });
-    expect(rig.item(sequence).state).toBe(state);
+    expect(rig.job(sequence).state).toBe(state);
     rig.elapse(500);
-    expect(rig.item(sequence)).toMatchObject({
+    expect(rig.job(sequence)).toMatchObject({
       state: "expired",
       outcome: { kind: "system", system: { code: "DEADLINE_EXCEEDED" } },
     });
   });
 
-  test("an item without its own deadline gets the queue's, counted from the end of its delay", () => {
+  test("a job without its own deadline gets the queue's, counted from the end of its delay", () => {
     const rig = new DemandRig({ queue: { deadlineMs: 500 } });
     const [usual, delayed, own] = [{}, { delayMs: 100 }, { deadlineMs: 700 }].map((options) =>
       rig.add(options),
     );
-    const states = () => [usual, delayed, own].map((it) => rig.item(it ?? 0).state);
+    const states = () => [usual, delayed, own].map((it) => rig.job(it ?? 0).state);
     rig.elapse(500);
     expect(states()).toEqual(["expired", "ready", "ready"]);
     rig.elapse(100);
@@ -46,7 +46,7 @@ describe("delay and deadline", () => {
     const worker = rig.provider("worker-0", 1);
     expect(worker.deliveries()[0]?.deadlineMs).toBe(300);
     rig.elapse(300);
-    expect(rig.item(sequence).state).toBe("expired");
+    expect(rig.job(sequence).state).toBe("expired");
     expect(worker.received().at(-1)).toMatchObject({ case: "cancel" });
   });
 
@@ -56,12 +56,12 @@ describe("delay and deadline", () => {
     const sequence = rig.add({ deadlineMs: 500 });
     rig.nowMs += 500;
     worker.complete();
-    expect(rig.item(sequence).state).toBe("expired");
+    expect(rig.job(sequence).state).toBe("expired");
   });
 });
 
 describe("a cancellation", () => {
-  test("is pushed to the provider that holds the item", () => {
+  test("is pushed to the provider that holds the job", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -80,7 +80,7 @@ describe("a cancellation", () => {
     expect(rig.effects.filter(({ type }) => type === "outcome")).toHaveLength(1);
   });
 
-  test("of an item with another outcome is refused", () => {
+  test("of a job with another outcome is refused", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -89,10 +89,10 @@ describe("a cancellation", () => {
       kind: "refused",
       refusal: { code: "ALREADY_ENDED", value: "done" },
     });
-    expect(rig.item(sequence).state).toBe("done");
+    expect(rig.job(sequence).state).toBe("done");
   });
 
-  test("of an item that is no longer retained returns OUTCOME_DROPPED", () => {
+  test("of a job that is no longer retained returns OUTCOME_DROPPED", () => {
     expect(new DemandRig().cancel(1)).toMatchObject({ refusal: { code: "OUTCOME_DROPPED" } });
   });
 });
@@ -108,7 +108,7 @@ describe("dead letters and outcomes", () => {
   }
 
   test("dead letters are visible and limited; the oldest are dropped first and counted", () => {
-    const rig = new DemandRig({ deadLetter: { maxItems: 2 } });
+    const rig = new DemandRig({ deadLetter: { maxJobs: 2 } });
     endAll(rig, 5, "reject");
     expect(rig.sequences({ state: "dead" })).toEqual([4, 5]);
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({
@@ -118,9 +118,9 @@ describe("dead letters and outcomes", () => {
   });
 
   test("outcomes are limited by count", () => {
-    const rig = new DemandRig({ retention: { maxItems: 3 } });
+    const rig = new DemandRig({ retention: { maxJobs: 3 } });
     endAll(rig, 5, "complete");
-    expect([1, 2, 3, 4, 5].filter((it) => rig.queue.item(it))).toEqual([3, 4, 5]);
+    expect([1, 2, 3, 4, 5].filter((it) => rig.queue.job(it))).toEqual([3, 4, 5]);
     expect(rig.queue.snapshot(rig.nowMs).totals.outcomesDropped).toBe(2);
   });
 
@@ -136,21 +136,21 @@ describe("dead letters and outcomes", () => {
     rig.add();
     rig.provider("worker-1", 1).reject();
     rig.elapse(1_000);
-    expect(rig.queue.item(1)).toBeUndefined();
-    expect(rig.queue.item(2)?.state).toBe("dead");
+    expect(rig.queue.job(1)).toBeUndefined();
+    expect(rig.queue.job(2)?.state).toBe("dead");
     rig.elapse(1_000);
-    expect(rig.queue.item(2)).toBeUndefined();
+    expect(rig.queue.job(2)).toBeUndefined();
     expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
   });
 
   test("an outcome is readable in the tick that produced it, however tight the limits", () => {
-    const rig = new DemandRig({ retention: { maxItems: 0 } });
+    const rig = new DemandRig({ retention: { maxJobs: 0 } });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
     worker.complete();
-    expect(rig.item(sequence).outcome?.kind).toBe("result");
+    expect(rig.job(sequence).outcome?.kind).toBe("result");
     rig.elapse(0);
-    expect(rig.queue.item(sequence)).toBeUndefined();
+    expect(rig.queue.job(sequence)).toBeUndefined();
   });
 
   test("redrive keeps the id, resets the counters and starts run 2 with its own outcome", () => {
@@ -159,34 +159,34 @@ describe("dead letters and outcomes", () => {
     const sequence = rig.add();
     worker.fail();
     expect(rig.redrive(sequence)).toMatchObject({ kind: "redriven", state: "ready" });
-    expect(rig.item(sequence)).toMatchObject({ failed: 0, acquired: 0 });
+    expect(rig.job(sequence)).toMatchObject({ failed: 0, acquired: 0 });
     expect(rig.queue.snapshot(rig.nowMs).counts).toMatchObject({ dead: 0, ready: 1 });
     worker.credit(1);
     worker.complete();
-    expect(rig.item(sequence).outcome).toMatchObject({ run: 2, kind: "result" });
+    expect(rig.job(sequence).outcome).toMatchObject({ run: 2, kind: "result" });
     expect(rig.queue.lastOutcome()).toBe(2);
   });
 
-  test("only a dead item can be redriven", () => {
+  test("only a dead job can be redriven", () => {
     const rig = new DemandRig();
     expect(rig.redrive(rig.add())).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
   });
 });
 
-describe("item lists", () => {
+describe("job lists", () => {
   test("are paged", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 5; index++) rig.add();
     const first = rig.queue.list({}, { limit: 2, after: 0 }, 0);
-    expect(first).toMatchObject({ items: [{ sequence: 1 }, { sequence: 2 }], more: true });
+    expect(first).toMatchObject({ jobs: [{ sequence: 1 }, { sequence: 2 }], more: true });
     const last = rig.queue.list({}, { limit: 3, after: 2 }, 0);
-    expect(last.items.map((item) => item.sequence)).toEqual([3, 4, 5]);
+    expect(last.jobs.map((job) => job.sequence)).toEqual([3, 4, 5]);
     expect(last.more).toBe(false);
   });
 });
 
 describe("a draining queue", () => {
-  test("refuses adds, finishes the accepted items, and then reports drained", () => {
+  test("refuses adds, finishes the accepted jobs, and then reports drained", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -210,20 +210,20 @@ describe("a draining queue", () => {
     const back = rig.open("worker-0");
     expect(back.hello({ held: [lease] })).toMatchObject({ case: "admit" });
     back.complete(lease);
-    expect(rig.item(sequence).state).toBe("done");
+    expect(rig.job(sequence).state).toBe("done");
   });
 
   test("is drained at once if it is idle", () => {
     expect(new DemandRig().handle({ type: "drain" })).toContainEqual({ type: "drained" });
   });
 
-  test("finishes every pending item with the reason on close, and closes every channel", () => {
+  test("finishes every pending job with the reason on close, and closes every channel", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     const sequences = [rig.add(), rig.add(), rig.add({ delayMs: 9_000 })];
     rig.handle({ type: "close", code: "DEMAND_REMOVED", reason: "the Demand was deleted" });
     for (const sequence of sequences) {
-      expect(rig.item(sequence).outcome).toMatchObject({ system: { code: "DEMAND_REMOVED" } });
+      expect(rig.job(sequence).outcome).toMatchObject({ system: { code: "DEMAND_REMOVED" } });
     }
     const said = worker.received().map(({ case: name }) => name);
     expect(said.slice(-2)).toEqual(["cancel", "draining"]);
@@ -255,7 +255,7 @@ describe("changed options of a running queue", () => {
     expect(rig.queue.providers()).toMatchObject({ max: 1, connected: 1 });
     first.complete();
     second.complete();
-    for (const sequence of sequences) expect(rig.item(sequence).state).toBe("done");
+    for (const sequence of sequences) expect(rig.job(sequence).state).toBe("done");
   });
 
   test("a new lease duration is sent to the admitted providers", () => {
@@ -293,7 +293,7 @@ describe("changed options of a running queue", () => {
 });
 
 describe("the queue's snapshot", () => {
-  test("shows counts, the oldest ready item, the deficit and providers", () => {
+  test("shows counts, the oldest ready job, the deficit and providers", () => {
     const rig = new DemandRig({ desiredProviders: 3 });
     const worker = rig.provider("worker-0", 2);
     rig.handle({ type: "rtt", nodeId: "worker-0", rttMs: 0.4 });
@@ -303,7 +303,7 @@ describe("the queue's snapshot", () => {
     rig.elapse(50);
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({
       counts: { ready: 3, leased: 1, delayed: 1, done: 1 },
-      pendingItems: 5,
+      pendingJobs: 5,
       pendingBytes: 5,
       oldestReadySeconds: 0.05,
       deficit: 2,
@@ -312,12 +312,12 @@ describe("the queue's snapshot", () => {
   });
 });
 
-test("counts every ready item of a paused queue as blocked", () => {
+test("counts every ready job of a paused queue as blocked", () => {
   const rig = new DemandRig();
   rig.add();
-  expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(0);
+  expect(rig.queue.snapshot(rig.nowMs).blockedJobs).toBe(0);
   rig.setPaused(true);
-  expect(rig.queue.snapshot(rig.nowMs).blockedItems).toBe(1);
+  expect(rig.queue.snapshot(rig.nowMs).blockedJobs).toBe(1);
 });
 
 test("extra calls of advance are harmless", () => {

@@ -5,7 +5,7 @@ import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/wor
 import type { DemandEffect } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandRig, type RigProvider, rigLease, sentTo } from "../../../../support/demand-rig.ts";
 
-/** Messages of one kind to a channel, by the sequences of the items that they name. */
+/** Messages of one kind to a channel, by the sequences of the jobs that they name. */
 function settledLists(effects: readonly DemandEffect[], channel: number): number[][] {
   return sentTo(effects, channel).flatMap((kind) =>
     kind.case === "settled" ? [kind.value.leases.map(({ sequence }) => Number(sequence))] : [],
@@ -14,11 +14,11 @@ function settledLists(effects: readonly DemandEffect[], channel: number): number
 
 function deliverSizes(effects: readonly DemandEffect[], channel: number): number[] {
   return sentTo(effects, channel).flatMap((kind) =>
-    kind.case === "deliver" ? [kind.value.items.length] : [],
+    kind.case === "deliver" ? [kind.value.jobs.length] : [],
   );
 }
 
-/** Two providers with so many items each. */
+/** Two providers with so many jobs each. */
 function twoProviders(each: number) {
   const rig = new DemandRig();
   const [left, right] = [rig.provider("worker-0", each), rig.provider("worker-1", each)];
@@ -125,7 +125,7 @@ describe("a tick of many inputs", () => {
   });
 
   test("accepts waiting adds in order when its settlements free capacity", () => {
-    const rig = new DemandRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
     const effects = rig.tick(() => {
@@ -198,7 +198,7 @@ const steps = fc.array(
 const ends = fc.array(fc.boolean(), { minLength: 40, maxLength: 40 });
 
 describe("the grouping of inputs into ticks", () => {
-  test("does not affect items, outcomes, replies or messages while nothing is granted", {
+  test("does not affect jobs, outcomes, replies or messages while nothing is granted", {
     tags: "slow",
   }, () => {
     fc.assert(
@@ -218,7 +218,7 @@ describe("the grouping of inputs into ticks", () => {
  * provider that takes everything.
  */
 function playPaused(script: readonly Step[], endsTurn: (index: number) => boolean): unknown {
-  const rig = new DemandRig({ retry: { maxAttempts: 2 }, queue: { maxItems: 20 } });
+  const rig = new DemandRig({ retry: { maxAttempts: 2 }, queue: { maxJobs: 20 } });
   const workers = ["worker-0", "worker-1", "worker-2"].map((nodeId) => rig.provider(nodeId, 4));
   for (let index = 0; index < 12; index++) rig.add();
   const leases = workers.flatMap((worker) => leasesOf(worker).map((lease) => ({ worker, lease })));
@@ -249,7 +249,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   last.credit(1_000);
   rig.elapse(60_000);
   const granted = last.deliveries().map(({ lease, attempt }) => ({ lease, attempt }));
-  return { said, others, granted, items: rig.list() };
+  return { said, others, granted, jobs: rig.list() };
 }
 
 interface Played {

@@ -10,7 +10,7 @@ const otherContract = { ...rigContract, contractHash: new Uint8Array(32).fill(2)
 function why(rig: DemandRig, sequence: number): readonly Reason[] {
   const explanation = rig.queue.explain(sequence, rig.nowMs);
   if (explanation === undefined) throw new Error("not known");
-  expect(explanation.state).toBe(rig.item(sequence).state);
+  expect(explanation.state).toBe(rig.job(sequence).state);
   return explanation.reasons;
 }
 
@@ -18,7 +18,7 @@ function codes(rig: DemandRig, sequence: number): string[] {
   return why(rig, sequence).map(({ code }) => code);
 }
 
-describe("the explanation of a delayed item", () => {
+describe("the explanation of a delayed job", () => {
   test("shows the remaining delay and no failed attempts", () => {
     const rig = new DemandRig();
     const sequence = rig.add({ delayMs: 1_000 });
@@ -41,11 +41,11 @@ describe("the explanation of a delayed item", () => {
   });
 });
 
-describe("the explanation of an item blocked by its ordering key", () => {
-  test("names the blocking item, and omits providers", () => {
+describe("the explanation of a job blocked by its ordering key", () => {
+  test("names the blocking job, and omits providers", () => {
     const rig = new DemandRig();
     const [first, second] = [rig.add({ orderingKey: "a" }), rig.add({ orderingKey: "a" })];
-    const { ticket } = rig.item(first);
+    const { ticket } = rig.job(first);
     expect(why(rig, second)).toEqual([{ code: "ORDERING_KEY_BLOCKED", ticket, state: "ready" }]);
     expect(codes(rig, first)).toEqual(["NO_PROVIDER"]);
   });
@@ -177,7 +177,7 @@ describe("a type mismatch", () => {
   });
 });
 
-describe("the explanation of a leased item", () => {
+describe("the explanation of a leased job", () => {
   test("names its provider, before and after the start", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
@@ -200,7 +200,7 @@ describe("the explanation of a leased item", () => {
   });
 });
 
-test("the explanation of a finished item shows how it finished", () => {
+test("the explanation of a finished job shows how it finished", () => {
   const rig = new DemandRig();
   const worker = rig.provider("worker-0", 3);
   const [done, dead, cancelled] = [rig.add(), rig.add(), rig.add()];
@@ -220,7 +220,7 @@ test("the explanation of a finished item shows how it finished", () => {
   ]);
 });
 
-test("an item that the queue does not know is not explained", () => {
+test("a job that the queue does not know is not explained", () => {
   const rig = new DemandRig();
   expect(rig.queue.explain(99, rig.nowMs)).toBeUndefined();
 });

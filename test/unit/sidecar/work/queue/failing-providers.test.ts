@@ -9,7 +9,7 @@ const atOnce = { delayMs: 0 };
 const sequencesOf = (provider: RigProvider): number[] =>
   provider.deliveries().map(({ lease }) => Number(lease?.sequence));
 
-/** One provider is busy. The other is free, and has failed an item whose retry is ready. */
+/** One provider is busy. The other is free, and has failed a job whose retry is ready. */
 function retryWaits(options: ConstructorParameters<typeof DemandRig>[0] = {}) {
   const rig = new DemandRig({ lease: { durationMs: 3_600_000 }, ...options });
   const good = rig.provider("good", 1);
@@ -29,20 +29,20 @@ interface Worker {
 const brokenWorker: Worker = { runMs: 10, fails: () => true };
 const goodWorker: Worker = { runMs: 500, fails: () => false };
 
-/** Runs workers with four slots each until all items have ended. */
+/** Runs workers with four slots each until all jobs have ended. */
 function run(rig: DemandRig, workers: readonly Worker[]) {
   const running = workers.map((worker, index) => {
     const leases: { readonly lease: Lease | undefined; readonly endMs: number }[] = [];
     return { ...worker, provider: rig.provider(`worker-${String(index)}`, 4), leases, ended: 0 };
   });
   const startMs = rig.nowMs;
-  while (rig.queue.openItems > 0) {
+  while (rig.queue.openJobs > 0) {
     const effects = rig.effects.splice(0);
     for (const worker of running) {
       const { provider, leases, runMs } = worker;
       for (const kind of sentTo(effects, provider.channel)) {
         if (kind.case !== "deliver") continue;
-        for (const { lease } of kind.value.items) leases.push({ lease, endMs: rig.nowMs + runMs });
+        for (const { lease } of kind.value.jobs) leases.push({ lease, endMs: rig.nowMs + runMs });
       }
       while ((leases[0]?.endMs ?? Infinity) <= rig.nowMs) {
         const lease = leases.shift()?.lease;
@@ -58,12 +58,12 @@ function run(rig: DemandRig, workers: readonly Worker[]) {
   return { done, dead, tookMs: rig.nowMs - startMs };
 }
 
-describe("with five attempts, no item dies and the good worker is never idle", () => {
+describe("with five attempts, no job dies and the good worker is never idle", () => {
   const flakyWorker: Worker = { runMs: 500, fails: (attempt) => attempt % 20 === 0 };
   test.each([
     ["beside a broken worker", 100, [brokenWorker, goodWorker]],
     ["beside six broken workers", 100, [...Array(6).fill(brokenWorker), goodWorker]],
-    ["in a backlog of 10,000 items", 10_000, [brokenWorker, goodWorker]],
+    ["in a backlog of 10,000 jobs", 10_000, [brokenWorker, goodWorker]],
     ["if it fails now and then itself", 1_000, [brokenWorker, flakyWorker]],
   ])("%s", (_name, count, workers: Worker[]) => {
     const rig = new DemandRig({ retry: { maxAttempts: 5 } });
@@ -113,17 +113,17 @@ describe("a retry", () => {
   test("goes to the idle provider within a minute if the other one stays busy", () => {
     const { rig, broken, retry } = retryWaits({ retry: { maxAttempts: 10 } });
     for (let failed = 1; failed < 10; failed++) {
-      expect(rig.item(retry).state).toBe("ready");
+      expect(rig.job(retry).state).toBe("ready");
       rig.elapse(60_000);
       broken.fail(undefined, atOnce);
     }
-    expect(rig.item(retry).state).toBe("dead");
+    expect(rig.job(retry).state).toBe("dead");
   });
 
   test("stops waiting when the other provider is lost", () => {
     const { rig, good, retry } = retryWaits();
     good.lost();
-    expect(rig.item(retry).state).toBe("leased");
+    expect(rig.job(retry).state).toBe("leased");
   });
 
   test("waits for a provider between two pulls, but not for one that has stopped pulling", () => {
@@ -133,12 +133,12 @@ describe("a retry", () => {
       broken.fail(undefined, atOnce);
     }
     good.complete();
-    expect(rig.item(retry).state).toBe("ready");
+    expect(rig.job(retry).state).toBe("ready");
     rig.elapse(10_000);
     expect(rig.queue.tally().waiting).toBe(0);
   });
 
-  test("does not wait if no other provider takes items", () => {
+  test("does not wait if no other provider takes jobs", () => {
     const rig = new DemandRig();
     rig.provider("without a program");
     const notReady = rig.provider("not ready", 1);
@@ -147,7 +147,7 @@ describe("a retry", () => {
     const only = rig.provider("only", 100);
     const sequence = rig.add();
     for (let count = 0; count < 10; count++) only.fail(undefined, atOnce);
-    expect(rig.item(sequence)).toMatchObject({ state: "leased", failed: 10 });
+    expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 10 });
   });
 
   test("does not wait while all providers fail, and hardly when one has recovered", () => {
@@ -175,7 +175,7 @@ describe("a retry", () => {
     const broken = rig.provider("broken", 10);
     rig.open("good").hello({ held: good.deliveries().flatMap(({ lease }) => lease ?? []) });
     broken.fail(undefined, atOnce);
-    expect(rig.item(retry)).toMatchObject({ state: "ready", failed: 2 });
+    expect(rig.job(retry)).toMatchObject({ state: "ready", failed: 2 });
   });
 
   test("is explained by the free provider that fails, and by the busy one", () => {
@@ -200,7 +200,7 @@ describe("a provider that fails alone", () => {
     expect(rig.queue.tally().waiting).toBe(0);
   });
 
-  test("is not blamed for an item that no attempt could mend", () => {
+  test("is not blamed for a job that no attempt could mend", () => {
     const { rig, broken, retry } = retryWaits();
     rig.add();
     broken.fail(undefined, { retryable: false });

@@ -19,7 +19,7 @@ describe("credit", () => {
     expect(worker.deliveries()).toHaveLength(3);
   });
 
-  test("is not replenished by settling an item", () => {
+  test("is not replenished by settling a job", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -53,7 +53,7 @@ describe("credit", () => {
   });
 });
 
-describe("large items", () => {
+describe("large jobs", () => {
   const large = new Uint8Array(3 * 1_048_576);
 
   test("are withheld from a provider until it has started earlier ones", () => {
@@ -112,13 +112,13 @@ describe("deliveries in one tick", () => {
     expect(workers.map((worker) => worker.deliveries().length)).toEqual([3, 3, 3]);
   });
 
-  test("are batched into one message per channel, up to 256 items", () => {
+  test("are batched into one message per channel, up to 256 jobs", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 300; index++) rig.add();
     const worker = rig.provider("worker-0", 300);
     const batches = worker
       .received()
-      .flatMap((kind) => (kind.case === "deliver" ? [kind.value.items.length] : []));
+      .flatMap((kind) => (kind.case === "deliver" ? [kind.value.jobs.length] : []));
     expect(batches).toEqual([256, 44]);
   });
 
@@ -142,7 +142,7 @@ describe("the backlog", () => {
     }
   });
 
-  test("is cleared when credit arrives and no item waits", () => {
+  test("is cleared when credit arrives and no job waits", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     const sequence = rig.add();
@@ -151,7 +151,7 @@ describe("the backlog", () => {
     expect(told).toMatchObject([{ case: "backlog", value: { ready: 0 } }]);
   });
 
-  test("is reported again when items wait again", () => {
+  test("is reported again when jobs wait again", () => {
     const rig = new DemandRig();
     const worker = rig.provider("worker-0");
     rig.cancel(rig.add());
@@ -176,7 +176,7 @@ test("a delivery carries ticket, attempt, request and trace context", () => {
   const sequence = rig.add({ traceparent: "00-ab-cd-01" }, new Uint8Array([4, 2]));
   expect(worker.deliveries()[0]).toMatchObject({
     lease: { sequence: BigInt(sequence), delivery: 1 },
-    ticket: rig.item(sequence).ticket,
+    ticket: rig.job(sequence).ticket,
     request: new Uint8Array([4, 2]),
     attempt: 1,
     traceparent: "00-ab-cd-01",
@@ -185,7 +185,7 @@ test("a delivery carries ticket, attempt, request and trace context", () => {
   expect(worker.deliveries()[1]).toMatchObject({ attempt: 2, lease: { delivery: 2 } });
 });
 
-test("only the attempt whose failure makes the item dead is marked as the last", () => {
+test("only the attempt whose failure makes the job dead is marked as the last", () => {
   const rig = new DemandRig({ retry: { maxAttempts: 2 } });
   const worker = rig.provider("worker-0", 10);
   const sequence = rig.add();

@@ -83,9 +83,9 @@ describe("maxProviders", () => {
     rig.provider("worker-0", 5);
     const back = rig.provider("worker-0");
     const sequence = rig.add();
-    expect(rig.item(sequence).state).toBe("ready");
+    expect(rig.job(sequence).state).toBe("ready");
     back.credit(1);
-    expect(rig.item(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("leased");
   });
 
   test("a lost provider raises the deficit at once, even while its leases are retained", () => {
@@ -95,10 +95,10 @@ describe("maxProviders", () => {
     worker.lost();
     expect(rig.queue.snapshot(rig.nowMs).deficit).toBe(1);
     expect(rig.open("worker-1").hello()).toMatchObject({ case: "admit" });
-    expect(rig.item(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("leased");
   });
 
-  test("a returning provider that gets FULL may settle its leases, but gets no items", () => {
+  test("a returning provider that gets FULL may settle its leases, but gets no jobs", () => {
     const rig = new DemandRig({ maxProviders: 1 });
     const worker = rig.provider("worker-0", 1);
     const sequence = rig.add();
@@ -114,7 +114,7 @@ describe("maxProviders", () => {
     rig.add();
     expect(back.deliveries()).toHaveLength(0);
     back.complete(lease);
-    expect(rig.item(sequence).state).toBe("done");
+    expect(rig.job(sequence).state).toBe("done");
   });
 
   test("an older incarnation is refused", () => {

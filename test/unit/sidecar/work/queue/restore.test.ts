@@ -13,12 +13,12 @@ function restart({ queue, nowMs }: DemandRig, to = new DemandRig()): DemandRig {
   return to;
 }
 
-/** Adds an item whose request is one byte, by which the tests know it. */
+/** Adds a job whose request is one byte, by which the tests know it. */
 function addKeyed(rig: DemandRig, name: number, delayMs = 0): number {
   return rig.add({ orderingKey: "account-7", delayMs }, new Uint8Array([name]));
 }
 
-/** A new worker completes whatever it gets. @returns the items in the order of delivery. */
+/** A new worker completes whatever it gets. @returns the jobs in the order of delivery. */
 function drain(rig: DemandRig, nodeId = "drainer"): number[] {
   const worker = rig.provider(nodeId, 100);
   for (let done = 0; done < worker.deliveries().length; done += 1) {
@@ -33,7 +33,7 @@ describe.each([
   ["a failover", failOver],
   ["a restart", restart],
 ])("the order of a key after %s", (_name, move) => {
-  test("holds while its first item waits for a retry", () => {
+  test("holds while its first job waits for a retry", () => {
     const before = new DemandRig();
     for (const name of [1, 2]) addKeyed(before, name);
     before.provider("worker", 1).fail(undefined, { delayMs: 100_000 });
@@ -43,7 +43,7 @@ describe.each([
     expect(drain(after)).toEqual([1, 2]);
   });
 
-  test("holds while its first item waits for its start time", () => {
+  test("holds while its first job waits for its start time", () => {
     const before = new DemandRig();
     addKeyed(before, 1, 5_000);
     addKeyed(before, 2);
@@ -53,7 +53,7 @@ describe.each([
     expect(drain(after)).toEqual([1, 2]);
   });
 
-  test("holds for items added in the same millisecond, and for a redriven one", () => {
+  test("holds for jobs added in the same millisecond, and for a redriven one", () => {
     const before = new DemandRig();
     const [first = 0] = [1, 2, 3].map((name) => addKeyed(before, name));
     before.provider("worker", 1).reject();
@@ -76,8 +76,8 @@ test("a delay runs from its add, however long the replica has held the record", 
   expect(drain(after)).toEqual([1]);
 });
 
-test("items that are added after a restart stay behind the records that were not rewritten", () => {
-  const first = new DemandRig({ retention: { maxItems: 1 } });
+test("jobs that are added after a restart stay behind the records that were not rewritten", () => {
+  const first = new DemandRig({ retention: { maxJobs: 1 } });
   for (const name of [1, 2, 3]) first.cancel(addKeyed(first, name));
   addKeyed(first, 4);
   const second = restart(first);
@@ -88,7 +88,7 @@ test("items that are added after a restart stay behind the records that were not
   expect(drain(third)).toEqual([4, 5]);
 });
 
-test("a running item still blocks its key after a failover", () => {
+test("a running job still blocks its key after a failover", () => {
   const before = new DemandRig();
   for (const name of [1, 2]) addKeyed(before, name);
   before.provider("worker", 1).started();
@@ -118,7 +118,7 @@ describe("the attempt number", () => {
     before.provider("worker", 1);
     const after = restart(before);
     const [sequence = 0] = after.queue.sequences();
-    expect(after.item(sequence)).toMatchObject({ acquired: 1, failed: 0 });
+    expect(after.job(sequence)).toMatchObject({ acquired: 1, failed: 0 });
     const worker = after.provider("worker", 2);
     worker.reject();
     after.redrive(sequence);

@@ -5,7 +5,7 @@ import { DemandRig, rigContract, rigLease, sentTo } from "../../../../support/de
 
 const { ACCEPTED, STALE_LEASE, INVALID_RESULT, LEASE_LOST } = SettledStatus;
 
-/** A queue with one item that is leased by one provider, started or not. */
+/** A queue with one job that is leased by one provider, started or not. */
 function leased(
   started: boolean,
   options: ConstructorParameters<typeof DemandRig>[0] = {},
@@ -21,13 +21,13 @@ describe("counting failed attempts", () => {
   test("fail counts", () => {
     const { rig, worker, sequence } = leased(true);
     expect(worker.fail()).toEqual({ status: ACCEPTED, state: "delayed" });
-    expect(rig.item(sequence).failed).toBe(1);
+    expect(rig.job(sequence).failed).toBe(1);
   });
 
   test("reject counts and is terminal", () => {
     const { rig, worker, sequence } = leased(true);
     expect(worker.reject()).toEqual({ status: ACCEPTED, state: "dead" });
-    expect(rig.item(sequence)).toMatchObject({
+    expect(rig.job(sequence)).toMatchObject({
       failed: 1,
       state: "dead",
       outcome: { run: 1, kind: "error", error: { code: "BAD", retryable: false } },
@@ -41,9 +41,9 @@ describe("counting failed attempts", () => {
       rig.elapse(4_900);
       worker.renew();
     }
-    expect(rig.item(sequence).failed).toBe(0);
+    expect(rig.job(sequence).failed).toBe(0);
     rig.elapse(400);
-    expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
   test("maxRuntime counts from STARTED, not from the grant", () => {
@@ -53,9 +53,9 @@ describe("counting failed attempts", () => {
     rig.elapse(5_000);
     worker.renew();
     rig.elapse(4_900);
-    expect(rig.item(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("leased");
     rig.elapse(200);
-    expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "ready", failed: 1 });
   });
 
   test("exceeding progressTimeout counts, and a renewal alone is not progress", () => {
@@ -64,37 +64,37 @@ describe("counting failed attempts", () => {
     worker.renew(undefined, true);
     rig.elapse(5_000);
     worker.renew();
-    expect(rig.item(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("leased");
     rig.elapse(2_999);
-    expect(rig.item(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("leased");
     rig.elapse(1);
-    expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
   test("expiry after the start counts", () => {
     const { rig, sequence } = leased(true);
     rig.elapse(15_000);
-    expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 
-  test("a lease that never started does not count, and the item is ready at once", () => {
+  test("a lease that never started does not count, and the job is ready at once", () => {
     const { rig, sequence } = leased(false);
     rig.elapse(15_000);
-    expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 0, acquired: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "ready", failed: 0, acquired: 1 });
   });
 
   test("HELLO of the same node with a newer incarnation ends all its older leases at once", () => {
     const { rig, sequence } = leased(true);
     const second = rig.add();
     rig.provider("worker-0", 0, 2);
-    expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
-    expect(rig.item(second).failed).toBe(0);
+    expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
+    expect(rig.job(second).failed).toBe(0);
   });
 
   test("release does not count", () => {
     const { rig, worker, sequence } = leased(true);
     expect(worker.release()).toEqual({ status: ACCEPTED, state: "ready" });
-    expect(rig.item(sequence)).toMatchObject({ failed: 0, acquired: 1 });
+    expect(rig.job(sequence)).toMatchObject({ failed: 0, acquired: 1 });
   });
 
   test("a lease survives a lost connection if the same incarnation returns in time", () => {
@@ -109,7 +109,7 @@ describe("counting failed attempts", () => {
       value: { renewed: [{ sequence: 1n, delivery: 1 }] },
     });
     rig.elapse(10_000);
-    expect(rig.item(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 1 });
     expect(back.complete(lease)).toEqual({ status: ACCEPTED, state: "done" });
   });
 
@@ -117,7 +117,7 @@ describe("counting failed attempts", () => {
     const { rig, worker, sequence } = leased(false);
     worker.lost();
     rig.open("worker-0").hello();
-    expect(rig.item(sequence)).toMatchObject({ state: "ready", failed: 0 });
+    expect(rig.job(sequence)).toMatchObject({ state: "ready", failed: 0 });
   });
 
   test("leases from an earlier incarnation of the demand's node are not retained", () => {
@@ -126,13 +126,13 @@ describe("counting failed attempts", () => {
     worker.lost();
     const answer = rig.open("worker-0").hello({ held: [lease], heldOfIncarnation: 6 });
     expect(answer).toMatchObject({ case: "admit", value: { renewed: [] } });
-    expect(rig.item(sequence).state).toBe("ready");
+    expect(rig.job(sequence).state).toBe("ready");
   });
 
   test("a clean leave ends the provider's leases at once", () => {
     const { rig, worker, sequence } = leased(true);
     worker.lost(true);
-    expect(rig.item(sequence)).toMatchObject({ state: "delayed", failed: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
 });
 
@@ -143,7 +143,7 @@ describe("a stale lease token", () => {
       const { rig, worker, sequence } = leased(true);
       const other = rig.provider("worker-1");
       expect(other[verb](worker.lease()).status).toBe(STALE_LEASE);
-      expect(rig.item(sequence)).toMatchObject({ state: "leased", failed: 0 });
+      expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0 });
     },
   );
 
@@ -154,19 +154,19 @@ describe("a stale lease token", () => {
       const old = worker.lease();
       rig.elapse(15_000);
       rig.provider("worker-1", 1);
-      expect(rig.item(sequence).state).toBe("leased");
+      expect(rig.job(sequence).state).toBe("leased");
       expect(worker[verb](old).status).toBe(STALE_LEASE);
-      expect(rig.item(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 2 });
+      expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 2 });
     },
   );
 
-  test("is refused on fail, reject and release after expiry, even while the item waits", () => {
+  test("is refused on fail, reject and release after expiry, even while the job waits", () => {
     const { rig, worker, sequence } = leased(true);
     rig.elapse(15_000);
     for (const verb of ["fail", "reject", "release"] as const) {
       expect(worker[verb]()).toEqual({ status: STALE_LEASE, state: "delayed" });
     }
-    expect(rig.item(sequence).failed).toBe(1);
+    expect(rig.job(sequence).failed).toBe(1);
   });
 
   test("is refused if its lease never existed", () => {
@@ -186,12 +186,12 @@ describe("late results", () => {
   test.each([
     { started: false, state: "ready" },
     { started: true, state: "delayed" },
-  ])("complete is accepted while the item is $state", ({ started, state }) => {
+  ])("complete is accepted while the job is $state", ({ started, state }) => {
     const { rig, worker, sequence } = leased(started);
     rig.elapse(15_000);
-    expect(rig.item(sequence).state).toBe(state);
+    expect(rig.job(sequence).state).toBe(state);
     expect(worker.complete()).toEqual({ status: ACCEPTED, state: "done" });
-    expect(rig.item(sequence).outcome?.kind).toBe("result");
+    expect(rig.job(sequence).outcome?.kind).toBe("result");
   });
 
   test("complete is accepted from a provider that was disconnected and then forgotten", () => {
@@ -208,7 +208,7 @@ describe("late results", () => {
     const { rig, worker, sequence } = leased(true);
     rig.cancel(sequence);
     expect(worker.complete()).toEqual({ status: STALE_LEASE, state: "cancelled" });
-    expect(rig.item(sequence).outcome?.kind).toBe("system");
+    expect(rig.job(sequence).outcome?.kind).toBe("system");
   });
 });
 
@@ -217,19 +217,19 @@ describe("repeated settlements", () => {
     const { rig, worker, sequence } = leased(true);
     const lease = worker.lease();
     const first = worker[verb](lease);
-    const before = rig.item(sequence);
+    const before = rig.job(sequence);
     expect(worker[verb](lease)).toEqual({ status: ACCEPTED, state: first.state });
-    expect(rig.item(sequence)).toEqual(before);
+    expect(rig.job(sequence)).toEqual(before);
   });
 
-  test("a duplicate fail is confirmed even after the item was granted again", () => {
+  test("a duplicate fail is confirmed even after the job was granted again", () => {
     const { rig, worker, sequence } = leased(true);
     const lease = worker.lease();
     worker.fail(lease, { delayMs: 0 });
     worker.credit(1);
-    expect(rig.item(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("leased");
     expect(worker.fail(lease)).toEqual({ status: ACCEPTED, state: "leased" });
-    expect(rig.item(sequence).failed).toBe(1);
+    expect(rig.job(sequence).failed).toBe(1);
   });
 
   test("a different settlement after the first is stale", () => {
@@ -251,10 +251,10 @@ describe("results", () => {
     const sequence = rig.add();
     worker.started();
     expect(worker.complete()).toEqual({ status: INVALID_RESULT, state: "delayed" });
-    expect(rig.item(sequence).failed).toBe(1);
+    expect(rig.job(sequence).failed).toBe(1);
   });
 
-  test("a result above the size limit makes its item dead at once", () => {
+  test("a result above the size limit makes its job dead at once", () => {
     const rig = new DemandRig({ queue: { maxPayloadBytes: 10 } });
     const worker = rig.provider("worker-0", 1);
     rig.add();
@@ -266,7 +266,7 @@ describe("results", () => {
 });
 
 describe("attempt limits", () => {
-  test("a poison item that kills its worker still reaches the limit", () => {
+  test("a poison job that kills its worker still reaches the limit", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 3 } });
     const sequence = rig.add();
     for (let incarnation = 1; incarnation <= 3; incarnation++) {
@@ -275,7 +275,7 @@ describe("attempt limits", () => {
       worker.started();
     }
     rig.provider("worker-0", 1, 4);
-    expect(rig.item(sequence)).toMatchObject({
+    expect(rig.job(sequence)).toMatchObject({
       state: "dead",
       acquired: 3,
       failed: 3,
@@ -286,7 +286,7 @@ describe("attempt limits", () => {
   test("the last error of the application is the outcome when attempts are used up", () => {
     const { rig, worker, sequence } = leased(true, { retry: { maxAttempts: 1 } });
     worker.fail();
-    expect(rig.item(sequence)).toMatchObject({
+    expect(rig.job(sequence)).toMatchObject({
       state: "dead",
       outcome: { kind: "error", error: { code: "BAD" } },
     });
@@ -295,7 +295,7 @@ describe("attempt limits", () => {
   test("fail with retryable false is terminal", () => {
     const { rig, worker, sequence } = leased(true);
     worker.fail(undefined, { retryable: false });
-    expect(rig.item(sequence).state).toBe("dead");
+    expect(rig.job(sequence).state).toBe("dead");
   });
 });
 
@@ -306,25 +306,25 @@ describe("backoff", () => {
     const sequence = rig.add();
     worker.started();
     worker.fail();
-    expect(rig.item(sequence).delayedUntilMs).toBe(rig.nowMs + 1_000);
+    expect(rig.job(sequence).delayedUntilMs).toBe(rig.nowMs + 1_000);
     worker.credit(1);
     rig.elapse(1_000);
     worker.started();
     rig.elapse(15_000);
-    expect(rig.item(sequence).delayedUntilMs).toBe(rig.nowMs + 2_000);
+    expect(rig.job(sequence).delayedUntilMs).toBe(rig.nowMs + 2_000);
   });
 
   test("an explicit delay overrides the backoff", () => {
     const { rig, worker, sequence } = leased(true);
     worker.fail(undefined, { delayMs: 30_000 });
     rig.elapse(29_999);
-    expect(rig.item(sequence).state).toBe("delayed");
+    expect(rig.job(sequence).state).toBe("delayed");
     rig.elapse(1);
-    expect(rig.item(sequence).state).toBe("ready");
+    expect(rig.job(sequence).state).toBe("ready");
   });
 });
 
-test("expiry is driven by a timer, and the item goes at once to a provider that waits", () => {
+test("expiry is driven by a timer, and the job goes at once to a provider that waits", () => {
   const { rig, sequence } = leased(false);
   const idle = rig.provider("worker-1", 1);
   rig.elapse(14_999);
@@ -340,7 +340,7 @@ describe("the maxAttempts of an add", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 2, backoff: { initialMs: 0 } } });
     const worker = rig.provider("worker-0", 9);
     const sequence = rig.add({ maxAttempts });
-    while (rig.item(sequence).state !== "dead") worker.fail();
+    while (rig.job(sequence).state !== "dead") worker.fail();
     expect(worker.deliveries()).toHaveLength(maxAttempts);
     expect(worker.deliveries().findIndex((it) => it.isLastAttempt)).toBe(maxAttempts - 1);
   });

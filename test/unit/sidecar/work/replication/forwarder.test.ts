@@ -4,12 +4,12 @@ import { expect, test } from "vitest";
 import type { QueuePodInput } from "../../../../../sidecar/work/replication/pod-events.ts";
 import { PodsRig } from "./pods-rig.ts";
 
-function rigWithItem() {
+function rigWithJob() {
   const rig = new PodsRig();
   const reply = rig.add("c", { idempotencyKey: "key", withoutOutcome: true })();
   if (reply?.kind !== "added") throw new Error("the add was refused");
   const { ticket } = reply;
-  /** Ends the item. @returns whether the primary has sent its outcome to any pod. */
+  /** Ends the job. @returns whether the primary has sent its outcome to any pod. */
   const end = (): boolean => {
     const sequence = rig.queue.sequenceOfForeign(ticket) ?? 0;
     rig.give("a", { type: "cancel", call: 1_000, sequence });
@@ -29,7 +29,7 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
     fc.array(steps, { maxLength: 16, size: "max" }),
     fc.constantFrom("a", "b"),
     (plan, slowPod) => {
-      const { rig, ticket, end } = rigWithItem();
+      const { rig, ticket, end } = rigWithJob();
       const waiters: { call?: number }[] = [];
       const inputs: QueuePodInput[] = [];
       for (const step of [...plan, "deliver"]) {
@@ -54,15 +54,15 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
       }
       const isAwaited = waiters.length > 0;
       expect([rig.pod("b").awaits(ticket), end()]).toEqual([isAwaited, isAwaited]);
-      expect(rig.all("addedItemEnded")).toHaveLength(isAwaited ? 1 : 0);
+      expect(rig.all("addedJobEnded")).toHaveLength(isAwaited ? 1 : 0);
     },
   );
-  // In the example, the end of a watch crosses the response to an add of the same item.
+  // In the example, the end of a watch crosses the response to an add of the same job.
   fc.assert(property, { numRuns: 400, examples: [[["watch", "add", "tick", "leave"], "b"]] });
 });
 
 test("a new round ends a watch whose end was lost", () => {
-  const { rig, ticket, end } = rigWithItem();
+  const { rig, ticket, end } = rigWithJob();
   const watch = { ticket, waiter: {} };
   rig.give("b", { type: "watchTicket", ...watch });
   rig.give("b", { type: "unwatchTicket", ...watch }, { type: "podConnected", nodeId: "a" });

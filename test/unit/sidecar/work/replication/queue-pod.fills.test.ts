@@ -4,10 +4,10 @@ import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { FillBudget } from "../../../../../sidecar/work/replication/fill-budget.ts";
 import { PodsRig } from "./pods-rig.ts";
 
-const items = 20;
+const jobs = 20;
 
 function loaded(rig = new PodsRig()): PodsRig {
-  for (let count = 0; count < items; count++) rig.add("a", {}, 200_000);
+  for (let count = 0; count < jobs; count++) rig.add("a", {}, 200_000);
   rig.wait(1_000);
   rig.effects.length = 0;
   return rig;
@@ -40,7 +40,7 @@ test.for([
 test("a pod that falls silent at the end of its fill holds adds up for only 3 s", () => {
   const rig = loaded();
   rig.isHeld = (from, _, { kind }) =>
-    from === "b" && kind.case === "confirmed" && kind.value.index > items;
+    from === "b" && kind.case === "confirmed" && kind.value.index > jobs;
   rig.set("ended", "c");
   rig.carry = (message) => (message.kind.case === "changes" ? undefined : message);
   rig.add("a");

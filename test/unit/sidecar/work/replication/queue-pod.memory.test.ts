@@ -15,7 +15,7 @@ function encodedRig(): PodsRig {
   return rig;
 }
 
-test("an item without options holds no message for them, open or ended", () => {
+test("a job without options holds no message for them, open or ended", () => {
   const rig = encodedRig();
   rig.add("b", { kind: undefined });
   const [sequence = 0] = rig.queue.sequences();
@@ -24,9 +24,9 @@ test("an item without options holds no message for them, open or ended", () => {
   expect(rig.queue.record(sequence, 0)).toMatchObject({ state: "cancelled", options: undefined });
 });
 
-test("the charge returns to nothing when the items and their outcomes are gone", () => {
+test("the charge returns to nothing when the jobs and their outcomes are gone", () => {
   const rig = new PodsRig({
-    retention: { maxAgeMs: 1_000, keys: { maxItems: 9, maxAgeMs: 1_000 } },
+    retention: { maxAgeMs: 1_000, keys: { maxJobs: 9, maxAgeMs: 1_000 } },
   });
   rig.add("a", { idempotencyKey: "one", orderingKey: "a", fairnessKey: "b" }, 5_000);
   rig.add("a", { uniqueKey: "c" }, 5_000);
@@ -50,7 +50,7 @@ test("a quiescent primary makes room when the pod of its backup needs some", () 
   expect(rig.pod("c").replicaRecords).toBe(0);
 });
 
-/** `c` has an old replica of 20 MiB, and has got most of a new one with `changed` other items. */
+/** `c` has an old replica of 20 MiB, and has got most of a new one with `changed` other jobs. */
 function refilled(changed: number): PodsRig {
   const rig = encodedRig();
   rig.limits.set("c", { ...noCharge, heapBytes: 24 * mib, totalBytes: 24 * mib });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { PodsRig } from "./pods-rig.ts";
 
-/** The rig runs a tick every 100 ms, so the restore of these items takes about 20 s. */
+/** The rig runs a tick every 100 ms, so the restore of these jobs takes about 20 s. */
 function longQueue(): PodsRig {
   const rig = new PodsRig({ lease: { durationMs: 5_000 } }, { sliceRecords: 1 });
   rig.give("b", ...Array.from({ length: 100 }, () => rig.addInput()));
@@ -22,7 +22,7 @@ describe("a takeover in slices", () => {
     expect([rig.pod("c").phase, rig.term.number]).toEqual(["restoring", number]);
     expect(rig.pod("a").isDrained).toBe(false);
     waitForPrimary(rig, "c");
-    expect(rig.queue.openItems).toBe(100);
+    expect(rig.queue.openJobs).toBe(100);
   });
 
   test("the records are freed as they are restored", () => {
@@ -76,7 +76,7 @@ describe("a takeover in slices", () => {
     rig.wait(15_000);
     rig.set("ended", "a");
     waitForPrimary(rig, "c");
-    expect([rig.term.primary.nodeId, rig.queue.openItems]).toEqual(["c", 100]);
+    expect([rig.term.primary.nodeId, rig.queue.openJobs]).toEqual(["c", 100]);
     expect(rig.term.primarySince).toBe(rig.term.number - 1);
   });
 
@@ -108,7 +108,7 @@ describe("a takeover in slices", () => {
     rig.set("ended", "a");
     expect(rig.review()).toBe("oldReplica");
     waitForPrimary(rig, "c");
-    expect(rig.queue.openItems).toBe(100);
+    expect(rig.queue.openJobs).toBe(100);
   });
 
   test("a former primary confirms while it copies, and the copy undoes no change", () => {
@@ -124,6 +124,6 @@ describe("a takeover in slices", () => {
     expect(rig.pod("a").hasSlicesLeft).toBe(true);
     rig.set("ended", "c");
     waitForPrimary(rig, "a");
-    expect([rig.queue.openItems, rig.queue.item(last)?.state]).toEqual([99, "cancelled"]);
+    expect([rig.queue.openJobs, rig.queue.job(last)?.state]).toEqual([99, "cancelled"]);
   });
 });

@@ -9,12 +9,12 @@ function toWorker(rig: PodsRig) {
   return rig.all("send").map(({ message }) => message.kind);
 }
 
-/** A worker gets and starts this many items. */
+/** A worker gets and starts this many jobs. */
 function work(rig: PodsRig, count: number) {
   const say = rig.connectWorker();
   say({ case: "credit", value: { limit: BigInt(count), revision: 1n } });
-  const items = toWorker(rig).flatMap((it) => (it.case === "deliver" ? it.value.items : []));
-  const leases = items.slice(-count).flatMap(({ lease }) => lease ?? []);
+  const jobs = toWorker(rig).flatMap((it) => (it.case === "deliver" ? it.value.jobs : []));
+  const leases = jobs.slice(-count).flatMap(({ lease }) => lease ?? []);
   say({ case: "started", value: { leases } });
   return { say, leases };
 }
@@ -45,7 +45,7 @@ describe("the next primary", () => {
       say({ case: "complete", value: { lease: done, result: Uint8Array.of(9) } });
       const view = () => ({
         outcomes: leases.map((it) => rig.queue.record(Number(it.sequence), 0)?.outcomeNumber),
-        items: rig.queue.list({}, { limit: 10, after: 0 }, 0).items,
+        jobs: rig.queue.list({}, { limit: 10, after: 0 }, 0).jobs,
         leases: leases.slice(3).map(({ sequence }) => {
           const { delivery, lease } = rig.queue.record(Number(sequence), rig.nowMs) ?? {};
           return [delivery, lease?.nodeId];
@@ -55,7 +55,7 @@ describe("the next primary", () => {
       const before = view();
       rig.set(state, "a");
       expect(rig.term.primary.nodeId).toBe("c");
-      expect(before.items.map((it) => it.state).sort()).toEqual([
+      expect(before.jobs.map((it) => it.state).sort()).toEqual([
         "dead",
         "delayed",
         "delayed",
@@ -67,7 +67,7 @@ describe("the next primary", () => {
     },
   );
 
-  test("does not add a finished item again, when an add for an earlier primary arrives late", () => {
+  test("does not add a finished job again, when an add for an earlier primary arrives late", () => {
     const rig = new PodsRig({ retention: { maxAgeMs: 100 } });
     rig.add("b");
     const [late] = rig.all("sendToPod").filter(({ message }) => message.kind.case === "forward");
@@ -127,9 +127,9 @@ describe("an expired lease", () => {
     const { leases } = work(rig, 1);
     event(rig);
     rig.wait(16_000);
-    const item = rig.queue.item(Number(leases[0]?.sequence));
-    expect(item?.state).not.toBe("leased");
-    return item?.failed;
+    const job = rig.queue.job(Number(leases[0]?.sequence));
+    expect(job?.state).not.toBe("leased");
+    return job?.failed;
   }
 
   test("counts as an attempt while the queue is healthy", () => {
@@ -202,13 +202,13 @@ describe("backups", () => {
     const { say, leases } = work(rig, 1);
     say({ case: "release", value: { lease: leases[0] } });
     const records = changesOf(rig).flatMap((it) => it.records?.records ?? []);
-    const items = records.filter((it) => it.sequence === leases[0]?.sequence);
-    expect(items.map(({ item }) => item?.request.length)).toEqual([5_000, 6_000, 0, 0]);
+    const jobs = records.filter((it) => it.sequence === leases[0]?.sequence);
+    expect(jobs.map(({ job }) => job?.request.length)).toEqual([5_000, 6_000, 0, 0]);
     rig.set("ended", "a");
     expect(rig.queue.details(Number(leases[0]?.sequence), 0)?.request).toHaveLength(6_000);
   });
 
-  /** The primary `a` has one item, and has proposed `b` while the authority is away. */
+  /** The primary `a` has one job, and has proposed `b` while the authority is away. */
   function withProposedBackup(): PodsRig {
     const rig = new PodsRig();
     rig.add("a");
@@ -237,7 +237,7 @@ describe("backups", () => {
     rig.isAuthorityAway = false;
     rig.set("ended", "a");
     expect(rig.term).toMatchObject({ queueId: 77, primary: { nodeId: "b" } });
-    expect(rig.queue.openItems).toBe(1);
+    expect(rig.queue.openJobs).toBe(1);
   });
 
   test("an old replica continues as a new queue when the lone primary is lost", () => {
@@ -250,9 +250,9 @@ describe("backups", () => {
     rig.set("ended", "a");
     expect(rig.review()).toBe("oldReplica");
     expect(rig.term.queueId).not.toBe(77);
-    expect(rig.queue.list({}, { limit: 9, after: 0 }, 0).items).toMatchObject([{ ticket: kept }]);
+    expect(rig.queue.list({}, { limit: 9, after: 0 }, 0).jobs).toMatchObject([{ ticket: kept }]);
     rig.release();
-    expect(rig.all("addedItemEnded")).toMatchObject([{ at: "b", ticket: lost, item: undefined }]);
+    expect(rig.all("addedJobEnded")).toMatchObject([{ at: "b", ticket: lost, job: undefined }]);
   });
 });
 
@@ -265,8 +265,8 @@ describe("an add", () => {
     expect([first, second]).toMatchObject([{ created: true }, { ticket, created: false }]);
     const { say, leases } = work(rig, 1);
     say({ case: "complete", value: { lease: leases[0], result: Uint8Array.of(9) } });
-    const ended = { ticket, item: { state: "done", outcome: { result: Uint8Array.of(9) } } };
-    expect(rig.all("addedItemEnded")).toMatchObject(["b", "c"].map((at) => ({ at, ...ended })));
+    const ended = { ticket, job: { state: "done", outcome: { result: Uint8Array.of(9) } } };
+    expect(rig.all("addedJobEnded")).toMatchObject(["b", "c"].map((at) => ({ at, ...ended })));
   });
 
   test("without an outcome is remembered by no pod, until one watches it, also across a failover", () => {
@@ -279,7 +279,7 @@ describe("an add", () => {
     rig.set("ended", "a");
     const { say, leases } = work(rig, 2);
     for (const lease of leases) say({ case: "complete", value: { lease } });
-    expect(rig.all("addedItemEnded")).toMatchObject([{ at: "c", ticket, item: { state: "done" } }]);
+    expect(rig.all("addedJobEnded")).toMatchObject([{ at: "c", ticket, job: { state: "done" } }]);
   });
 
   test("gets QUEUE_AWAY with its ticket after 20 s", () => {
@@ -289,12 +289,12 @@ describe("an add", () => {
     rig.wait(19_900);
     expect(reply()).toBeUndefined();
     rig.wait(600);
-    const [value] = rig.queue.list({}, { limit: 1, after: 0 }, 0).items.map(({ ticket }) => ticket);
+    const [value] = rig.queue.list({}, { limit: 1, after: 0 }, 0).jobs.map(({ ticket }) => ticket);
     expect(reply()).toMatchObject({ refusal: { code: "QUEUE_AWAY", value } });
   });
 
   test("waits for capacity without a timeout, unless its caller has gone", () => {
-    const rig = new PodsRig({ queue: { maxItems: 1, overflow: "wait" } });
+    const rig = new PodsRig({ queue: { maxJobs: 1, overflow: "wait" } });
     rig.add("b");
     const gone = rig.addInput();
     rig.give("b", gone);
@@ -305,11 +305,11 @@ describe("an add", () => {
     const { say, leases } = work(rig, 1);
     say({ case: "complete", value: { lease: leases[0] } });
     expect(reply()).toMatchObject({ kind: "added" });
-    expect(rig.queue.itemCount).toBe(2);
+    expect(rig.queue.jobCount).toBe(2);
   });
 
   test("gets the primary's refusal with its limit", () => {
-    const rig = new PodsRig({ queue: { maxItems: 1, overflow: "refuse" } });
+    const rig = new PodsRig({ queue: { maxJobs: 1, overflow: "refuse" } });
     rig.add("b");
     const refusal = { code: "QUEUE_FULL", bound: 1, value: 1, retryAfterMs: 1_000 };
     expect(rig.add("c")()).toMatchObject({ refusal });
@@ -340,7 +340,7 @@ test("a call that was not confirmed is refused when its pod loses the queue", ()
   rig.wait(6_000);
   const refusal = { code: "QUEUE_AWAY" };
   expect(rig.all("reply").at(-1)).toMatchObject({ call: 900, reply: { refusal } });
-  expect(rig.queue.item(sequence)?.state).toBe("ready");
+  expect(rig.queue.job(sequence)?.state).toBe("ready");
 });
 
 test("a backup on the primary's host is replaced, but only by a pod on another host", () => {

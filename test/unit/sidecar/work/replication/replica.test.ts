@@ -13,7 +13,7 @@ test.each([
   const own = { primarySince: 5, tick: 1 };
   const state = { queueId: 7, version: own, numbers: { lastSequence: 0, lastOutcome: 0 } };
   const space = { tryReserve: () => true, release: () => undefined };
-  const replica = new Replica(undefined, { writers: [], state, items: new Map(), space });
+  const replica = new Replica(undefined, { writers: [], state, jobs: new Map(), space });
   const version = { primarySince, tick: 99 };
   const fill = create(ChangesSchema, {
     index: 1,

@@ -20,7 +20,7 @@ async function start(count: number) {
   return { pods, demands, terms, most, time: pods.cluster.time };
 }
 
-test("queues spread over pods that stay the same, keep their items, and then rest", {
+test("queues spread over pods that stay the same, keep their jobs, and then rest", {
   tags: "slow",
 }, async () => {
   const { pods, demands, terms, most, time } = await start(18);

@@ -45,25 +45,25 @@ describe.for(fields)("the call $localName", (field) => {
     const { pods, standby, producer, ticket } = await start();
     const call = callOf(field, ticket);
     expect(await pods.code(standby.work.call(call))).toBe("UNKNOWN_DEMAND");
-    const needsDeadItem = call.case === "redrive" || call.case === "restart";
+    const needsDeadJob = call.case === "redrive" || call.case === "restart";
     for (const work of [producer.work, createWorkService(standby.node, "operations")]) {
-      expect(await pods.code(work.call(call))).toBe(needsDeadItem ? "INVALID_ARGUMENT" : "ok");
+      expect(await pods.code(work.call(call))).toBe(needsDeadJob ? "INVALID_ARGUMENT" : "ok");
     }
   });
 });
 
-test("the program of a standby can neither see the Demand, add to it nor await its items", async () => {
+test("the program of a standby can neither see the Demand, add to it nor await its jobs", async () => {
   const { pods, standby, ticket } = await start();
   const { work } = standby;
   expect(work.demands().map(({ name }) => name)).toEqual(["secret"]);
   expect(work.contractOf("demand", "echo")).toBeUndefined();
   expect(work.demand("echo").ok).toBe(false);
   expect(work.watch(ticket, {})).toBe(false);
-  expect(await pods.code(work.item(ticket))).toBe("UNKNOWN_DEMAND");
+  expect(await pods.code(work.job(ticket))).toBe("UNKNOWN_DEMAND");
   expect(await pods.code(work.add("echo", new Uint8Array(), {}))).toBe("UNKNOWN_DEMAND");
 });
 
-test("no call on the channel of one Demand reaches an item of another", async () => {
+test("no call on the channel of one Demand reaches a job of another", async () => {
   const { pods, standby, producer } = await start();
   const { time } = pods.cluster;
   const { ticket } = await pods.value(standby.work.add("secret", new Uint8Array(), {}));
@@ -76,5 +76,5 @@ test("no call on the channel of one Demand reaches an item of another", async ()
     const response = await pods.response(client.request(callOf(field, ticket)));
     expect(response, field.name).toMatchObject({ case: "refused", value: { code: "" } });
   }
-  expect(await pods.value(standby.work.item(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(standby.work.job(ticket))).toMatchObject({ state: "ready" });
 });

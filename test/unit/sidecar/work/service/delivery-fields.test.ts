@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { deliveryHeaders } from "../../../../../sidecar/work/service/delivery-fields.ts";
 
 test("the headers of a push have the last attempt, holds and dates, if any", () => {
-  const item = { ticket: "t", lease: "l", attempt: 1, request: new Uint8Array(0) };
+  const job = { ticket: "t", lease: "l", attempt: 1, request: new Uint8Array(0) };
   const always = { "spillway-ticket": "t", "spillway-lease": "l", "spillway-attempt": "1" };
-  expect(deliveryHeaders(item)).toStrictEqual(always);
+  expect(deliveryHeaders(job)).toStrictEqual(always);
   const dates = { createdEpochMs: 1, scheduledEpochMs: 0 };
-  expect(deliveryHeaders({ ...item, isLastAttempt: true, holds: 2, ...dates })).toEqual({
+  expect(deliveryHeaders({ ...job, isLastAttempt: true, holds: 2, ...dates })).toEqual({
     ...always,
     "spillway-is-last-attempt": "true",
     "spillway-holds": "2",

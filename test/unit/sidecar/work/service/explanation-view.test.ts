@@ -49,7 +49,7 @@ describe("an explanation", () => {
     });
   });
 
-  it("shows that the demand was removed, and when the item will be dropped", async () => {
+  it("shows that the demand was removed, and when the job will be dropped", async () => {
     const { cluster, producer } = await producing();
     const ticket = await cluster.add(producer, "echo");
     producer.configure({ demands: [] });
@@ -77,7 +77,7 @@ describe("an explanation", () => {
     ]);
   });
 
-  it("shows that providers have no credit, and how many items they hold", async () => {
+  it("shows that providers have no credit, and how many jobs they hold", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", {
       capabilities: [{ ...capability, concurrency: 1 }],
@@ -90,7 +90,7 @@ describe("an explanation", () => {
     await cluster.pull(provider, "echo");
     await cluster.time.elapse(100);
     expect(await sentences(producer, ticket)).toEqual([
-      expect.stringMatching(/1 connected.*1 slot\b.*1 item\b/),
+      expect.stringMatching(/1 connected.*1 slot\b.*1 job\b/),
     ]);
     expect(await sentences(producer, held)).toEqual([expect.stringContaining("provider provider")]);
   });
@@ -142,14 +142,14 @@ describe("an explanation", () => {
     ]);
   });
 
-  it("names the item that blocks the ordering key", async () => {
+  it("names the job that blocks the ordering key", async () => {
     const { cluster, producer } = await producing();
     const first = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
     const second = await cluster.add(producer, "echo", { orderingKey: "customer-7" });
     expect(await sentences(producer, second)).toEqual([expect.stringContaining(first)]);
   });
 
-  it("shows how long a lost provider retains the item, and how an item finished", async () => {
+  it("shows how long a lost provider retains the job, and how a job finished", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
@@ -178,7 +178,7 @@ describe("an explanation", () => {
   });
 });
 
-it("shows that the provider has not started the item", () => {
+it("shows that the provider has not started the job", () => {
   const reasons = [
     { code: "LEASED", provider: "worker-0", runningMs: undefined, progress: undefined },
   ] as const;
@@ -191,7 +191,7 @@ it("shows that the provider has not started the item", () => {
   ]);
 });
 
-it("shows the same progress as the item and its demand", async () => {
+it("shows the same progress as the job and its demand", async () => {
   const { cluster, producer } = await producing();
   const provider = await cluster.start("provider", { capabilities: [capability], peers });
   const ticket = await cluster.add(producer, "echo");
@@ -215,7 +215,7 @@ it("shows the same progress as the item and its demand", async () => {
     },
   ]);
   const progress = { text: "120 of 500 pages", ageSeconds: expect.closeTo(3, 0) };
-  expect(producer.node.demands.item(ticket)).toMatchObject({
+  expect(producer.node.demands.job(ticket)).toMatchObject({
     value: {
       progress: {
         text: progress.text,
@@ -227,7 +227,7 @@ it("shows the same progress as the item and its demand", async () => {
   expect(view?.progress).toEqual({ ...progress, ticket, runningSeconds: expect.closeTo(8, 0) });
 });
 
-describe("the explanation of a finished item", () => {
+describe("the explanation of a finished job", () => {
   it("includes the application's error and the number of attempts", async () => {
     const { cluster, producer } = await producing();
     const provider = await cluster.start("provider", { capabilities: [capability], peers });
@@ -264,7 +264,7 @@ describe("the explanation of a finished item", () => {
   });
 });
 
-it("a redacted explanation has neither the ticket of another item nor an error's text", () => {
+it("a redacted explanation has neither the ticket of another job nor an error's text", () => {
   const reasons = [
     { code: "ORDERING_KEY_BLOCKED", ticket: "s3cret", state: "ready" },
     { code: "UNIQUE_KEY_BLOCKED", ticket: "s3cret" },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { blankRecord } from "../../../../../sidecar/work/items/state-records.ts";
+import { blankRecord } from "../../../../../sidecar/work/jobs/state-records.ts";
 import { type Lane, pageLanes, type Row } from "../../../../../sidecar/work/window/index.ts";
 import { Lanes } from "../../../../../sidecar/work/window/lanes.ts";
 
@@ -9,7 +9,7 @@ const page = (prefix: string) => Array.from({ length: pageLanes }, (_, at) => `$
 
 function rows(key: string, count: number, bytes = 1): Row[] {
   const record = { ...blankRecord("", "ready"), request: new Uint8Array(bytes) };
-  const row = { ticket: "", state: "ready", item: { record, ageMs: 0, sequence: 0 } } as const;
+  const row = { ticket: "", state: "ready", job: { record, ageMs: 0, sequence: 0 } } as const;
   return Array.from({ length: count }, (_, id) => ({
     ...row,
     ...lane(key, 20 + id),
@@ -20,10 +20,10 @@ function rows(key: string, count: number, bytes = 1): Row[] {
 
 /** The lanes of priority 4 after a survey. `queue` is what the engine has. */
 function surveyed(keys: string[]) {
-  const queue = { items: 0, lanes: 0, blocked: new Set<string>() };
+  const queue = { jobs: 0, lanes: 0, blocked: new Set<string>() };
   const lanes = new Lanes({
     isBlocked: (key) => queue.blocked.has(key),
-    itemsOf: () => queue.items,
+    jobsOf: () => queue.jobs,
     lanesOf: () => queue.lanes,
   });
   const survey = (found: string[]) =>
@@ -38,31 +38,31 @@ function surveyed(keys: string[]) {
   return { lanes, queue, survey, plan, counts, cursor };
 }
 
-test("the lanes of a priority share 1,000 items, and each is refilled at half", () => {
+test("the lanes of a priority share 1,000 jobs, and each is refilled at half", () => {
   const { queue, counts } = surveyed(["a", "b"]);
-  queue.items = 251;
+  queue.jobs = 251;
   expect(counts()).toEqual({});
-  queue.items = 250;
+  queue.jobs = 250;
   expect(counts()).toEqual({ a: 250, b: 250 });
 });
 
 test.each([
   [10_000, 50],
   [2 * maxBytes, 1],
-])("items of %i bytes get half the window, and at least one place", (bytes, count) => {
+])("jobs of %i bytes get half the window, and at least one place", (bytes, count) => {
   const { lanes, survey, plan, counts } = surveyed(["a"]);
   lanes.loaded(plan(), rows("a", 2, bytes));
   survey(["a"]);
   expect(counts()).toEqual({ a: count });
 });
 
-test("a full window loads nothing for a priority that has an item to grant", () => {
+test("a full window loads nothing for a priority that has a job to grant", () => {
   const { queue, counts } = surveyed(["a"]);
   queue.lanes = 1;
   expect([counts(maxBytes - 1), counts(maxBytes)]).toEqual([{ a: 1_000 }, {}]);
 });
 
-test("a blocked key takes nothing from the others, and gets items only from spare room", () => {
+test("a blocked key takes nothing from the others, and gets jobs only from spare room", () => {
   const { queue, counts } = surveyed(["a", "b"]);
   queue.blocked.add("a");
   expect([counts(), counts(maxBytes / 2)]).toEqual([{ a: 500, b: 1_000 }, { b: 1_000 }]);
@@ -70,7 +70,7 @@ test("a blocked key takes nothing from the others, and gets items only from spar
 
 test("a lane goes on from its last row or its first cut one, the longest waiting first", () => {
   const { lanes, plan } = surveyed(["full", "ended", "cut", "blocked"]);
-  const cut = rows("cut", 2).map((it) => ({ ...it, item: undefined }));
+  const cut = rows("cut", 2).map((it) => ({ ...it, job: undefined }));
   const blocked = cut.map((it): Row => ({ ...it, key: "blocked", state: "blocked" }));
   lanes.loaded(plan(), [...rows("full", 250), ...rows("ended", 249), ...cut, ...blocked]);
   expect(plan()).toMatchObject([lane("cut", 20), lane("full", 269)]);

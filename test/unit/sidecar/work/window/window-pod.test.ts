@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { addCharges, chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
-import { blankRecord } from "../../../../../sidecar/work/items/state-records.ts";
+import { blankRecord } from "../../../../../sidecar/work/jobs/state-records.ts";
 import {
   type Statement,
   WindowPod,
@@ -125,7 +125,7 @@ test("a start that times out reads fewer outcomes in the next term", () => {
   rig.tick(1_000);
   rig.end(1_001, "claim", claimed());
   timeOut(rig, 12_000, "start");
-  expect(rig.running.get("start")).toMatchObject({ outcomes: { maxItems: 500 } });
+  expect(rig.running.get("start")).toMatchObject({ outcomes: { maxJobs: 500 } });
 });
 
 test("after a write has timed out, the window takes fewer rows", () => {
@@ -257,7 +257,7 @@ function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): 
         id: lastId,
         ticket,
         state: "ready",
-        item: { record, ageMs: 0, sequence: 0 },
+        job: { record, ageMs: 0, sequence: 0 },
       };
     });
     end(nowMs, "load", { rows, keyRows: [] });
@@ -267,7 +267,7 @@ function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): 
 test.each([
   ["totalBytes", 50_000, chargeOf(100 * mebibyte, 0)],
   ["heapBytes", 10, chargeOf(16 * mebibyte, 100 * mebibyte)],
-] as const)("twenty windows stay within the pod's %s, and each has items", (part, bytes, limit) => {
+] as const)("twenty windows stay within the pod's %s, and each has jobs", (part, bytes, limit) => {
   const rigs: Rig[] = [];
   const sumOf = (some: Rig[]) => some.reduce((sum, it) => addCharges(sum, it.pod.charge), noCharge);
   for (let at = 0; at < 20; at++) {
@@ -278,7 +278,7 @@ test.each([
     for (const rig of rigs) fill(rig, new Uint8Array(bytes), nowMs);
     expect(sumOf(rigs)[part]).toBeLessThan(limit[part]);
   }
-  expect(Math.min(...rigs.map(({ pod }) => pod.queue?.openItems ?? 0))).toBeGreaterThanOrEqual(10);
+  expect(Math.min(...rigs.map(({ pod }) => pod.queue?.openJobs ?? 0))).toBeGreaterThanOrEqual(10);
 });
 
 test("a window shrinks during a memory alarm, and grows again after it", () => {

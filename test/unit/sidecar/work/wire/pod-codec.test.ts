@@ -50,7 +50,7 @@ function damage(message: PodMessage, place: number, choice: number): void {
   Reflect.set(parent, name, choices[choice % choices.length]);
 }
 
-/** Items in every state, two failovers, and a worker at each primary. */
+/** Jobs in every state, two failovers, and a worker at each primary. */
 function useQueue(rig: PodsRig): void {
   const keys = { idempotencyKey: "once", orderingKey: "order", fairnessKey: "tenant" };
   const adds = [keys, {}, {}, {}, { delayMs: 500, uniqueKey: "u" }, { deadlineMs: 900 }];
@@ -63,14 +63,14 @@ function useQueue(rig: PodsRig): void {
       .all("send")
       .slice(earlier)
       .flatMap(({ message: { kind } }) =>
-        kind.case === "deliver" ? kind.value.items.map(({ lease }) => lease) : [],
+        kind.case === "deliver" ? kind.value.jobs.map(({ lease }) => lease) : [],
       );
     const checkpoint = Uint8Array.of(1);
     if (failed) say({ case: "save", value: { lease: failed, number: 1n, checkpoint } });
     if (done) say({ case: "complete", value: { lease: done } });
     if (failed) say({ case: "fail", value: { lease: failed, error } });
     if (dead) say({ case: "reject", value: { lease: dead, error } });
-    const page = { items: [{ options: { kind: "mail", maxAttempts: 2 } }], next: "1" };
+    const page = { jobs: [{ options: { kind: "mail", maxAttempts: 2 } }], next: "1" };
     const batch = create(BatchCallSchema, { id: "1.parent.0.mails", page });
     rig.give(
       rig.term.primary.nodeId,
@@ -97,29 +97,29 @@ function expectSane(rig: PodsRig): void {
   const pods = ["a", "b", "c"].map((it) => rig.pod(it));
   expect(pods.map((it) => it.nextDeadlineMs())).not.toContain(NaN);
   for (const { queue } of pods) queue?.report(0);
-  const items = [
-    ...pods.flatMap(({ queue }) => queue?.list({}, { limit: 100, after: 0 }, 0).items ?? []),
-    ...rig.all("addedItemEnded").flatMap(({ item }) => item ?? []),
+  const jobs = [
+    ...pods.flatMap(({ queue }) => queue?.list({}, { limit: 100, after: 0 }, 0).jobs ?? []),
+    ...rig.all("addedJobEnded").flatMap(({ job }) => job ?? []),
   ];
   const replies = rig.all("reply").flatMap(({ reply }) => (reply.kind === "added" ? reply : []));
-  expect([...items, ...replies].filter(({ ticket }) => !isTicket(ticket))).toEqual([]);
-  expect(items.map(({ createdAtMs }) => new Date(createdAtMs).getTime())).not.toContain(NaN);
+  expect([...jobs, ...replies].filter(({ ticket }) => !isTicket(ticket))).toEqual([]);
+  expect(jobs.map(({ createdAtMs }) => new Date(createdAtMs).getTime())).not.toContain(NaN);
 }
 
 test("pods accept all messages of healthy pods", () => {
-  const rig = new PodsRig({ retention: { maxItems: 1 } });
+  const rig = new PodsRig({ retention: { maxJobs: 1 } });
   useQueue(rig);
   const messages = rig.all("sendToPod").map(({ message }) => message);
   expect(messages.map(carried)).toEqual(messages);
-  const items = messages.flatMap(({ kind }) =>
+  const jobs = messages.flatMap(({ kind }) =>
     kind.case === "changes" ? (kind.value.records?.records ?? []) : [],
   );
-  expect([...new Set(items.map(({ item }) => item?.state))]).toEqual(
+  expect([...new Set(jobs.map(({ job }) => job?.state))]).toEqual(
     expect.arrayContaining(["ready", "leased", "delayed", "done", "dead", "key", "batch", "pause"]),
   );
 });
 
-test("no message that is accepted makes a pod throw, hang, or show an invalid item", {
+test("no message that is accepted makes a pod throw, hang, or show an invalid job", {
   tags: "slow",
 }, () => {
   const damages = fc.array(fc.tuple(fc.nat(40), fc.nat(), fc.nat()), {
@@ -129,7 +129,7 @@ test("no message that is accepted makes a pod throw, hang, or show an invalid it
   const counts = { accepted: 0, refused: 0 };
   fc.assert(
     fc.property(damages, (planned) => {
-      const rig = new PodsRig({ retention: { maxItems: 1 } });
+      const rig = new PodsRig({ retention: { maxJobs: 1 } });
       let index = -1;
       rig.carry = (message) => {
         index += 1;

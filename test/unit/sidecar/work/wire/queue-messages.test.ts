@@ -1,8 +1,8 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import type {
-  ItemInfoSchema,
-  ItemSchema,
+  JobInfoSchema,
+  JobSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
@@ -13,20 +13,20 @@ import { decodeResponse, encodeResponse } from "../../../../../sidecar/work/wire
 
 const ticket = new Tickets({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
 
-function bytesOfRecord(item: MessageInitShape<typeof ItemSchema>) {
-  const value = { version: {}, records: { records: [{ sequence: 1n, item }] } };
+function bytesOfRecord(job: MessageInitShape<typeof JobSchema>) {
+  const value = { version: {}, records: { records: [{ sequence: 1n, job }] } };
   return encodePodMessage(create(PodMessageSchema, { kind: { case: "changes", value } }));
 }
 
-function told(item: MessageInitShape<typeof ItemSchema>) {
-  return decodePodMessage(bytesOfRecord({ ticket, ...item }));
+function told(job: MessageInitShape<typeof JobSchema>) {
+  return decodePodMessage(bytesOfRecord({ ticket, ...job }));
 }
 
-function shown(item: MessageInitShape<typeof ItemInfoSchema>) {
-  return decodeResponse(encodeResponse(1n, { case: "item", value: { ticket, ...item } }));
+function shown(job: MessageInitShape<typeof JobInfoSchema>) {
+  return decodeResponse(encodeResponse(1n, { case: "job", value: { ticket, ...job } }));
 }
 
-test.each<MessageInitShape<typeof ItemSchema>>([
+test.each<MessageInitShape<typeof JobSchema>>([
   { deadlineInMs: NaN },
   { createdMsAgo: Infinity },
   { readyInMs: 1e300 },
@@ -48,12 +48,12 @@ test.each<MessageInitShape<typeof ItemSchema>>([
   { lease: { nodeId: "x".repeat(513) } },
   { lease: { capability: "x".repeat(513) } },
   { outcome: { kind: { case: "error", value: { details: "x".repeat(36_865) } } } },
-])("an item of another pod with %o is refused", (wrong) => {
+])("a job of another pod with %o is refused", (wrong) => {
   expect(told(wrong)).toBeUndefined();
   expect(told({ deadlineInMs: -5, delivery: 3 })).toBeDefined();
 });
 
-test.each<MessageInitShape<typeof ItemInfoSchema>>([
+test.each<MessageInitShape<typeof JobInfoSchema>>([
   { ticket: "no ticket" },
   { createdMsAgo: Infinity },
   { progress: { reportedMsAgo: NaN } },
@@ -68,10 +68,10 @@ test.each<MessageInitShape<typeof ItemInfoSchema>>([
   expect(shown({ createdMsAgo: 5.5, details: { errors: [{}] } })).toBeDefined();
 });
 
-test("the largest item with the longest errors still fits into a valid message", () => {
+test("the largest job with the longest errors still fits into a valid message", () => {
   const letters = (count: number) => "漢".repeat(count);
   const error = { code: letters(64), message: letters(4_096), details: letters(16_384) };
-  const item = {
+  const job = {
     ticket,
     state: "dead",
     request: new Uint8Array(largestPayloadBytes),
@@ -85,13 +85,13 @@ test("the largest item with the longest errors still fits into a valid message",
     })),
     outcome: { kind: { case: "error", value: error } },
   } as const;
-  expect(bytesOfRecord(item).length).toBeLessThan(wireLimits.maxMessageBytes);
-  expect(told(item)).toBeDefined();
+  expect(bytesOfRecord(job).length).toBeLessThan(wireLimits.maxMessageBytes);
+  expect(told(job)).toBeDefined();
   expect(told({ request: new Uint8Array(largestPayloadBytes + 1) })).toBeUndefined();
-  expect(told({ ...item, checkpoint: { data: Uint8Array.of(1) } })).toBeUndefined();
+  expect(told({ ...job, checkpoint: { data: Uint8Array.of(1) } })).toBeUndefined();
 });
 
-test("a small item does not pin the large message that carried it", () => {
+test("a small job does not pin the large message that carried it", () => {
   const outcome = { kind: { case: "result", value: new Uint8Array([2]) } } as const;
   const unknownField = Buffer.concat([
     Buffer.from([0x7a, 0x80, 0x80, 0x40]),
@@ -99,8 +99,8 @@ test("a small item does not pin the large message that carried it", () => {
   ]);
   const record = bytesOfRecord({ ticket, request: new Uint8Array([1]), outcome });
   const { kind } = decodePodMessage(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
-  const item = kind?.case === "changes" ? kind.value.records?.records[0]?.item : undefined;
-  const payloads = [item?.request, item?.outcome?.kind.value] as Uint8Array[];
+  const job = kind?.case === "changes" ? kind.value.records?.records[0]?.job : undefined;
+  const payloads = [job?.request, job?.outcome?.kind.value] as Uint8Array[];
   expect(payloads.map((it) => [...it])).toEqual([[1], [2]]);
   for (const { buffer } of payloads) expect(buffer.byteLength).toBeLessThan(65_536);
 });

@@ -45,19 +45,19 @@ describe("work messages", () => {
   });
 
   test("refuses a message that exceeds a limit", () => {
-    const items = Array.from({ length: workMessageLimits.deliveries + 1 }, () => ({
+    const jobs = Array.from({ length: workMessageLimits.deliveries + 1 }, () => ({
       lease: { sequence: 1n, delivery: 1 },
     }));
-    const many = create(ToProviderSchema, { kind: { case: "deliver", value: { items } } });
+    const many = create(ToProviderSchema, { kind: { case: "deliver", value: { jobs } } });
     expect(decodeToProvider(encodeToProvider(many))).toEqual({
       ok: false,
-      reason: expect.stringMatching(/ 1001 items.* 1000/),
+      reason: expect.stringMatching(/ 1001 jobs.* 1000/),
     });
     const ticket = "t".repeat(workMessageLimits.nameLength + 1);
     const long = create(ToProviderSchema, {
       kind: {
         case: "deliver",
-        value: { items: [{ lease: { sequence: 1n, delivery: 1 }, ticket }] },
+        value: { jobs: [{ lease: { sequence: 1n, delivery: 1 }, ticket }] },
       },
     });
     expect(decodeToProvider(encodeToProvider(long))).toEqual({
@@ -69,7 +69,7 @@ describe("work messages", () => {
   test.each([
     ["leases of a start", decodeToDemand, 3, [0x0a, 0]],
     ["leases of a greeting", decodeToDemand, 1, [0x3a, 0]],
-    ["items", decodeToProvider, 5, [0x0a, 2, 0x0a, 0]],
+    ["jobs", decodeToProvider, 5, [0x0a, 2, 0x0a, 0]],
     ["settled leases", decodeToProvider, 6, [0x0a, 0]],
   ])("millions of empty %s are refused before they take memory", (_, decode, kind, entry) => {
     // A length of 15 MiB, as a varint.

@@ -5,7 +5,7 @@ import {
   judgeActivities,
   judgeGrowth,
   loggedErrors,
-  missingItems,
+  missingJobs,
   type Usage,
 } from "../../../../torture/soak/verdict.ts";
 
@@ -49,14 +49,14 @@ test("the operator's soak measures a steady leak in full, and discounts a heap t
   expect(fittedSlope([500, 600, 700, 800, 500, 600])).toBeLessThan(10);
 });
 
-test("the soak finds an acknowledged item that has not run", () => {
+test("the soak finds an acknowledged job that has not run", () => {
   const entries: Entry[] = [
     { type: "ran", id: "fast" },
     { type: "acknowledged", id: "fast" },
     { type: "acknowledged", id: "lost" },
     { type: "ran", id: "unacknowledged" },
   ];
-  expect(missingItems(entries)).toEqual(["lost"]);
+  expect(missingJobs(entries)).toEqual(["lost"]);
 });
 
 test("the soak finds activities that hang or are refused late in the run", () => {

@@ -131,31 +131,31 @@ class Call(_message.Message):
     number: int
     lookup: str
     cancel: str
-    list: ListItems
+    list: ListJobs
     bulk: Bulk
     set_paused: bool
     batch: BatchCall
-    def __init__(self, number: _Optional[int] = ..., lookup: _Optional[str] = ..., cancel: _Optional[str] = ..., list: _Optional[_Union[ListItems, _Mapping]] = ..., bulk: _Optional[_Union[Bulk, _Mapping]] = ..., set_paused: bool = ..., batch: _Optional[_Union[BatchCall, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., lookup: _Optional[str] = ..., cancel: _Optional[str] = ..., list: _Optional[_Union[ListJobs, _Mapping]] = ..., bulk: _Optional[_Union[Bulk, _Mapping]] = ..., set_paused: bool = ..., batch: _Optional[_Union[BatchCall, _Mapping]] = ...) -> None: ...
 
 class Called(_message.Message):
-    __slots__ = ("number", "item", "refusal", "page", "slice", "has_changed", "batch")
+    __slots__ = ("number", "job", "refusal", "page", "slice", "has_changed", "batch")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
-    ITEM_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     PAGE_FIELD_NUMBER: _ClassVar[int]
     SLICE_FIELD_NUMBER: _ClassVar[int]
     HAS_CHANGED_FIELD_NUMBER: _ClassVar[int]
     BATCH_FIELD_NUMBER: _ClassVar[int]
     number: int
-    item: ItemStatus
+    job: JobStatus
     refusal: _refusal_pb2.Refusal
-    page: ItemPage
+    page: JobPage
     slice: BulkSlice
     has_changed: bool
     batch: Batch
-    def __init__(self, number: _Optional[int] = ..., item: _Optional[_Union[ItemStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., page: _Optional[_Union[ItemPage, _Mapping]] = ..., slice: _Optional[_Union[BulkSlice, _Mapping]] = ..., has_changed: bool = ..., batch: _Optional[_Union[Batch, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., job: _Optional[_Union[JobStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., page: _Optional[_Union[JobPage, _Mapping]] = ..., slice: _Optional[_Union[BulkSlice, _Mapping]] = ..., has_changed: bool = ..., batch: _Optional[_Union[Batch, _Mapping]] = ...) -> None: ...
 
-class ItemStatus(_message.Message):
+class JobStatus(_message.Message):
     __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome", "ticket", "kind", "batch", "created_epoch_ms", "request", "failure", "fairness_key", "batches")
     STATE_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
@@ -182,10 +182,10 @@ class ItemStatus(_message.Message):
     request: bytes
     failure: _refusal_pb2.Refusal
     fairness_key: str
-    batches: _containers.RepeatedCompositeFieldContainer[ItemBatch]
-    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., ticket: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., fairness_key: _Optional[str] = ..., batches: _Optional[_Iterable[_Union[ItemBatch, _Mapping]]] = ...) -> None: ...
+    batches: _containers.RepeatedCompositeFieldContainer[JobBatch]
+    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., ticket: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., fairness_key: _Optional[str] = ..., batches: _Optional[_Iterable[_Union[JobBatch, _Mapping]]] = ...) -> None: ...
 
-class ItemBatch(_message.Message):
+class JobBatch(_message.Message):
     __slots__ = ("name", "demand", "id")
     NAME_FIELD_NUMBER: _ClassVar[int]
     DEMAND_FIELD_NUMBER: _ClassVar[int]
@@ -195,7 +195,7 @@ class ItemBatch(_message.Message):
     id: str
     def __init__(self, name: _Optional[str] = ..., demand: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
-class ItemFilter(_message.Message):
+class JobFilter(_message.Message):
     __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "tickets", "idempotency_key", "unique_key", "ordering_key")
     STATE_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -219,23 +219,23 @@ class ItemFilter(_message.Message):
     ordering_key: str
     def __init__(self, state: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., fairness_key: _Optional[str] = ..., code: _Optional[str] = ..., older_than_ms: _Optional[float] = ..., tickets: _Optional[_Iterable[str]] = ..., idempotency_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., ordering_key: _Optional[str] = ...) -> None: ...
 
-class ListItems(_message.Message):
+class ListJobs(_message.Message):
     __slots__ = ("filter", "limit", "cursor")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
-    filter: ItemFilter
+    filter: JobFilter
     limit: int
     cursor: str
-    def __init__(self, filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+    def __init__(self, filter: _Optional[_Union[JobFilter, _Mapping]] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
 
-class ItemPage(_message.Message):
-    __slots__ = ("items", "next")
-    ITEMS_FIELD_NUMBER: _ClassVar[int]
+class JobPage(_message.Message):
+    __slots__ = ("jobs", "next")
+    JOBS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
-    items: _containers.RepeatedCompositeFieldContainer[ItemStatus]
+    jobs: _containers.RepeatedCompositeFieldContainer[JobStatus]
     next: str
-    def __init__(self, items: _Optional[_Iterable[_Union[ItemStatus, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+    def __init__(self, jobs: _Optional[_Iterable[_Union[JobStatus, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
 
 class Bulk(_message.Message):
     __slots__ = ("action", "filter", "all", "limit", "cursor", "restart")
@@ -246,12 +246,12 @@ class Bulk(_message.Message):
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     RESTART_FIELD_NUMBER: _ClassVar[int]
     action: str
-    filter: ItemFilter
+    filter: JobFilter
     all: bool
     limit: int
     cursor: str
     restart: bool
-    def __init__(self, action: _Optional[str] = ..., filter: _Optional[_Union[ItemFilter, _Mapping]] = ..., all: bool = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., restart: bool = ...) -> None: ...
+    def __init__(self, action: _Optional[str] = ..., filter: _Optional[_Union[JobFilter, _Mapping]] = ..., all: bool = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., restart: bool = ...) -> None: ...
 
 class BulkSlice(_message.Message):
     __slots__ = ("counts", "skipped", "is_full", "next")
@@ -259,13 +259,13 @@ class BulkSlice(_message.Message):
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     IS_FULL_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
-    counts: ItemCounts
+    counts: JobCounts
     skipped: int
     is_full: bool
     next: str
-    def __init__(self, counts: _Optional[_Union[ItemCounts, _Mapping]] = ..., skipped: _Optional[int] = ..., is_full: bool = ..., next: _Optional[str] = ...) -> None: ...
+    def __init__(self, counts: _Optional[_Union[JobCounts, _Mapping]] = ..., skipped: _Optional[int] = ..., is_full: bool = ..., next: _Optional[str] = ...) -> None: ...
 
-class ItemCounts(_message.Message):
+class JobCounts(_message.Message):
     __slots__ = ("ready", "leased", "delayed", "done", "dead", "cancelled", "expired")
     READY_FIELD_NUMBER: _ClassVar[int]
     LEASED_FIELD_NUMBER: _ClassVar[int]
@@ -296,16 +296,16 @@ class BatchCall(_message.Message):
     def __init__(self, id: _Optional[str] = ..., page: _Optional[_Union[BatchPage, _Mapping]] = ..., is_saved: bool = ..., unpins: bool = ...) -> None: ...
 
 class BatchPage(_message.Message):
-    __slots__ = ("number", "items", "next", "fence")
+    __slots__ = ("number", "jobs", "next", "fence")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
-    ITEMS_FIELD_NUMBER: _ClassVar[int]
+    JOBS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     FENCE_FIELD_NUMBER: _ClassVar[int]
     number: int
-    items: _containers.RepeatedCompositeFieldContainer[Add]
+    jobs: _containers.RepeatedCompositeFieldContainer[Add]
     next: str
     fence: float
-    def __init__(self, number: _Optional[int] = ..., items: _Optional[_Iterable[_Union[Add, _Mapping]]] = ..., next: _Optional[str] = ..., fence: _Optional[float] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., jobs: _Optional[_Iterable[_Union[Add, _Mapping]]] = ..., next: _Optional[str] = ..., fence: _Optional[float] = ...) -> None: ...
 
 class Batch(_message.Message):
     __slots__ = ("is_known", "pages", "cursor", "is_sealed", "was_cancelled", "added", "open", "done", "dead", "cancelled", "expired", "is_saved", "fence", "is_pinned")
@@ -504,9 +504,9 @@ class WorkResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[WorkEvent, _Mapping]]] = ...) -> None: ...
 
 class WorkEvent(_message.Message):
-    __slots__ = ("opened", "item", "cancellation", "refused", "suspended", "drained", "concurrency", "saved")
+    __slots__ = ("opened", "job", "cancellation", "refused", "suspended", "drained", "concurrency", "saved")
     OPENED_FIELD_NUMBER: _ClassVar[int]
-    ITEM_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
     CANCELLATION_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
@@ -514,14 +514,14 @@ class WorkEvent(_message.Message):
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     SAVED_FIELD_NUMBER: _ClassVar[int]
     opened: WorkerOpened
-    item: Item
+    job: Job
     cancellation: Cancellation
     refused: SettleRefused
     suspended: _refusal_pb2.Refusal
     drained: Drained
     concurrency: int
     saved: Saved
-    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., item: _Optional[_Union[Item, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ..., concurrency: _Optional[int] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ...) -> None: ...
+    def __init__(self, opened: _Optional[_Union[WorkerOpened, _Mapping]] = ..., job: _Optional[_Union[Job, _Mapping]] = ..., cancellation: _Optional[_Union[Cancellation, _Mapping]] = ..., refused: _Optional[_Union[SettleRefused, _Mapping]] = ..., suspended: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., drained: _Optional[_Union[Drained, _Mapping]] = ..., concurrency: _Optional[int] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ...) -> None: ...
 
 class WorkerOpened(_message.Message):
     __slots__ = ("concurrency",)
@@ -529,7 +529,7 @@ class WorkerOpened(_message.Message):
     concurrency: int
     def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
 
-class Item(_message.Message):
+class Job(_message.Message):
     __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt", "kind", "batch", "checkpoint", "generation", "run", "created_epoch_ms")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]

@@ -4,11 +4,11 @@ import { describe, expect, test, vi } from "vitest";
 import { BatchSchema } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
 
-/** An interface whose queue has three dead items, and takes one in each slice. */
-async function withDeadItems(): Promise<ApiFixture> {
+/** An interface whose queue has three dead jobs, and takes one in each slice. */
+async function withDeadJobs(): Promise<ApiFixture> {
   const fixture = await apiFixture();
   const { node } = fixture;
-  node.sliceItems = 1;
+  node.sliceJobs = 1;
   for (let n = 0; n < 3; n++) await node.add("pictures", new Uint8Array(), {});
   const pulled = await node.pull("resizer", { max: 3, waitMs: 0 });
   const error = { code: "BAD", message: "no", retryable: false, details: "" };
@@ -22,9 +22,9 @@ async function post({ app }: ApiFixture, action: string, payload: object, demand
   return app.inject({ method: "POST", url: `/v1/demands/${demand}/${action}`, payload });
 }
 
-describe("a call that changes items by a filter", () => {
+describe("a call that changes jobs by a filter", () => {
   test("runs all slices, and keeps its limit over them", async () => {
-    const fixture = await withDeadItems();
+    const fixture = await withDeadJobs();
     const redriven = await post(fixture, "redrive", { all: true, limit: 2 });
     expect(redriven.json()).toEqual({ changed: 2, skipped: 0, isFull: false });
     expect((await post(fixture, "cancel", { all: true })).json()).toEqual({ changed: 2 });
@@ -32,7 +32,7 @@ describe("a call that changes items by a filter", () => {
   });
 
   test("returns a cursor when its wait is over", async () => {
-    const fixture = await withDeadItems();
+    const fixture = await withDeadJobs();
     const first = (await post(fixture, "discard", { all: true, wait: "0s" })).json();
     expect(first).toEqual({ changed: 1, next: expect.any(String) });
     const rest = await post(fixture, "discard", { all: true, cursor: first.next });
@@ -40,7 +40,7 @@ describe("a call that changes items by a filter", () => {
   });
 
   test("stops when its client has gone", async () => {
-    const { node, app } = await withDeadItems();
+    const { node, app } = await withDeadJobs();
     const url = await app.listen({ host: "127.0.0.1", port: 0 });
     const [client, handled] = [new AbortController(), Promise.withResolvers<void>()];
     const closed = new Promise((resolve) => {
@@ -62,8 +62,8 @@ describe("a call that changes items by a filter", () => {
     expect(node.bulks).toHaveLength(1);
   });
 
-  test("says how many items it had changed before a slice was refused", async () => {
-    const fixture = await withDeadItems();
+  test("says how many jobs it had changed before a slice was refused", async () => {
+    const fixture = await withDeadJobs();
     const refusal = { code: "QUEUE_AWAY", detail: "Away." } as const;
     const first = await fixture.node.bulk("pictures", { action: "count", filter: {} });
     vi.spyOn(fixture.node, "bulk")
@@ -74,7 +74,7 @@ describe("a call that changes items by a filter", () => {
   });
 
   test("passes on the whole filter", async () => {
-    const fixture = await withDeadItems();
+    const fixture = await withDeadJobs();
     const filter = { state: "dead", kind: "", batch: "b", fairnessKey: "k", tickets: ["t9"] };
     await post(fixture, "redrive", { ...filter, code: "BAD", olderThan: "1h", restart: true });
     const whole = { ...filter, code: "BAD", olderThanMs: 3_600_000 };
@@ -89,31 +89,31 @@ describe("a call that changes items by a filter", () => {
     [{ kind: null }, "kind"],
     [{ restart: true }, "restart"],
   ])("changes nothing if it has %j", async (body, fieldPath) => {
-    const fixture = await withDeadItems();
+    const fixture = await withDeadJobs();
     const problem = (await post(fixture, "discard", body)).json();
     expect(problem).toMatchObject({ code: "INVALID_ARGUMENT", fieldPath });
     expect(fixture.node.bulks).toEqual([]);
   });
 
   test("returns 404 for an unknown Demand", async () => {
-    const answer = await post(await withDeadItems(), "redrive", { all: true }, "other");
+    const answer = await post(await withDeadJobs(), "redrive", { all: true }, "other");
     expect(answer.json()).toMatchObject({ status: 404, code: "UNKNOWN_DEMAND" });
   });
 });
 
 test("counts and lists take the filter as a query", async () => {
-  const { node, app } = await withDeadItems();
+  const { node, app } = await withDeadJobs();
   for (const kind of ["a", "a", "b"]) await node.add("pictures", new Uint8Array(), { kind });
   const get = async (route: string) => (await app.inject(`/v1/demands/pictures/${route}`)).json();
   expect((await get("counts")).counts).toMatchObject({ dead: 3, ready: 3, done: 0 });
   expect((await get("counts?kind=a")).counts).toMatchObject({ dead: 0, ready: 2 });
-  expect((await get("items?kind=b")).items).toMatchObject([{ ticket: "t6" }]);
+  expect((await get("jobs?kind=b")).jobs).toMatchObject([{ ticket: "t6" }]);
 });
 
-test.each(["cancel", "redrive", "discard", "pause", "resume", "lift-holds", "items"])(
+test.each(["cancel", "redrive", "discard", "pause", "resume", "lift-holds", "jobs"])(
   "POST %s refuses a query, which it would ignore",
   async (route) => {
-    const fixture = await withDeadItems();
+    const fixture = await withDeadJobs();
     const problem = (await post(fixture, `${route}?kind=digest`, { all: true })).json();
     expect(problem).toMatchObject({ code: "INVALID_ARGUMENT", fieldPath: "query.kind" });
     expect(fixture.node.bulks).toEqual([]);

@@ -9,15 +9,15 @@ import { FakeTime } from "../../../../../support/fake-time.ts";
 import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 
-const url = "/v1/demands/echo/items/bulk";
+const url = "/v1/demands/echo/jobs/bulk";
 
 /** The priority of each entry is the last digit of its index. */
 function bodyOf(sizesBytes: readonly number[]) {
-  const items = sizesBytes.map((sizeBytes, index) => ({
+  const jobs = sizesBytes.map((sizeBytes, index) => ({
     request: { body: Buffer.alloc(sizeBytes).toString("base64") },
     options: { priority: index % 10 },
   }));
-  return { items };
+  return { jobs };
 }
 
 const small = (length: number): number[] => Array.from({ length }, () => 1);
@@ -39,12 +39,12 @@ async function rig(queue: object = {}) {
   const queued = async () => {
     const store = primary.node.demands.hosts.get("echo")?.store;
     const page = await store?.list({ state: "ready" }, { limit: 1_000, after: 0 });
-    return page?.ok ? page.value.items : [];
+    return page?.ok ? page.value.jobs : [];
   };
   return {
     ...{ app: server.app, timers, signals, run, queued },
     post: async (payload: object): Promise<{ ticket?: string; problem?: { code: string } }[]> =>
-      (await server.app.inject({ method: "POST", url, payload })).json().items,
+      (await server.app.inject({ method: "POST", url, payload })).json().jobs,
     until: async <T>(response: Promise<T>): Promise<T> => {
       let isDone = false;
       void response.finally(() => (isDone = true));
@@ -68,7 +68,7 @@ test("a bulk add starts its adds before the first is replicated, and they stay i
 });
 
 test("bulk adds share one window, so many at once stay within the forwarder's limit", async () => {
-  const { post, signals, until } = await rig({ maxItems: 20_000 });
+  const { post, signals, until } = await rig({ maxJobs: 20_000 });
   const responses = Promise.all(small(40).map(() => post(bodyOf(small(250)))));
   await eventually(() => signals.length === apiLimits.bulkWindowAdds + 39);
   const entries = (await until(responses)).flat();
@@ -83,15 +83,15 @@ test("the window counts bytes, and an entry that is larger goes alone", async ()
 });
 
 test("each refusal stands at the index of its entry", async () => {
-  const { post, until } = await rig({ maxItems: 2 });
-  const items = [{}, { size: "x" }, {}, {}].map((it) => ({ request: it }));
-  const entries = await until(post({ items }));
+  const { post, until } = await rig({ maxJobs: 2 });
+  const jobs = [{}, { size: "x" }, {}, {}].map((it) => ({ request: it }));
+  const entries = await until(post({ jobs }));
   const codes = [undefined, "INVALID_PAYLOAD", undefined, "QUEUE_FULL"];
   expect(entries.map((it) => it.problem?.code)).toEqual(codes);
 });
 
 test("entries wait for capacity in order, and time out only if the queue stands still", async () => {
-  const { post, signals, timers, ...queue } = await rig({ maxItems: 1, overflow: "wait" });
+  const { post, signals, timers, ...queue } = await rig({ maxJobs: 1, overflow: "wait" });
   const response = post(bodyOf(small(5)));
   await eventually(() => signals.length === 5);
   await queue.run();

@@ -18,8 +18,8 @@ function pull({ app }: ApiFixture, payload: object = {}, headers: Record<string,
   return app.inject({ method: "POST", url: "/v1/capabilities/resizer/pull", payload, headers });
 }
 
-async function addItem({ app }: ApiFixture, headers: Record<string, string> = {}): Promise<void> {
-  const call = { method: "POST", url: "/v1/demands/pictures/items", headers } as const;
+async function addJob({ app }: ApiFixture, headers: Record<string, string> = {}): Promise<void> {
+  const call = { method: "POST", url: "/v1/demands/pictures/jobs", headers } as const;
   await app.inject({ ...call, payload: { url: "a", width: 7 } });
 }
 
@@ -45,14 +45,14 @@ async function connections({ app }: ApiFixture): Promise<number> {
 }
 
 describe("pull", () => {
-  test("returns up to max items, each with lease, attempt, request and deadline", async () => {
+  test("returns up to max jobs, each with lease, attempt, request and deadline", async () => {
     const fixture = await apiFixture();
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-    await addItem(fixture, { "spillway-deadline": "90s", traceparent });
-    await addItem(fixture);
-    await addItem(fixture);
+    await addJob(fixture, { "spillway-deadline": "90s", traceparent });
+    await addJob(fixture);
+    await addJob(fixture);
     expect((await pull(fixture, { max: 2 })).json()).toEqual({
-      items: [
+      jobs: [
         {
           ticket: "t1",
           lease: "t1-1",
@@ -64,28 +64,28 @@ describe("pull", () => {
         { ticket: "t2", lease: "t2-1", attempt: 1, request: { url: "a", width: 7 } },
       ],
     });
-    expect((await pull(fixture, { max: 100, wait: "0s" })).json().items).toHaveLength(1);
-    expect((await pull(fixture, { wait: "0s" })).json()).toEqual({ items: [] });
+    expect((await pull(fixture, { max: 100, wait: "0s" })).json().jobs).toHaveLength(1);
+    expect((await pull(fixture, { wait: "0s" })).json()).toEqual({ jobs: [] });
   });
 
   test("yields to the event loop between large requests that it converts to JSON", async () => {
     const fixture = await apiFixture();
-    for (let item = 0; item < 5; item++) await fixture.node.add("pictures", longPayload, {});
+    for (let job = 0; job < 5; job++) await fixture.node.add("pictures", longPayload, {});
     const turns = recordDecodeTicks(fixture.node);
-    expect((await pull(fixture, { max: 5 })).json().items).toHaveLength(5);
+    expect((await pull(fixture, { max: 5 })).json().jobs).toHaveLength(5);
     expect(new Set(turns).size).toBe(5);
   });
 
-  test("releases the items that do not fit into its JSON response", async () => {
+  test("releases the jobs that do not fit into its JSON response", async () => {
     const fixture = await apiFixture();
-    for (let item = 0; item < 5; item++) await fixture.node.add("pictures", escapedPayload(), {});
-    expect((await pull(fixture, { max: 5 })).json().items).toHaveLength(2);
+    for (let job = 0; job < 5; job++) await fixture.node.add("pictures", escapedPayload(), {});
+    expect((await pull(fixture, { max: 5 })).json().jobs).toHaveLength(2);
     expect(fixture.node.demands()[0]?.counts).toMatchObject({ leased: 2, ready: 3 });
   });
 
-  test("returns one item as protobuf with metadata in headers, or 204 if there is none", async () => {
+  test("returns one job as protobuf with metadata in headers, or 204 if there is none", async () => {
     const fixture = await apiFixture();
-    await addItem(fixture, { "spillway-deadline": "1s" });
+    await addJob(fixture, { "spillway-deadline": "1s" });
     const accept = { accept: "application/x-protobuf" };
     const answer = await pull(fixture, {}, accept);
     expect(answer.headers).toMatchObject({
@@ -125,12 +125,12 @@ describe("pull", () => {
     expect(presence.json()).toMatchObject({ status: 404, code: "UNKNOWN_PRESENCE" });
   });
 
-  test("rejects an item whose payload has no JSON form instead of handing it out", async () => {
+  test("rejects a job whose payload has no JSON form instead of handing it out", async () => {
     const fixture = await apiFixture();
     await fixture.node.add("pictures", new Uint8Array([0x0a, 9]), {});
-    await addItem(fixture);
+    await addJob(fixture);
     const answer = await pull(fixture, { max: 2 });
-    expect(answer.json().items).toMatchObject([{ ticket: "t2" }]);
+    expect(answer.json().jobs).toMatchObject([{ ticket: "t2" }]);
     expect(fixture.node.settled).toMatchObject([
       { lease: "t1-1", verb: { kind: "reject", error: { code: "INVALID_PAYLOAD" } } },
     ]);
@@ -145,7 +145,7 @@ describe("pull", () => {
     await eventually(() => node.waitingPulls === 0);
   });
 
-  test("releases its items when the client disconnects before receiving them", async () => {
+  test("releases its jobs when the client disconnects before receiving them", async () => {
     const { socketPath, node, app } = await listening();
     // The node answers in the very moment in which the connection is cut.
     const pulled = node.pull.bind(node);
@@ -155,21 +155,21 @@ describe("pull", () => {
       await held.promise;
       return result;
     };
-    await app.inject({ method: "POST", url: "/v1/demands/pictures/items", payload: {} });
+    await app.inject({ method: "POST", url: "/v1/demands/pictures/jobs", payload: {} });
     const path = "/v1/capabilities/resizer/pull";
     const call = open(socketPath, { method: "POST", path, headers: json, body: "{}" });
     await eventually(() => node.demands()[0]?.counts.leased === 1);
     call.abort();
-    // The server sees the end of the connection before it gets the items.
+    // The server sees the end of the connection before it gets the jobs.
     await socketCall(socketPath, { path: "/v1/demands" });
     held.resolve();
     await eventually(() => node.demands()[0]?.counts.ready === 1);
     expect(node.settled[0]?.verb).toMatchObject({ kind: "release" });
   });
 
-  test("releases its items when the client closes without reading the response", async () => {
+  test("releases its jobs when the client closes without reading the response", async () => {
     const fixture = await listening();
-    await addItem(fixture);
+    await addJob(fixture);
     const client = connect(fixture.socketPath).pause();
     client.write(`${pullHead}content-length: 2\r\n\r\n{}`);
     await eventually(async () => (await answeredPulls(fixture)) === 1);
@@ -178,9 +178,9 @@ describe("pull", () => {
     expect(fixture.node.settled[0]?.verb).toMatchObject({ kind: "release" });
   });
 
-  test("does not release its items when the client closes after reading the response", async () => {
+  test("does not release its jobs when the client closes after reading the response", async () => {
     const fixture = await listening();
-    await addItem(fixture);
+    await addJob(fixture);
     const client = connect(fixture.socketPath).resume();
     client.write(`${pullHead}content-length: 2\r\n\r\n{}`);
     await once(client, "data");
@@ -208,13 +208,13 @@ describe("presence", () => {
     const { socketPath, node } = fixture;
     const stream = await openStream(socketPath, path);
     await eventually(() => stream.events.length === 1);
-    await addItem(fixture);
-    await addItem(fixture);
+    await addJob(fixture);
+    await addJob(fixture);
     await pull(fixture, { max: 2 }, { "spillway-presence": "p1" });
     expect(node.listenedLeases).toBe(2);
     await fixture.app.inject({ method: "POST", url: "/v1/leases/t1-1/complete", payload: {} });
     expect(node.listenedLeases).toBe(1);
-    await fixture.app.inject({ method: "DELETE", url: "/v1/items/t2" });
+    await fixture.app.inject({ method: "DELETE", url: "/v1/jobs/t2" });
     await eventually(() => stream.events.length === 2);
     expect(stream.events[1]).toMatchObject({
       event: "lease-ended",
@@ -227,7 +227,7 @@ describe("presence", () => {
     const fixture = await listening();
     const stream = await openStream(fixture.socketPath, path);
     await eventually(() => stream.events.length === 1);
-    await addItem(fixture);
+    await addJob(fixture);
     await pull(fixture, {}, { "spillway-presence": "p1" });
     stream.close();
     await eventually(() => fixture.node.listenedLeases === 0);

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
 
-/** Adds an item and completes it. */
+/** Adds a job and completes it. */
 async function finish({ node }: ApiFixture, result = new Uint8Array([0x10, 5])): Promise<void> {
   await node.add("pictures", new Uint8Array(), {});
   const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
@@ -14,7 +14,7 @@ describe("a lookup", () => {
     const fixture = await apiFixture();
     await finish(fixture);
     fixture.node.contractOf = () => undefined;
-    expect((await fixture.app.inject("/v1/items/t1")).json().outcome).toEqual({
+    expect((await fixture.app.inject("/v1/jobs/t1")).json().outcome).toEqual({
       run: 1,
       resultProtobuf: "EAU=",
     });
@@ -54,16 +54,16 @@ describe("demands", () => {
   );
 });
 
-interface ItemsAnswer {
-  readonly items: readonly { readonly ticket: string; readonly state: string }[];
+interface JobsAnswer {
+  readonly jobs: readonly { readonly ticket: string; readonly state: string }[];
   readonly next?: string;
 }
 
-describe("items of a demand", () => {
-  const items = "/v1/demands/pictures/items";
+describe("jobs of a demand", () => {
+  const jobs = "/v1/demands/pictures/jobs";
 
-  async function listed({ app }: ApiFixture, query: string): Promise<ItemsAnswer> {
-    return (await app.inject(`${items}${query}`)).json<ItemsAnswer>();
+  async function listed({ app }: ApiFixture, query: string): Promise<JobsAnswer> {
+    return (await app.inject(`${jobs}${query}`)).json<JobsAnswer>();
   }
 
   test("are listed in pages, oldest first, without gaps or duplicates", async () => {
@@ -73,7 +73,7 @@ describe("items of a demand", () => {
     let query = "?limit=2";
     for (let pages = 0; pages < 3; pages++) {
       const page = await listed(fixture, query);
-      tickets.push(...page.items.map(({ ticket }) => ticket));
+      tickets.push(...page.jobs.map(({ ticket }) => ticket));
       query = `?limit=2&cursor=${page.next ?? ""}`;
     }
     expect(tickets).toEqual(["t1", "t2", "t3", "t4", "t5"]);
@@ -85,10 +85,10 @@ describe("items of a demand", () => {
     await finish(fixture);
     await fixture.node.add("pictures", new Uint8Array(), {});
     expect(await listed(fixture, "?state=done")).toMatchObject({
-      items: [{ ticket: "t1", state: "done", outcome: { run: 1, result: { width: 5 } } }],
+      jobs: [{ ticket: "t1", state: "done", outcome: { run: 1, result: { width: 5 } } }],
     });
-    expect((await listed(fixture, "?state=ready")).items).toMatchObject([{ ticket: "t2" }]);
-    expect(await listed(fixture, "?state=dead")).toEqual({ items: [] });
+    expect((await listed(fixture, "?state=ready")).jobs).toMatchObject([{ ticket: "t2" }]);
+    expect(await listed(fixture, "?state=dead")).toEqual({ jobs: [] });
   });
 
   test("get a shorter page if small results expand to long JSON", async () => {
@@ -100,17 +100,17 @@ describe("items of a demand", () => {
     const decoded = vi
       .spyOn(contract.response, "decodeToJson")
       .mockReturnValue({ ok: true, value });
-    const { items: shown, next } = await listed(fixture, "");
+    const { jobs: shown, next } = await listed(fixture, "");
     decoded.mockRestore();
     expect([shown.length, next]).toEqual([2, "2"]);
   });
 
   test.each([
-    ["/v1/demands/other/items", 404, "UNKNOWN_DEMAND"],
-    [`${items}?state=gone`, 400, "INVALID_ARGUMENT"],
-    [`${items}?limit=1001`, 400, "INVALID_ARGUMENT"],
-    [`${items}?cursor=t9`, 400, "INVALID_ARGUMENT"],
-    [`${items}?colour=red`, 400, "INVALID_ARGUMENT"],
+    ["/v1/demands/other/jobs", 404, "UNKNOWN_DEMAND"],
+    [`${jobs}?state=gone`, 400, "INVALID_ARGUMENT"],
+    [`${jobs}?limit=1001`, 400, "INVALID_ARGUMENT"],
+    [`${jobs}?cursor=t9`, 400, "INVALID_ARGUMENT"],
+    [`${jobs}?colour=red`, 400, "INVALID_ARGUMENT"],
   ])("at %s are refused as a problem", async (url, status, code) => {
     const { app } = await apiFixture();
     expect((await app.inject(url)).json()).toMatchObject({ status, code });

@@ -4,9 +4,9 @@ import { LeaseTokenWriter } from "../../../../../../sidecar/work/core/ticket.ts"
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
 import { rigTickets } from "../../../../../support/demand-rig.ts";
 
-/** Adds an item and leases it. */
+/** Adds a job and leases it. */
 async function leased({ app, node }: ApiFixture): Promise<string> {
-  await app.inject({ method: "POST", url: "/v1/demands/pictures/items", payload: { url: "a" } });
+  await app.inject({ method: "POST", url: "/v1/demands/pictures/jobs", payload: { url: "a" } });
   const pulled = await node.pull("resizer", { max: 1, waitMs: 0 });
   return pulled.ok ? (pulled.value[0]?.lease ?? "") : "";
 }
@@ -136,11 +136,11 @@ describe("fail, reject, release, heartbeat", () => {
     ]);
   });
 
-  test("progress from a heartbeat is returned with the item", async () => {
+  test("progress from a heartbeat is returned with the job", async () => {
     const fixture = await apiFixture();
     await verb(fixture, await leased(fixture), "heartbeat", { progress: "50 %" });
-    const item = await fixture.app.inject({ method: "GET", url: "/v1/items/t1" });
-    expect(item.json()).toMatchObject({ progress: { text: "50 %", ageSeconds: 0 } });
+    const job = await fixture.app.inject({ method: "GET", url: "/v1/jobs/t1" });
+    expect(job.json()).toMatchObject({ progress: { text: "50 %", ageSeconds: 0 } });
   });
 
   test.each([
@@ -194,9 +194,9 @@ describe("a checkpoint", () => {
     expect((await save(fixture, lease, checkpoint)).json()).toMatchObject({ state: "leased" });
     expect(fixture.node.settled.map((it) => it.verb.kind)).toEqual(["heartbeat", "save"]);
     await verb(fixture, lease, "release");
-    const [item] = (await pull(fixture, "application/json")).json().items;
-    expect(item.checkpoint).toBe(checkpoint.toString("base64"));
-    await verb(fixture, item.lease, "release");
+    const [job] = (await pull(fixture, "application/json")).json().jobs;
+    expect(job.checkpoint).toBe(checkpoint.toString("base64"));
+    await verb(fixture, job.lease, "release");
     const { headers } = await pull(fixture, "application/x-protobuf");
     expect(headers["spillway-checkpoint-bytes"]).toBe("3");
     const url = `/v1/leases/${String(headers["spillway-lease"])}/checkpoint`;
@@ -212,7 +212,7 @@ describe("a checkpoint", () => {
   });
 });
 
-test("a release lets the item sleep for up to a week, or says that its kind is unknown", async () => {
+test("a release lets the job sleep for up to a week, or says that its kind is unknown", async () => {
   const fixture = await apiFixture();
   const lease = await leased(fixture);
   for (const body of [{ sleep: "169h" }, { sleep: "1s", unknownKind: true }]) {

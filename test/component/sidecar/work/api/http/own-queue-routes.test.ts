@@ -1,17 +1,17 @@
 /** The command line's readers against the operations listener of real nodes, in fake time. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import {
-  bulkItems,
-  changeItems,
+  bulkJobs,
+  changeJobs,
   fetchActivity,
   fetchErrorMessages,
   type Fetched,
-  fetchItem,
-  fetchItems,
+  fetchJob,
+  fetchJobs,
   fetchPayloads,
   liftHolds,
   type OpsRequest,
-  type QueueItemsQuery,
+  type QueueJobsQuery,
 } from "../../../../../../cli/inspect/index.ts";
 import { fetchDemands } from "../../../../../../cli/inspect/sidecar-report.ts";
 import { createMetrics, realTimers, silentLogger } from "../../../../../../runtime/index.ts";
@@ -20,7 +20,7 @@ import { createProgramBudget } from "../../../../../../sidecar/http/server/progr
 import { OpsServer } from "../../../../../../sidecar/process/ops-server.ts";
 import { OpsTokens } from "../../../../../../sidecar/process/ops-tokens.ts";
 import { WriteAheadLog } from "../../../../../../sidecar/work/log/write-ahead-log.ts";
-import { encodeItemJson } from "../../../../../../sidecar/work/api/http/item-json.ts";
+import { encodeJobJson } from "../../../../../../sidecar/work/api/http/job-json.ts";
 import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import { memoryNode } from "../../../../../support/api-fixture.ts";
 import { eventually } from "../../../../../support/eventually.ts";
@@ -69,7 +69,7 @@ async function valueOf<T>(call: Promise<Fetched<T>>): Promise<T> {
   return fetched.value;
 }
 
-/** A pod with a done, a dead and a ready item, and a second pod of the Demand without items. */
+/** A pod with a done, a dead and a ready job, and a second pod of the Demand without jobs. */
 async function rig(spec: ClusterNodeSpec = { demands }) {
   const cluster = new NodeCluster();
   const web = await cluster.start("web-0", spec);
@@ -111,7 +111,7 @@ describe("without a token", () => {
     expect(await valueOf(fetchErrorMessages(ops, "echo"))).toEqual({ messages });
   });
 
-  test("the listener serves history, dead items by code and attempts by worker", async () => {
+  test("the listener serves history, dead jobs by code and attempts by worker", async () => {
     const { cluster, web } = await rig();
     const ops = endpointOf(cluster, web, false);
     const { queues } = await valueOf(fetchActivity(ops, { demand: "echo", steps: true }));
@@ -138,55 +138,55 @@ describe("without a token", () => {
     expect(JSON.stringify([activity, await fetchDemands(ops)])).not.toContain(error.message);
     const filter = { state: "delayed", code: "BAD" } as const;
     const retry = { demand: "echo", action: "redrive", filter } as const;
-    await expect(bulkItems([ops], retry)).rejects.toThrow("token");
+    await expect(bulkJobs([ops], retry)).rejects.toThrow("token");
     const trusted = endpointOf(cluster, web);
-    expect(await bulkItems([trusted], retry)).toMatchObject({ items: 1, problems: [] });
+    expect(await bulkJobs([trusted], retry)).toMatchObject({ jobs: 1, problems: [] });
     await settle({ ...failure, holdKeyMs: 600_000 });
     await expect(liftHolds([ops], { demand: "echo" })).rejects.toThrow("token");
     expect(await liftHolds([trusted], { demand: "echo" })).toEqual({ lifted: 1, problems: [] });
   });
 
-  test("explain does not show the text of an error, which the item's details have", async () => {
+  test("explain does not show the text of an error, which the job's details have", async () => {
     const { cluster, web, settle, ready, ops } = await rig();
     await settle({ kind: "reject", error: { ...error, message: "busy; caused by key=SECRET" } });
-    const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 1_000 } as const;
+    const call = { method: "GET", path: `/v1/jobs/${ready}/explain`, timeoutMs: 1_000 } as const;
     const explained = JSON.stringify(await endpointOf(cluster, web, false).request(call));
     expect([explained.includes("busy"), explained.includes("SECRET")]).toEqual([false, false]);
     expect(explained).toContain(error.code);
-    expect(JSON.stringify(await valueOf(fetchItems(ops, { search: "SECRET" })))).toContain(ready);
+    expect(JSON.stringify(await valueOf(fetchJobs(ops, { search: "SECRET" })))).toContain(ready);
   });
 
-  test("the listener does not list, show or change items", async () => {
+  test("the listener does not list, show or change jobs", async () => {
     const { cluster, web, dead } = await rig();
     const ops = endpointOf(cluster, web, false);
-    const calls = [fetchItems(ops, {}), fetchItem(ops, dead), fetchPayloads(ops, dead)];
-    for (const call of [...calls, changeItems(ops, "discard", [dead])]) {
+    const calls = [fetchJobs(ops, {}), fetchJob(ops, dead), fetchPayloads(ops, dead)];
+    for (const call of [...calls, changeJobs(ops, "discard", [dead])]) {
       expect(await call).toMatchObject({ ok: false, code: expect.stringMatching(/^UNAUTH/) });
     }
-    expect(web.node.demands.item(dead).ok).toBe(true);
+    expect(web.node.demands.job(dead).ok).toBe(true);
   });
 
   test("nothing shows a stack trace or a step, and neither does an outcome", async () => {
     const { cluster, web, ops, settle, ready } = await rig();
     const secrets = { stack: `top${"-".repeat(9_000)}bottom`, step: "top-secret" };
     await settle({ kind: "reject", error: { ...error, ...secrets } });
-    const [{ stack = "", step = "" } = {}] = (await valueOf(fetchItem(ops, ready))).attempts;
+    const [{ stack = "", step = "" } = {}] = (await valueOf(fetchJob(ops, ready))).attempts;
     expect(step).toBe(secrets.step);
     expect(stack).toMatch(/^top.{4000,4087}bottom$/s);
-    const call = { method: "GET", path: `/v1/items/${ready}/explain`, timeoutMs: 0 } as const;
+    const call = { method: "GET", path: `/v1/jobs/${ready}/explain`, timeoutMs: 0 } as const;
     const explained = await endpointOf(cluster, web, false).request(call);
-    const found = web.node.demands.item(ready);
-    const json = found.ok && encodeItemJson(found.value, web.work).toString();
+    const found = web.node.demands.job(ready);
+    const json = found.ok && encodeJobJson(found.value, web.work).toString();
     expect(json).toContain("not a question");
     expect(JSON.stringify([explained, json, found.ok && found.value.outcome])).not.toContain(
       "top-",
     );
   });
 
-  test("an add that waits for its outcome returns the item without its attempts", async () => {
+  test("an add that waits for its outcome returns the job without its attempts", async () => {
     const { cluster, web, ops, settle, ready } = await rig();
     await web.work.cancel(ready);
-    const call = { method: "POST", path: "/v1/demands/echo/items", timeoutMs: 0 } as const;
+    const call = { method: "POST", path: "/v1/demands/echo/jobs", timeoutMs: 0 } as const;
     const sent = ops.request({ ...call, body: "{}", headers: { prefer: "wait=60" } });
     await eventually(async () => {
       await cluster.time.elapse(1);
@@ -200,25 +200,25 @@ describe("without a token", () => {
 });
 
 describe("with a token", () => {
-  test("a list can resume after any of its items", async () => {
+  test("a list can resume after any of its jobs", async () => {
     const { ops, done, dead, ready } = await rig();
-    const { items } = await valueOf(fetchItems(ops, {}));
-    expect(items).toMatchObject([
+    const { jobs } = await valueOf(fetchJobs(ops, {}));
+    expect(jobs).toMatchObject([
       { ticket: ready, state: "ready", attemptCount: 0 },
       { ticket: dead, state: "dead", worker: "worker", code: "BAD", message: "not a question" },
       { ticket: done, state: "done", attemptCount: 2, orderingKey: "a&b=ü", preview: '{"size":7}' },
     ]);
-    expect(await valueOf(fetchItems(ops, { cursor: items[0]?.cursor, limit: 1 }))).toEqual({
-      items: [items[1]],
-      next: { cursor: items[1]?.cursor, createdAtMs: items[1]?.createdAtMs },
+    expect(await valueOf(fetchJobs(ops, { cursor: jobs[0]?.cursor, limit: 1 }))).toEqual({
+      jobs: [jobs[1]],
+      next: { cursor: jobs[1]?.cursor, createdAtMs: jobs[1]?.createdAtMs },
     });
-    expect(await valueOf(fetchItems(ops, { search: "a&b=ü" }))).toEqual({ items: [items[2]] });
+    expect(await valueOf(fetchJobs(ops, { search: "a&b=ü" }))).toEqual({ jobs: [jobs[2]] });
   });
 
   test("a list takes the kind, the batch and the fairness key", async () => {
     const { cluster, web, ops, ready } = await rig();
     const ticket = await cluster.add(web, "echo", { kind: "resize", fairnessKey: "ann" });
-    const list = async (query: QueueItemsQuery) => (await valueOf(fetchItems(ops, query))).items;
+    const list = async (query: QueueJobsQuery) => (await valueOf(fetchJobs(ops, query))).jobs;
     expect(await list({ kind: "resize" })).toMatchObject([{ ticket, kind: "resize" }]);
     expect(await list({ fairnessKey: "ann" })).toMatchObject([{ ticket }]);
     expect(await list({ kind: "", state: "ready" })).toMatchObject([{ ticket: ready }]);
@@ -238,21 +238,21 @@ describe("with a token", () => {
     const saved = { checkpoint: checkpoint.toString("base64") };
     expect(await valueOf(fetchPayloads(ops, ready))).toMatchObject(saved);
     expect(await valueOf(fetchPayloads(ops, ready, "checkpoint"))).toEqual(saved);
-    expect(await valueOf(fetchItem(ops, ready))).toMatchObject({ checkpointBytes: 6 });
-    expect((await valueOf(changeItems(ops, "restart", [ready]))).changed).toEqual([ready]);
+    expect(await valueOf(fetchJob(ops, ready))).toMatchObject({ checkpointBytes: 6 });
+    expect((await valueOf(changeJobs(ops, "restart", [ready]))).changed).toEqual([ready]);
     expect(await valueOf(fetchPayloads(ops, ready, "checkpoint"))).toEqual({});
   });
 
   test("a cursor of another process is refused", async () => {
     const { cluster, ops, other } = await rig();
-    const { next } = await valueOf(fetchItems(ops, { limit: 1 }));
+    const { next } = await valueOf(fetchJobs(ops, { limit: 1 }));
     for (const cursor of [next?.cursor, "x", "2_NaN_NaN"]) {
-      const refused = await fetchItems(endpointOf(cluster, other), { cursor });
+      const refused = await fetchJobs(endpointOf(cluster, other), { cursor });
       expect(refused).toMatchObject({ code: "INVALID_ARGUMENT" });
     }
   });
 
-  test("payloads are the request, of a finished item its start, and the result", async () => {
+  test("payloads are the request, of a finished job its start, and the result", async () => {
     const { cluster, web, ops, done, dead, ready } = await rig();
     const json = (text: string) => ({ encoding: "json", text, isTruncated: false });
     for (const ticket of [dead, ready]) {
@@ -270,11 +270,11 @@ describe("with a token", () => {
     expect((await valueOf(fetchPayloads(ops, invalid))).request?.isTruncated).toBe(true);
   });
 
-  test("a change lists each changed or refused item, and no item of another pod", async () => {
+  test("a change lists each changed or refused job, and no job of another pod", async () => {
     const { cluster, other, ops, done, dead, ready, settle } = await rig();
     const all = [done, dead, ready, ready, await cluster.add(other, "echo")];
-    const change = async (action: Parameters<typeof changeItems>[1]) => {
-      const { changed, refused } = await valueOf(changeItems(ops, action, all));
+    const change = async (action: Parameters<typeof changeJobs>[1]) => {
+      const { changed, refused } = await valueOf(changeJobs(ops, action, all));
       return { changed, refused: refused.map(({ ticket }) => ticket) };
     };
     expect(await change("cancel")).toEqual({ changed: [ready], refused: [done, dead] });
@@ -282,17 +282,17 @@ describe("with a token", () => {
     expect(await change("redrive")).toEqual({ changed: [dead], refused: [done, ready] });
     await settle({ kind: "reject", error });
     expect(await change("discard")).toEqual({ changed: [dead], refused: [done, ready] });
-    expect(await fetchItem(ops, dead)).toMatchObject({ code: "OUTCOME_DROPPED" });
+    expect(await fetchJob(ops, dead)).toMatchObject({ code: "OUTCOME_DROPPED" });
   });
 
   test("a change cuts a producer's delay only for a single ticket", async () => {
     const { cluster, web, ops, dead } = await rig();
     const planned = await cluster.add(web, "echo", { delayMs: 600_000 });
-    expect((await valueOf(changeItems(ops, "redrive", [dead, planned]))).changed).toEqual([dead]);
-    expect((await valueOf(changeItems(ops, "redrive", [planned]))).changed).toEqual([planned]);
+    expect((await valueOf(changeJobs(ops, "redrive", [dead, planned]))).changed).toEqual([dead]);
+    expect((await valueOf(changeJobs(ops, "redrive", [planned]))).changed).toEqual([planned]);
   });
 
-  test("one call covers 500 Demands, and merges their items by age", async () => {
+  test("one call covers 500 Demands, and merges their jobs by age", async () => {
     const cluster = new NodeCluster();
     const names = Array.from({ length: 500 }, (_, index) => `d${(index * 7) % 500}`);
     const web = await cluster.start("web", { demands: names.map((name) => ({ name })) });
@@ -300,9 +300,9 @@ describe("with a token", () => {
     for (const name of [...names, ...names.toReversed()])
       tickets.unshift(await cluster.add(web, name));
     const ops = endpointOf(cluster, web);
-    const { items } = await valueOf(fetchItems(ops, { limit: 1_000 }));
-    expect(items.map(({ ticket }) => ticket)).toEqual(tickets);
-    expect((await valueOf(fetchItems(ops, { demand: "d7" }))).items).toHaveLength(2);
+    const { jobs } = await valueOf(fetchJobs(ops, { limit: 1_000 }));
+    expect(jobs.map(({ ticket }) => ticket)).toEqual(tickets);
+    expect((await valueOf(fetchJobs(ops, { demand: "d7" }))).jobs).toHaveLength(2);
     expect((await valueOf(fetchActivity(ops))).queues).toHaveLength(500);
     const allSteps = {
       method: "GET",
@@ -313,17 +313,17 @@ describe("with a token", () => {
   });
 });
 
-test("any pod names the pod that has an item, and shows its attempts to the application", async () => {
+test("any pod names the pod that has a job, and shows its attempts to the application", async () => {
   const { cluster, other, done } = await rig();
   const work = other.work;
   expect(await cluster.after(work.explain(done), 5_000)).toMatchObject({
     value: { nodeId: "web-0" },
   });
-  const item = await cluster.after(work.item(done), 5_000);
-  const { lastAttempts } = JSON.parse(item.ok ? String(encodeItemJson(item.value, work)) : "{}");
+  const job = await cluster.after(work.job(done), 5_000);
+  const { lastAttempts } = JSON.parse(job.ok ? String(encodeJobJson(job.value, work)) : "{}");
   expect(lastAttempts).toMatchObject(doneAttempts);
   expect(Date.parse(lastAttempts[1].startedAt)).toBeCloseTo(cluster.nowEpochMs(), -3.3);
-  expect(await fetchItem(endpointOf(cluster, other), done)).toMatchObject({ code: "QUEUE_LOST" });
+  expect(await fetchJob(endpointOf(cluster, other), done)).toMatchObject({ code: "QUEUE_LOST" });
 });
 
 test("attempts, keys, requests and dead counts survive a restart from the disk", async () => {
@@ -347,8 +347,8 @@ test("attempts, keys, requests and dead counts survive a restart from the disk",
   }
   await web.kill();
   const ops = endpointOf(cluster, await cluster.start("web", spec));
-  const items = await Promise.all(tickets.map((ticket) => valueOf(fetchItem(ops, ticket))));
-  expect(items).toMatchObject([
+  const jobs = await Promise.all(tickets.map((ticket) => valueOf(fetchJob(ops, ticket))));
+  expect(jobs).toMatchObject([
     { attempts: [{ worker: "web", end: "done" }], fairnessKey: "ann", preview: '{"size":7}' },
     { attempts: [{ worker: "web", end: "failed", code: "BAD" }] },
   ]);

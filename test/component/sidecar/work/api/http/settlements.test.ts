@@ -13,12 +13,12 @@ async function post({ app }: ApiFixture, url: string, body: unknown, more = {}):
   return (await app.inject({ method: "POST", url, headers, payload })).json();
 }
 
-const add = (fixture: ApiFixture) => post(fixture, "/v1/demands/pictures/items", { url: "a" });
+const add = (fixture: ApiFixture) => post(fixture, "/v1/demands/pictures/jobs", { url: "a" });
 
-/** Adds an item and leases it. */
+/** Adds a job and leases it. */
 async function leased(fixture: ApiFixture): Promise<string> {
   await add(fixture);
-  return (await post(fixture, pullPath, {})).items[0].lease;
+  return (await post(fixture, pullPath, {})).jobs[0].lease;
 }
 
 describe.each([
@@ -103,37 +103,37 @@ describe.each([
     const { app } = await apiFixture();
     const { paths } = (await app.inject("/v1/openapi.json")).json();
     const { content } = paths[path.replace("resizer", "{capability}")].post.requestBody;
-    const entry = content["application/json"].schema.properties.settle.items;
+    const entry = content["application/json"].schema.properties.settle.jobs;
     expect(entry.properties).toHaveProperty("fail.properties.retryable");
   });
 });
 
 describe("a pull that settles", () => {
-  test("stores its results before it waits for the next item", async () => {
+  test("stores its results before it waits for the next job", async () => {
     const fixture = await apiFixture();
     const settle = [{ lease: await leased(fixture), complete: {} }];
     const pulling = post(fixture, pullPath, { settle, wait: "5m" });
     await eventually(() => fixture.node.waitingPulls === 1);
-    expect((await fixture.app.inject("/v1/items/t1")).json()).toMatchObject({ state: "done" });
+    expect((await fixture.app.inject("/v1/jobs/t1")).json()).toMatchObject({ state: "done" });
     await add(fixture);
-    expect(await pulling).toMatchObject({ settled: [done], items: [{ ticket: "t2" }] });
+    expect(await pulling).toMatchObject({ settled: [done], jobs: [{ ticket: "t2" }] });
   });
 
   test("does not wait if a settlement was refused", async () => {
     const fixture = await apiFixture();
     const settle = [{ lease: await leased(fixture), complete: { image: "!" } }];
     expect(await post(fixture, pullPath, { settle, wait: "5m" })).toMatchObject({
-      items: [],
+      jobs: [],
       settled: [{ problem: { code: "INVALID_PAYLOAD" } }],
     });
   });
 
-  test("does not wait if a heartbeat finds its item cancelled", async () => {
+  test("does not wait if a heartbeat finds its job cancelled", async () => {
     const fixture = await apiFixture();
     const settle = [{ lease: await leased(fixture), heartbeat: {} }];
     await fixture.node.cancel("t1");
     expect(await post(fixture, pullPath, { settle, wait: "5m" })).toEqual({
-      items: [],
+      jobs: [],
       settled: [{ state: "cancelled", cancelled: true }],
     });
   });
@@ -142,7 +142,7 @@ describe("a pull that settles", () => {
     const fixture = await apiFixture();
     const settle = [{ lease: await leased(fixture), complete: {} }];
     fixture.node.pull = async () => ({ ok: false, refusal: { code: "DRAINING", detail: "" } });
-    expect(await post(fixture, pullPath, { settle })).toEqual({ items: [], settled: [done] });
+    expect(await post(fixture, pullPath, { settle })).toEqual({ jobs: [], settled: [done] });
     expect(await post(fixture, pullPath, { settle: [] })).toMatchObject({ code: "DRAINING" });
   });
 

@@ -14,7 +14,7 @@ test("the context returns the node's resolved contract instead of resolving it a
 });
 
 test.for([
-  ["demand", "demands/mails/items", /no Demand mails\. It has: none\..*worker.*spec\.selector/],
+  ["demand", "demands/mails/jobs", /no Demand mails\. It has: none\..*worker.*spec\.selector/],
   ["capability", "capabilities/mails/pull", /no Capability mails\. It has: echo\..*spec\.selector/],
 ] as const)("an unknown %s has one refusal, which names the selector", async (row) => {
   const [owner, path, sentence] = row;

@@ -120,8 +120,8 @@ describe("a delivery", () => {
       "spillway-deadline": "1m30s",
       traceparent,
     });
-    const item = await node.item("t1");
-    expect(item.ok && item.value.outcome).toMatchObject({ result: new Uint8Array([0x10, 7]) });
+    const job = await node.job("t1");
+    expect(job.ok && job.value.outcome).toMatchObject({ result: new Uint8Array([0x10, 7]) });
     const text = await metrics.expose();
     expect(text).toContain(
       'spillway_push_deliveries_total{capability="resizer",verb="complete"} 1',
@@ -219,7 +219,7 @@ describe("a delivery", () => {
     expect(node.settled[0]?.verb).toMatchObject({ error: { code: "CONNECTION_LOST" } });
   });
 
-  test("closes the connection when the item is cancelled, then frees its slot", async () => {
+  test("closes the connection when the job is cancelled, then frees its slot", async () => {
     let cut: boolean | undefined;
     const app = await application((request) => {
       cut = false;
@@ -235,7 +235,7 @@ describe("a delivery", () => {
     expect(node.settled).toMatchObject([{ verb: { kind: "release" } }]);
   });
 
-  test("posts the next item at once when the one in the only slot is cancelled", async () => {
+  test("posts the next job at once when the one in the only slot is cancelled", async () => {
     const bodies: string[] = [];
     const app = await application((_request, response, body) => {
       bodies.push(body);
@@ -394,7 +394,7 @@ describe("the application's readiness", () => {
     await eventually(() => node.demands()[0]?.counts.done === 1);
   });
 
-  test("a refused connection releases the item and stops the pulls", async () => {
+  test("a refused connection releases the job and stops the pulls", async () => {
     const app = await application((_request, response) => void response.end());
     const { node } = deliverTo(app.port);
     await eventually(() => node.waitingPulls === 1);
@@ -410,7 +410,7 @@ describe("the application's readiness", () => {
 
 describe("a path that the application does not have", () => {
   test.each([404, 405])(
-    "returns %i: items wait, and the not-ready reason names the route",
+    "returns %i: jobs wait, and the not-ready reason names the route",
     async (status) => {
       let routed = false;
       let calls = 0;
@@ -433,10 +433,10 @@ describe("a path that the application does not have", () => {
   );
 });
 
-describe("items that get 404 from a new worker", () => {
+describe("jobs that get 404 from a new worker", () => {
   const bad = new Uint8Array([0x0a, 3, 0x62, 0x61, 0x64]);
 
-  test("do not block other items, however many there are", async () => {
+  test("do not block other jobs, however many there are", async () => {
     const app = await application((_request, response, body) => {
       response.writeHead(body.includes('"bad"') ? 404 : 204).end();
     });
@@ -482,7 +482,7 @@ describe("closing push delivery", () => {
     expect(notReadyReasonOf(node)).toBeUndefined();
   });
 
-  test("lets items finish within the grace period, stops pulling, and closes the presence", async () => {
+  test("lets jobs finish within the grace period, stops pulling, and closes the presence", async () => {
     const open: ServerResponse[] = [];
     const app = await application((_request, response) => void open.push(response));
     const { node, delivery } = deliverTo(app.port);
@@ -497,7 +497,7 @@ describe("closing push delivery", () => {
     expect(node.presences.size).toBe(0);
   });
 
-  test("releases unfinished items after the grace period, and closes their connections", async () => {
+  test("releases unfinished jobs after the grace period, and closes their connections", async () => {
     let cut = false;
     const app = await application((request) => void request.socket.on("close", () => (cut = true)));
     const { node, delivery } = deliverTo(app.port);

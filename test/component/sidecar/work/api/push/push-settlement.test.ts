@@ -31,7 +31,7 @@ describe("a 2xx response", () => {
     [200, "application/json", '{"width":5}'],
     [201, "application/json; charset=utf-8", '{"width":5}'],
     [200, "application/x-protobuf", new Uint8Array([0x10, 5])],
-  ])("completes the item: %i with %s", (status, contentType, body) => {
+  ])("completes the job: %i with %s", (status, contentType, body) => {
     expect(verbOf({ status, contentType, body })).toEqual({
       kind: "complete",
       result: new Uint8Array([0x10, 5]),
@@ -73,7 +73,7 @@ describe("the error for a refused result", () => {
 });
 
 describe("other statuses", () => {
-  test.each([400, 401, 404, 409, 413, 422, 301, 304])("%i rejects the item", (status) => {
+  test.each([400, 401, 404, 409, 413, 422, 301, 304])("%i rejects the job", (status) => {
     expect(verbOf({ status })).toMatchObject({
       kind: "reject",
       error: { code: `HTTP_${String(status)}`, retryable: false },

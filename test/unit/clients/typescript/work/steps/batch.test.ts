@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import {
-  type BatchItemOptions,
+  type BatchJobOptions,
   type BatchResult,
   type BatchSource,
   RejectError,
@@ -11,7 +11,7 @@ import {
 } from "../../../../../../clients/typescript/index.ts";
 import type { TestOptions } from "../../../../../../clients/typescript/testing/index.ts";
 import { runBatch } from "../../../../../../clients/typescript/work/steps/batch.ts";
-import type { Refusal } from "../../../../../../clients/typescript/work/item-error.ts";
+import type { Refusal } from "../../../../../../clients/typescript/work/job-error.ts";
 import { Execution } from "../../../../../../clients/typescript/work/steps/execution.ts";
 import { Attempt } from "../../../../../../clients/typescript/work/worker.ts";
 import { Steps } from "../../../../../../clients/typescript/work/steps/steps.ts";
@@ -19,7 +19,7 @@ import {
   type Batch,
   type BatchCall,
   BatchSchema,
-  ItemSchema,
+  JobSchema,
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 import { testApp } from "../../../../../support/test-app.ts";
@@ -31,7 +31,7 @@ const none = { added: 0, done: 0, dead: 0, cancelled: 0, expired: 0, wasCancelle
 /** Runs one parent, whose children in the Demand `mails` have no worker yet. */
 async function start(
   source: BatchSource<unknown>,
-  options?: BatchItemOptions | ((request: unknown) => BatchItemOptions),
+  options?: BatchJobOptions | ((request: unknown) => BatchJobOptions),
   testOptions: TestOptions = {},
 ) {
   const app = await testApp({ allowErrors: true, ...testOptions });
@@ -100,7 +100,7 @@ describe("a parent ends", () => {
 
   test("when its batch is cancelled, and adds no further page", async () => {
     const endless = (page = 0) => ({ requests: [page], next: page + 1 });
-    const demands = { mails: { queue: { maxItems: 4 } } };
+    const demands = { mails: { queue: { maxJobs: 4 } } };
     const { after, mails, batchId } = await start(endless, {}, { demands });
     expect(await mails.cancelMany({ batchId })).toEqual({ changed: 2 });
     expect(await after(1_000)).toMatchObject({ added: 2, cancelled: 2, wasCancelled: true });
@@ -119,7 +119,7 @@ describe("a parent ends", () => {
   });
 
   test("if the queue is far smaller than the batch, which keeps no other add out", async () => {
-    const demands = { mails: { queue: { maxItems: 20 } } };
+    const demands = { mails: { queue: { maxJobs: 20 } } };
     const { worker, after, mails } = await start(upTo(60), {}, { demands });
     await after(1_000);
     await mails.addMany(upTo(10).map((at) => 60 + at));
@@ -129,11 +129,11 @@ describe("a parent ends", () => {
     expect(sent.toSorted((one, other) => one - other)).toEqual(upTo(70));
   });
 
-  /** Each item of a depth above 0 has children in its own queue. All share one slot. */
+  /** Each job of a depth above 0 has children in its own queue. All share one slot. */
   async function tree(depths: number[], width = 2) {
     const app = await testApp({
       allowErrors: true,
-      demands: { nodes: { queue: { maxItems: 4 } } },
+      demands: { nodes: { queue: { maxJobs: 4 } } },
     });
     const nodes = app.demand<number>("nodes");
     const ended: [depth: number, counts?: BatchResult][] = [];
@@ -162,7 +162,7 @@ describe("a parent ends", () => {
 
 describe("a parent", () => {
   test("passes a slow child with smaller pages, once it has not moved for 10 s", async () => {
-    const demands = { mails: { queue: { maxItems: 20 } } };
+    const demands = { mails: { queue: { maxJobs: 20 } } };
     const firstIsSlow = (at: unknown) => ({ delayMs: at === 0 ? hourMs : 0 });
     const { worker, after, mails, batchId } = await start(upTo(20), firstIsSlow, { demands });
     worker("mails", () => null);
@@ -191,7 +191,7 @@ describe("a parent", () => {
     ["has another last request", upTo(30).with(-1, 99)],
     ["has become a function", () => ({ requests: [] })],
   ])("is dead if its array %s before the last page", async (_what, changed) => {
-    const demands = { mails: { queue: { maxItems: 20 } } };
+    const demands = { mails: { queue: { maxJobs: 20 } } };
     const { environment, demand, worker } = await testApp({ demands, allowErrors: true });
     const mails = demand("mails");
     let source: BatchSource<unknown> = upTo(30);
@@ -267,9 +267,9 @@ describe("a parent", () => {
   });
 
   test.each<[string, BatchSource<unknown>, object, string]>([
-    ["a page of 1,001 items", () => ({ requests: upTo(1_001) }), {}, "PAYLOAD_TOO_LARGE"],
+    ["a page of 1,001 jobs", () => ({ requests: upTo(1_001) }), {}, "PAYLOAD_TOO_LARGE"],
     ["a page beyond its share", () => ({ requests: upTo(6) }), {}, "PAYLOAD_TOO_LARGE"],
-    ["an item beyond the limit", [1, "x".repeat(2 ** 20)], {}, "PAYLOAD_TOO_LARGE"],
+    ["a job beyond the limit", [1, "x".repeat(2 ** 20)], {}, "PAYLOAD_TOO_LARGE"],
     ["a request that is not JSON", [1n], {}, "INVALID_PAYLOAD"],
     ["a unique key", [1], { uniqueKey: "a" }, "INVALID_ARGUMENT"],
     ["a negative priority", [1], { priority: -1 }, "INVALID_ARGUMENT"],
@@ -277,7 +277,7 @@ describe("a parent", () => {
     ["a source that returns no page", () => [1] as never, {}, "INVALID_STEP"],
     ["a Set as its source", new Set([1]) as never, {}, "INVALID_STEP"],
   ])("is dead at once for %s", async (_what, source, options, code) => {
-    const demands = { mails: { queue: { maxItems: 10, maxBytes: 2 ** 20 } } };
+    const demands = { mails: { queue: { maxJobs: 10, maxBytes: 2 ** 20 } } };
     expect(await (await start(source, options, { demands })).after(0)).toBe(code);
   });
 
@@ -320,10 +320,10 @@ describe("one attempt of a parent", () => {
     const { responses, source = [], batch, nowEpochMs = 0 } = given;
     const log: unknown[] = [];
     const checkpoint = batch && Buffer.from(JSON.stringify({ steps: [{ name: "send", batch }] }));
-    const port = new Attempt(create(ItemSchema, { ticket: "t", checkpoint }), undefined);
+    const port = new Attempt(create(JobSchema, { ticket: "t", checkpoint }), undefined);
     port.save = async (bytes) => void log.push(JSON.parse(String(bytes)).steps[0]);
     const call = async ({ page, isSaved, unpins }: BatchCall) => {
-      const sent = page && [page.number, page.items.length, page.next];
+      const sent = page && [page.number, page.jobs.length, page.next];
       if (page?.fence !== undefined) sent?.push(page.fence);
       log.push(sent ?? (isSaved ? "saved" : unpins ? "unpin" : "look"));
       port.isClosing ||= page !== undefined && page.number === given.closesAtPage;
@@ -407,7 +407,7 @@ describe("one attempt of a parent", () => {
 
   test("fails in the ordinary way if the Demand is unknown", async () => {
     const { end } = await attempt({ responses: [refusal("UNKNOWN_DEMAND")] });
-    expect(end).toMatchObject({ name: "ItemError", code: "UNKNOWN_DEMAND" });
+    expect(end).toMatchObject({ name: "JobError", code: "UNKNOWN_DEMAND" });
   });
 
   test("notices a record that has lost pages since its look", async () => {

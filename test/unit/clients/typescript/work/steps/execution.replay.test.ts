@@ -98,7 +98,7 @@ async function runPlainly(program: Statement[]) {
 /** A point is the start of a step, or a save. Only a save can be refused. */
 type Fault = "close" | "QUEUE_FULL" | "STALE_LEASE";
 
-/** Delivers one item to ever new workers, until it has a result or an error. */
+/** Delivers one job to ever new workers, until it has a result or an error. */
 async function runSuspended(program: Statement[], faultAt: (point: number) => Fault | undefined) {
   const interpreter = new Interpreter();
   let checkpoint: Uint8Array | undefined;
@@ -130,7 +130,7 @@ async function runSuspended(program: Statement[], faultAt: (point: number) => Fa
     else if (settlement.case !== "release")
       return { points, end: settlement.case, report: interpreter.report(outcomeOf(settlement)) };
   }
-  return { points, report: interpreter.report("The item never ends.") };
+  return { points, report: interpreter.report("The job never ends.") };
 }
 
 function outcomeOf(settlement: Settlement): unknown {

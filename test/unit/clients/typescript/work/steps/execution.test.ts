@@ -39,7 +39,7 @@ describe("a suspension", () => {
   ])("by %s reaches no catch, but the middleware", async (_what, cause, settled) => {
     const [log, seen]: [unknown[], unknown[]] = [[], []];
     const delivered = await deliver(loop(log), undefined, {
-      middleware: (_item, job, next) => next().catch((it) => seen.push(it, job.signal.aborted)),
+      middleware: (_job, job, next) => next().catch((it) => seen.push(it, job.signal.aborted)),
     });
     await cause(delivered);
     expect([log, seen]).toEqual([[1], [expect.any(InterruptedError), true]]);
@@ -110,7 +110,7 @@ describe("a suspension", () => {
   test("rejects a middleware's own call, which cannot undo it", async () => {
     const log: unknown[] = [];
     const { environment, status } = await start(() => log.push("work"), {
-      middleware: (_item, job, next) =>
+      middleware: (_job, job, next) =>
         job
           .sleep("first", 1)
           .catch((it) => log.push(it))
@@ -219,7 +219,7 @@ describe("a failure that the function goes on from", () => {
 
   test("is saved if the function returns, and its middleware goes on", async () => {
     const { saves } = await deliver(({ step }) => step("a", fail).catch(() => 0), undefined, {
-      middleware: (_item, job, next) => next().then(job.save),
+      middleware: (_job, job, next) => next().then(job.save),
     });
     expect(saves()).toMatchObject([{ steps: [{ failure: { code: "NOT_YET" } }] }]);
   });
@@ -345,7 +345,7 @@ describe("a failure that the function goes on from", () => {
     expect([ran, (await status())?.state]).toEqual([["handled", "card", "notify", "card"], "done"]);
   });
 
-  test("stays saved if the worker crashes just before the item is dead", async () => {
+  test("stays saved if the worker crashes just before the job is dead", async () => {
     const failure = { name: "Error", code: "NO", message: "", endedRun: 1 };
     const checkpoint = JSON.stringify({ steps: [{ name: "a", failure }] });
     const { link, confirm } = await deliver(({ step }) => step("a", () => 1), checkpoint);
@@ -426,7 +426,7 @@ describe("a failure that ends the function", () => {
         ]);
       };
       const { environment, status } = await start(work, {
-        middleware: (_item, job, next) => next().finally(() => job.step("audit", () => turns(9))),
+        middleware: (_job, job, next) => next().finally(() => job.step("audit", () => turns(9))),
       });
       await environment.advance(1_000);
       expect([ran, await status()]).toMatchObject([

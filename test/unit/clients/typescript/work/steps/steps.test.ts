@@ -134,7 +134,7 @@ describe("a step", () => {
     expect([crash.hasHappened, misspelt.hasHappened]).toEqual([true, false]);
   });
 
-  test("keeps its item from being replaced by its unique key", async () => {
+  test("keeps its job from being replaced by its unique key", async () => {
     const { environment, demand, worker } = await testApp();
     worker("jobs", (_request, job) => job.sleep("wait", hourMs));
     const jobs = demand("jobs");
@@ -157,7 +157,7 @@ test("a cursor lets a loop go on where its last attempt has stopped", async () =
   expect(done).toEqual([0, 1, 2, 3]);
 });
 
-describe("a mistake makes the item dead at once, although the program catches it", () => {
+describe("a mistake makes the job dead at once, although the program catches it", () => {
   const one = () => 1;
   test.each<[string, Job, string?]>([
     ["an empty name", ({ step }) => step("", one)],
@@ -234,7 +234,7 @@ describe("a sleep", () => {
     expect(link.settled).toMatchObject([{ case: "sleep", value }]);
   });
 
-  test("keeps its end if the item is woken early, and that attempt has only looked", async () => {
+  test("keeps its end if the job is woken early, and that attempt has only looked", async () => {
     const steps = [
       { name: "a", result: 1 },
       { name: "b", untilEpochMs: 9e12 },
@@ -382,7 +382,7 @@ describe("a closing worker repeats nothing", () => {
     return ran;
   }
 
-  test("because it gives the item back at its next step", async () => {
+  test("because it gives the job back at its next step", async () => {
     const ran = await rollOut(async ({ step }, note) => {
       for (const name of ["a", "b"]) await step(name, () => note(name));
     });
@@ -400,7 +400,7 @@ describe("a closing worker repeats nothing", () => {
     expect(ran).toEqual(["old a", "old inner", "new b"]);
   });
 
-  test("because it gives the item back after its next cursor", async () => {
+  test("because it gives the job back after its next cursor", async () => {
     const ran = await rollOut(async (job, note) => {
       for (let at = Number(job.cursor ?? 0); at < 2; at++) {
         note(String(at));

@@ -44,7 +44,7 @@ async function rig() {
   return { add: (demand: string) => cluster.add(web, demand), call, lookUp, stream };
 }
 
-test("a lookup finds the item of another pod, but never one of another Demand", async () => {
+test("a lookup finds the job of another pod, but never one of another Demand", async () => {
   const { add, lookUp } = await rig();
   const unknown = { kind: { case: "refusal", value: { code: "UNKNOWN_TICKET" } } };
   expect(await lookUp(await add("echo"))).toMatchObject({ kind: { value: { state: "ready" } } });
@@ -109,5 +109,5 @@ test("a watch ends with `unwatch` or with its stream, unless another waiter is l
   closing.handler.onClose([]);
   await timers.elapse(100);
   for (let count = 0; count < 4; count++) await pods.work();
-  expect([feed.map(({ item }) => item.ticket), staying.outcomes]).toEqual([[shared], [shared]]);
+  expect([feed.map(({ job }) => job.ticket), staying.outcomes]).toEqual([[shared], [shared]]);
 });

@@ -5,7 +5,7 @@ import {
   type WorkEvent,
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { workHandler } from "../../../../../../sidecar/work/api/grpc/work-stream.ts";
-import { encodeItemJson } from "../../../../../../sidecar/work/api/http/item-json.ts";
+import { encodeJobJson } from "../../../../../../sidecar/work/api/http/job-json.ts";
 import type { Json } from "../../../../../support/manifests.ts";
 import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 
@@ -26,10 +26,10 @@ async function rig() {
   send({ case: "open", value: { capability: "echo" } });
   const take = () => eventAfter(() => send({ case: "credit", value: 1 }));
   const attempt = async (kind: Json): Promise<Json> => {
-    const item = await take();
-    send({ case: "settle", value: { delivery: item.delivery, kind } });
+    const job = await take();
+    send({ case: "settle", value: { delivery: job.delivery, kind } });
     await timers.elapse(100);
-    return item;
+    return job;
   };
   return { pods, pod: pods.role("forwarder"), take, attempt, eventAfter };
 }
@@ -37,19 +37,19 @@ async function rig() {
 const sleep = { case: "sleep", value: { delayMs: 1 } };
 const error = { code: "BAD", message: "it failed", retryable: true };
 
-test("each redrive of a dead item begins a run, and nothing else does", async () => {
+test("each redrive of a dead job begins a run, and nothing else does", async () => {
   const { pods, pod, take, attempt } = await rig();
   const ticket = await pods.add(pod);
-  const items = [await attempt({ case: "fail", value: { error, delayMs: 60_000 } })];
+  const jobs = [await attempt({ case: "fail", value: { error, delayMs: 60_000 } })];
   await pods.value(pod.work.redrive(ticket));
-  items.push(await attempt({ case: "reject", value: error }));
+  jobs.push(await attempt({ case: "reject", value: error }));
   await pods.value(pod.work.redrive(ticket));
-  items.push(await attempt(sleep));
+  jobs.push(await attempt(sleep));
   await pods.kill(pods.role("primary"));
-  items.push(await attempt({ case: "reject", value: error }));
+  jobs.push(await attempt({ case: "reject", value: error }));
   await pods.value(pod.work.bulk("echo", { action: "redrive", filter: { state: "dead" } }));
-  items.push(await take());
-  expect(items.map(({ run }) => run)).toEqual([undefined, undefined, 2, 2, 3]);
+  jobs.push(await take());
+  expect(jobs.map(({ run }) => run)).toEqual([undefined, undefined, 2, 2, 3]);
 });
 
 test("all attempts and lookups have one time of the add, whatever the clocks do", async () => {
@@ -62,21 +62,21 @@ test("all attempts and lookups have one time of the add, whatever the clocks do"
   const nowEpochMs = pods.cluster.nowEpochMs.bind(pods.cluster);
   pods.cluster.nowEpochMs = () => nowEpochMs() + 1_000;
   const last = await attempt({ case: "complete", value: new Uint8Array() });
-  const json = encodeItemJson(await pods.value(pod.work.item(ticket)), pod.work);
+  const json = encodeJobJson(await pods.value(pod.work.job(ticket)), pod.work);
   const dates = [last.createdEpochMs, Date.parse(JSON.parse(String(json)).createdAt)];
   expect(dates).toEqual([createdEpochMs, createdEpochMs]);
 });
 
 test.each([
-  ["a cancelled item", true],
-  ["an expired item", true],
-  ["an item that runs too long", false],
+  ["a cancelled job", true],
+  ["an expired job", true],
+  ["a job that runs too long", false],
 ])("the cancellation of %s says whether it is withdrawn", async (cause, isWithdrawn) => {
   const { pods, pod, take, eventAfter } = await rig();
-  const ticket = await pods.add(pod, cause === "an expired item" ? { deadlineMs: 10_000 } : {});
+  const ticket = await pods.add(pod, cause === "an expired job" ? { deadlineMs: 10_000 } : {});
   await take();
   const cancellation = await eventAfter(() => {
-    if (cause === "a cancelled item") void pod.work.cancel(ticket);
+    if (cause === "a cancelled job") void pod.work.cancel(ticket);
   });
   expect(cancellation).toMatchObject({ isWithdrawn });
 });

@@ -1,0 +1,191 @@
+/** The pages Jobs and Job. `spillway jobs` uses the same list. */
+import { TicketSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import { readMessage } from "../../runtime/pure/read-message.ts";
+import {
+  type ExplainedProgress,
+  explainJob,
+  fetchJobs,
+  fetchPayloads,
+  InspectError,
+  lookAtBatch,
+  parseCheckpoint,
+  withNames,
+  withQueue,
+} from "../inspect/index.ts";
+import type {
+  BatchView,
+  CheckpointView,
+  Coverage,
+  JobDetail,
+  JobFilter,
+  JobList,
+  JobRow,
+  JobState,
+  Payloads,
+} from "./api.ts";
+import { noKind, podNamer, queuesByDemand } from "./demand-rows.ts";
+import { sumOf } from "./merge-activity.ts";
+import { type ListPosition, mergeJobs } from "./merge-jobs.ts";
+import { payloadText } from "./payload-text.ts";
+import { findQueues, type Queues, queryQueues } from "./query-queues.ts";
+import type { ConsoleSource, SourceStatus } from "./source.ts";
+
+export interface JobPage extends Coverage {
+  readonly jobs: readonly JobRow[];
+  readonly next?: ListPosition | undefined;
+}
+
+/** The most that a sidecar returns in one call. */
+export const maxPageJobs = 1_000;
+
+/** A queue selects the jobs without a kind by the empty string, which an address cannot hold. */
+export function queueFilterOf<T extends Pick<JobFilter, "kind">>(filter: T): T {
+  return filter.kind === noKind ? { ...filter, kind: "" } : filter;
+}
+
+/** One page of the jobs of all pods. */
+export async function readJobs(
+  queues: Queues,
+  filter: JobFilter,
+  from: ListPosition,
+  limit: number,
+): Promise<JobPage> {
+  const { sidecars } = queues.status;
+  const worker = sidecars.find(({ name }) => name === filter.worker)?.nodeId ?? filter.worker;
+  const { responses, ...coverage } = await queryQueues(queues, async (endpoint) => {
+    const query = { ...queueFilterOf(filter), worker };
+    // From the top, a pod first returns what was already listed.
+    const fromTop = () =>
+      fetchJobs(endpoint, { ...query, limit: Math.min(maxPageJobs, limit + from.listed.size) });
+    const cursor = from.cursors.get(endpoint.nodeId);
+    let result = await (cursor ? fetchJobs(endpoint, { ...query, cursor, limit }) : fromTop());
+    // A sidecar that has restarted or taken over refuses the cursor.
+    if (cursor && !result.ok && result.code === "INVALID_ARGUMENT") result = await fromTop();
+    if (result.ok || result.code !== "INVALID_ARGUMENT") return result;
+    throw new InspectError("INPUT_REFUSED", "the filter is refused", result.reason);
+  });
+  const { jobs, next } = mergeJobs(responses, from, limit);
+  const nameOf = podNamer(sidecars);
+  const rows = jobs.map(({ nodeId, ...job }) => ({
+    ...job,
+    pod: nameOf(nodeId),
+    worker: job.worker && nameOf(job.worker),
+    message: job.message && withNames(job.message, sidecars),
+  }));
+  return { ...coverage, jobs: rows, next };
+}
+
+/** The numbers on the tabs, and the entries of the menus. No pod is asked for them. */
+export function listControls(
+  { demands, sidecars }: SourceStatus,
+  { demand, state: _state, ...others }: JobFilter,
+): Pick<JobList, "counts" | "choices"> {
+  const workers = sidecars.filter(({ report }) => report.ok && report.capabilities.length > 0);
+  const queues = queuesByDemand(sidecars);
+  const known = demands
+    .filter(({ name, numbers }) => name === (demand ?? name) && numbers === "live")
+    .flatMap(({ name }) => withQueue(queues.get(name) ?? []));
+  const kinds = new Set(known.flatMap(({ kinds = [] }) => kinds.map(({ name }) => name)));
+  const choices = {
+    demand: demands.map((it) => it.name),
+    kind: kinds.size === 0 ? [] : [...[...kinds].sort(), noKind],
+    worker: workers.map((it) => it.name),
+  };
+  if (Object.values(others).some((it) => it !== undefined)) return { choices };
+  const count = (state: JobState) => sumOf(known, ({ counts }) => counts[state]);
+  const open = { ready: count("ready"), delayed: count("delayed"), leased: count("leased") };
+  const ended = { done: count("done"), cancelled: count("cancelled"), expired: count("expired") };
+  return { choices, counts: { ...open, ...ended, dead: count("dead") } };
+}
+
+/** The batch of a list, if its filter names one. */
+export async function readBatchView(
+  { endpoints }: Queues,
+  { demand, batch: id }: JobFilter,
+): Promise<BatchView | undefined> {
+  if (demand === undefined || id === undefined) return undefined;
+  return { demand, id, ...(await lookAtBatch(async () => endpoints, { demand, id })) };
+}
+
+/** The Demand that a ticket names, or undefined if the text is not a ticket. */
+export function demandOfTicket(text: string): string | undefined {
+  if (!/^[-\w]{1,256}$/.test(text)) return undefined;
+  try {
+    const { demand, nodeId, sequence } = readMessage(TicketSchema, Buffer.from(text, "base64url"));
+    return demand !== "" && nodeId !== "" && sequence > 0 ? demand : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function queuesOfTicket(source: ConsoleSource, ticket: string): Promise<Queues> {
+  const demand = demandOfTicket(ticket);
+  if (demand !== undefined) return findQueues(source, demand);
+  const remedy = "Copy the whole ticket, or search for a key.";
+  throw new InspectError("ARGUMENT_INVALID", "this is not a ticket", remedy);
+}
+
+async function explain(source: ConsoleSource, queues: Queues, ticket: string) {
+  const {
+    endpoints,
+    silent: [silent],
+    status,
+  } = queues;
+  const maybeThere = (pod: string, reason: string): InspectError => {
+    const text = `the job may be at ${pod}, which does not answer: ${reason}`;
+    return new InspectError("NOTHING_ANSWERS", text, "Try again later.");
+  };
+  if (silent && endpoints.length === 0) throw maybeThere(silent.pod, silent.reason);
+  const endpointsOf = async (demand: string) => (await findQueues(source, demand)).endpoints;
+  const { found, code, text } = await explainJob(endpoints, ticket, status.sidecars, endpointsOf);
+  if (found !== undefined) return found;
+  if (silent && code !== "OUTCOME_DROPPED") throw maybeThere(silent.pod, silent.reason);
+  const mayReturn = code === "QUEUE_AWAY" || code === "NOT_CONFIGURED";
+  const failure = mayReturn ? "NOTHING_ANSWERS" : "UNKNOWN_JOB";
+  throw new InspectError(failure, "the job cannot be shown", text.trim());
+}
+
+export async function readJob(source: ConsoleSource, ticket: string): Promise<JobDetail> {
+  const queues = await queuesOfTicket(source, ticket);
+  const { job, checkpoint, ...found } = await explain(source, queues, ticket);
+  const coverage = { readAtMs: Date.now(), silent: queues.status.silent };
+  // The job's page gets the request only after a click.
+  const shown = job && { ...job, pod: found.pod, preview: undefined };
+  return {
+    ...coverage,
+    ticket,
+    ...found,
+    job: shown,
+    checkpoint: checkpoint && viewOf(checkpoint),
+  };
+}
+
+/** It leaves out the results and the cursor, which are shown like the request. */
+function viewOf({ sizeBytes, steps, cursor, problem }: ExplainedProgress): CheckpointView {
+  const shown = steps?.map((step) =>
+    step.type === "step" ? { ...step, result: undefined } : step,
+  );
+  return { sizeBytes, steps: shown, hasCursor: cursor !== undefined, problem };
+}
+
+export async function readPayloads(source: ConsoleSource, ticket: string): Promise<Payloads> {
+  const queues = await queuesOfTicket(source, ticket);
+  const { pod } = await explain(source, queues, ticket);
+  const endpoint = queues.endpoints.find(({ name }) => name === pod);
+  const fetched = endpoint && (await fetchPayloads(endpoint, ticket));
+  if (fetched?.ok !== true) {
+    const text = `the sidecar of ${pod} does not answer: ${fetched?.reason ?? "it is not running"}`;
+    throw new InspectError("NOTHING_ANSWERS", text, "Try again.");
+  }
+  const { request, result, checkpoint = "" } = fetched.value;
+  const { steps, cursor } = parseCheckpoint(Buffer.from(checkpoint, "base64"));
+  const indented = (text: string) => payloadText({ encoding: "json", text, isTruncated: false });
+  return {
+    request: request && payloadText(request),
+    result: result && payloadText(result),
+    cursor: cursor && indented(cursor),
+    steps: steps?.flatMap((it) =>
+      it.type === "step" && it.result ? { name: it.name, result: indented(it.result) } : [],
+    ),
+  };
+}

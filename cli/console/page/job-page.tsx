@@ -1,0 +1,189 @@
+import { useState } from "preact/hooks";
+import type { Attempt, JobDetail, JobFilter } from "../api.ts";
+import { LiftHolds } from "./actions.tsx";
+import { Link, parseBatchId, paths } from "./address.tsx";
+import { useRead } from "./client.ts";
+import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
+import { CancelParent, JobButtons, statesOf } from "./job-actions.tsx";
+import { shortTicket } from "./jobs-page.tsx";
+import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";
+import { mayBeOpen, Steps } from "./steps.tsx";
+import { State, Time } from "./values.tsx";
+
+type Job = NonNullable<JobDetail["job"]>;
+
+export function JobPage({ ticket }: { readonly ticket: string }) {
+  const reading = useRead("job", { ticket }, 2_000);
+  return (
+    <Page title={shortTicket(ticket)} kind="Job" reading={reading}>
+      {(detail) => (
+        <>
+          <div class="card explanation">
+            <State
+              state={detail.state}
+              isSleeping={detail.reasons.some(({ code }) => code === "SLEEPING")}
+            />
+            <div>
+              {detail.reasons.map(({ code, text }) => (
+                <p title={code}>{withLocalTimes(text, detail.readAtMs)}</p>
+              ))}
+            </div>
+            {detail.job !== undefined && (
+              <Buttons {...detail} job={detail.job} onChange={reading.reload} />
+            )}
+          </div>
+          {detail.job === undefined ? (
+            <Empty title="Its attempts and payloads are hidden">{detail.withheld}</Empty>
+          ) : (
+            <Details {...detail} job={detail.job} onChange={reading.reload} />
+          )}
+          <p class="footnote">
+            Ticket: <code class="command">{ticket}</code>
+          </p>
+        </>
+      )}
+    </Page>
+  );
+}
+
+type DetailProps = JobDetail & { readonly job: Job; readonly onChange: () => void };
+
+function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps) {
+  const { ticket, demand, state, fairnessKey = "" } = job;
+  const batches = checkpoint?.steps?.filter((it) => it.type === "batch").filter(mayBeOpen) ?? [];
+  return (
+    <div class="buttons">
+      {reasons.some(({ code }) => code === "KEY_HELD") && (
+        <LiftHolds demand={demand} fairnessKey={fairnessKey} onEnd={onChange} />
+      )}
+      <JobButtons jobs={[job]} detail={detail} onEnd={onChange} />
+      {batches.length > 0 && statesOf.cancel.includes(state) && (
+        <CancelParent ticket={ticket} batches={batches} onEnd={onChange} />
+      )}
+    </div>
+  );
+}
+
+/** It leaves out the labels and keys that the job does not have. */
+function JobFacts({ job, nowMs }: { readonly job: Job; readonly nowMs: number }) {
+  const { demand, kind, batch, fairnessKey } = job;
+  const { name, parent } = parseBatchId(batch ?? "") ?? {};
+  const listLink = (text: string | undefined, filter: JobFilter) =>
+    text && <Link href={paths.jobs({ demand, ...filter })}>{text}</Link>;
+  const keyLink = (key: string | undefined) => listLink(key, { key });
+  const facts = [
+    ["Demand", <Link href={paths.demand(demand)}>{demand}</Link>],
+    ["Kind", listLink(kind, { kind })],
+    ["Batch", listLink(name, { batch })],
+    ["Parent", parent && <Link href={paths.job(parent)}>{shortTicket(parent)}</Link>],
+    ["Pod", job.pod],
+    ["Added", <Time atMs={job.createdAtMs} nowMs={nowMs} />],
+    ["Priority", job.priority],
+    ["Idempotency key", keyLink(job.idempotencyKey)],
+    ["Ordering key", keyLink(job.orderingKey)],
+    ["Fairness key", listLink(fairnessKey, { fairnessKey })],
+    ["Unique key", keyLink(job.uniqueKey)],
+  ] as const;
+  return <Facts of={facts.filter(([, value]) => value !== undefined)} />;
+}
+
+function Details({ job, checkpoint, unsavedStep, readAtMs: nowMs, onChange }: DetailProps) {
+  const [arePayloadsShown, setPayloadsShown] = useState(false);
+  const toggle = (
+    <button type="button" onClick={() => setPayloadsShown(!arePayloadsShown)}>
+      {arePayloadsShown ? "Hide" : "Show"} request and result
+    </button>
+  );
+  return (
+    <>
+      <JobFacts job={job} nowMs={nowMs} />
+      {(checkpoint ?? unsavedStep) !== undefined && (
+        <Steps of={checkpoint} unsaved={unsavedStep} nowMs={nowMs} onChange={onChange} />
+      )}
+      <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
+        <Timeline {...job} />
+      </Section>
+      <Section title="Request and result" aside={toggle}>
+        {arePayloadsShown ? (
+          <Payloads key={`${job.state} ${checkpoint?.steps?.length}`} ticket={job.ticket} />
+        ) : (
+          <p class="muted">They may contain personal data, so this page waits until you ask.</p>
+        )}
+      </Section>
+    </>
+  );
+}
+
+const attemptsNote =
+  "The last 10, also from before it was tried again. Not those that were released, or ended in a sleep.";
+
+const endWords = { running: "Running for", done: "Done after", failed: "Failed after" } as const;
+
+function Timeline({ attempts, createdAtMs, demand }: Job) {
+  const entry = (attempt: Attempt, index: number) => {
+    const { worker, startAtMs, durationMs, end, code, message, stack, step } = attempt;
+    const isLost = end === "failed" && [undefined, "APPLICATION_GONE"].includes(code);
+    const before = attempts[index - 1];
+    const sinceMs = before === undefined ? createdAtMs : before.startAtMs + before.durationMs;
+    return (
+      <li class={end}>
+        <span class="clock">{formatClock(startAtMs)}</span>
+        <div>
+          <strong>
+            {endWords[end]} {formatDuration(durationMs)}
+          </strong>{" "}
+          at <Link href={paths.jobs({ demand, worker })}>{worker}</Link>
+          <span class="muted"> · began {formatDuration(startAtMs - sinceMs)} later</span>
+          {step !== undefined && (
+            <p>
+              <span class="muted">{isLost ? "Last seen in" : "In"} the step</span> <bdi>{step}</bdi>
+            </p>
+          )}
+          {(code !== undefined || message !== undefined) && (
+            <p class="error">
+              {code !== undefined && <Link href={paths.jobs({ demand, code })}>{code}</Link>}{" "}
+              {message}
+            </p>
+          )}
+          {stack !== undefined && (
+            <details open class="stack">
+              <summary>Stack trace</summary>
+              <pre>{stack}</pre>
+            </details>
+          )}
+        </div>
+      </li>
+    );
+  };
+  return (
+    <ol class="card timeline">
+      <li>
+        <span class="clock">{formatClock(createdAtMs)}</span>
+        <div>
+          <strong>Added</strong>
+        </div>
+      </li>
+      {attempts.map(entry)}
+    </ol>
+  );
+}
+
+function Payloads({ ticket }: { readonly ticket: string }) {
+  const { value, failure } = useRead("payloads", { ticket });
+  if (failure !== undefined) return <Banner failure={failure} />;
+  if (value === undefined) return <p class="loading">Loading…</p>;
+  const block = (title: string, text: string | undefined, absent = "") => (
+    <div class="card prose">
+      <h3>{title}</h3>
+      {text === undefined ? <p class="muted">{absent}</p> : <pre>{text}</pre>}
+    </div>
+  );
+  return (
+    <div class="charts">
+      {block("Request", value.request, "It was empty, or the queue has needed its memory.")}
+      {block("Result", value.result, "It has no result.")}
+      {value.steps?.map(({ name, result }) => block(`Result of the step “${name}”`, result))}
+      {value.cursor !== undefined && block("Cursor", value.cursor)}
+    </div>
+  );
+}

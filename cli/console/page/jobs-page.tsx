@@ -1,0 +1,356 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { JobAction, JobFilter, JobList, JobRow, JobState } from "../api.ts";
+import { Link, navigate, parseBatchId, paths, takeFields } from "./address.tsx";
+import { useRead } from "./client.ts";
+import { countOf } from "./format.ts";
+import { ChangeMatching, JobButtons, statesOf } from "./job-actions.tsx";
+import { Empty, Field, Page } from "./layout.tsx";
+import { Batch } from "./steps.tsx";
+import { type Column, Table } from "./table.tsx";
+import { None, State, stateWords, Time, Value } from "./values.tsx";
+
+const states: readonly JobState[] = [
+  "ready",
+  "delayed",
+  "leased",
+  "dead",
+  "done",
+  "cancelled",
+  "expired",
+];
+
+const fieldLabels = {
+  demand: "Demand",
+  kind: "Kind",
+  batch: "Batch",
+  fairnessKey: "Fairness key",
+  key: "Any key",
+  code: "Error code",
+  worker: "Worker",
+  search: "Search",
+} as const;
+
+const pageSize = 100;
+
+export function JobsPage({ query }: { readonly query: URLSearchParams }) {
+  const given = Object.fromEntries([...query].filter(([, value]) => value !== ""));
+  const { demand, kind, batch, fairnessKey, key, code, worker, search, cursor } = given;
+  const state = states.find((it) => it === query.get("state"));
+  const filter: JobFilter = { demand, state, kind, batch, fairnessKey, key, code, worker, search };
+  const address = paths.jobs({ ...filter, cursor });
+  // Only the first page can get new rows.
+  const reading = useRead("jobs", { ...filter, cursor }, cursor === undefined ? 5_000 : undefined);
+  // The rows never move by themselves. Later responses are only counted, until the person asks.
+  const [held, setHeld] = useState<{ readonly address?: string; readonly list?: JobList }>({});
+  const latest = reading.value;
+  const isHeld = held.address === address && held.list?.jobs.length !== 0;
+  const list = isHeld ? held.list : latest;
+  useEffect(() => {
+    if (!isHeld && latest !== undefined) setHeld({ address, list: latest });
+  }, [latest]);
+  const refresh = (): void => {
+    setHeld({});
+    reading.reload();
+  };
+  return (
+    <Page
+      title="Jobs"
+      reading={{ ...reading, value: list && { ...list, silent: silentInEither(list, latest) } }}
+      controls={<Filters filter={filter} list={latest} />}
+    >
+      {(shown) => (
+        <>
+          <BatchHead {...(latest ?? shown)} />
+          <AllMatching
+            key={`all ${address}`}
+            filter={filter}
+            list={latest ?? shown}
+            onEnd={refresh}
+          />
+          {shown.jobs.length === 0 ? (
+            <NoJobs filter={filter} hasMore={shown.next !== undefined} />
+          ) : (
+            <Rows key={address} list={shown} latest={latest ?? shown} refresh={refresh} />
+          )}
+          <div class="pager">
+            {cursor !== undefined && <Link href={paths.jobs(filter)}>Newest jobs</Link>}
+            {shown.next !== undefined && (
+              <Link href={paths.jobs({ ...filter, cursor: shown.next })}>Older jobs</Link>
+            )}
+          </div>
+        </>
+      )}
+    </Page>
+  );
+}
+
+function silentInEither(list: JobList, latest: JobList | undefined): JobList["silent"] {
+  const all = [...list.silent, ...(latest?.silent ?? [])];
+  return [...new Map(all.map((it) => [it.pod, it])).values()];
+}
+
+function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?: JobList }) {
+  // The menus keep their entries while the next list is loading.
+  const choices = useRef<JobList["choices"]>({ demand: [], kind: [], worker: [] });
+  choices.current = list?.choices ?? choices.current;
+  const tab = (state: JobState | undefined) => (
+    <Link
+      href={paths.jobs({ ...filter, state })}
+      aria-current={state === filter.state ? "page" : undefined}
+    >
+      {state === undefined ? "All" : stateWords[state]}{" "}
+      {state !== undefined && list?.counts !== undefined && (
+        <Value of={list.counts[state]} isPartial={list.silent.length > 0} />
+      )}
+    </Link>
+  );
+  // The address may name a worker that has gone.
+  const menu = (name: "demand" | "kind" | "worker") => (
+    <Field key={name} label={fieldLabels[name]}>
+      <select key={filter[name]} name={name}>
+        {[...new Set(["", ...choices.current[name], filter[name] ?? ""])].map((it) => (
+          <option key={it} value={it} selected={it === filter[name]}>
+            {it || "All"}
+          </option>
+        ))}
+      </select>
+    </Field>
+  );
+  const field = (name: keyof typeof fieldLabels) => (
+    <Field key={name} label={fieldLabels[name]}>
+      <input key={filter[name]} name={name} defaultValue={filter[name] ?? ""} spellcheck={false} />
+    </Field>
+  );
+  return (
+    <>
+      <nav class="tabs" aria-label="States">
+        {[undefined, ...states].map(tab)}
+      </nav>
+      <form
+        class="filters"
+        onSubmit={(event) => navigate(paths.jobs({ ...takeFields(event), state: filter.state }))}
+      >
+        {(["demand", "kind", "worker"] as const).map(menu)}
+        {(["search", "key", "fairnessKey", "batch", "code"] as const).map(field)}
+        <button type="submit">Filter</button>
+      </form>
+    </>
+  );
+}
+
+function BatchHead({ batch }: JobList) {
+  const parts = batch && parseBatchId(batch.id);
+  if (batch === undefined || parts === undefined) return null;
+  return (
+    <div class="card prose">
+      <Batch of={batch} name={parts.name}>
+        <Link href={paths.job(parts.parent)}>Its parent</Link>
+      </Batch>
+    </div>
+  );
+}
+
+/** The buttons for all jobs that match the filter, also those of other pages. */
+function AllMatching(props: {
+  readonly filter: JobFilter;
+  readonly list: JobList;
+  readonly onEnd: () => void;
+}) {
+  const { demand, key, worker, search, ...filter } = props.filter;
+  const { jobs, next, counts } = props.list;
+  if (demand === undefined || (key ?? worker ?? search) !== undefined) {
+    const hint =
+      "To change all pages at once, choose a Demand, and no worker, search or “any key”.";
+    return next === undefined ? null : <p class="footnote">{hint}</p>;
+  }
+  const mayMatch = (state: JobState): boolean =>
+    state === (filter.state ?? state) &&
+    (jobs.some((it) => it.state === state) || (next !== undefined && counts?.[state] !== 0));
+  const hasSteps = jobs.some((it) => it.state === "dead" && it.checkpointBytes !== undefined);
+  const actions: readonly JobAction[] = ["redrive", "restart", "discard", "cancel"];
+  const offered = actions.filter(
+    (it) => statesOf[it].some(mayMatch) && (it !== "restart" || hasSteps),
+  );
+  if (offered.length === 0) return null;
+  return (
+    <div class="toolbar">
+      <span class="muted">All that match the filter</span>
+      <div class="buttons">
+        {offered.map((action) => (
+          <ChangeMatching
+            key={action}
+            action={action}
+            filter={{ demand, ...filter }}
+            onEnd={props.onEnd}
+          />
+        ))}
+      </div>
+    </div>
+  );
+}
+
+function NoJobs({ filter, hasMore }: { readonly filter: JobFilter; readonly hasMore: boolean }) {
+  if (hasMore) {
+    return (
+      <Empty title="No match so far">
+        Each pod looks at 10,000 jobs at a time. Older ones may still match.
+      </Empty>
+    );
+  }
+  if (Object.values(filter).every((value) => value === undefined)) {
+    return (
+      <Empty title="There are no jobs">
+        They appear when a program adds them. <code>spillway send</code> adds one by hand.
+      </Empty>
+    );
+  }
+  return (
+    <Empty title="No job matches">
+      Keys and names must match exactly. Requests are not searched.{" "}
+      <Link href="/jobs">Show all jobs</Link>
+    </Empty>
+  );
+}
+
+/** Says how the list would change if it were read again, or returns undefined if it would not. */
+function describeChanges(list: JobList, latest: JobList): string | undefined {
+  const shown = new Set(list.jobs.map(({ ticket }) => ticket));
+  // Older jobs that have moved up from the next page are not new.
+  const fromMs = list.next === undefined ? 0 : (list.jobs.at(-1)?.createdAtMs ?? 0);
+  const added = latest.jobs.filter((it) => !shown.has(it.ticket) && it.createdAtMs > fromMs);
+  if (added.length > 0) return `${added.length}${added.length === pageSize ? "+" : ""} new`;
+  const states = new Map(latest.jobs.map(({ ticket, state }) => [ticket, state]));
+  const changed = list.jobs.filter(
+    ({ ticket, state, pod }) =>
+      states.get(ticket) !== state && !latest.silent.some((it) => it.pod === pod),
+  );
+  return changed.length === 0 ? undefined : `${changed.length} changed`;
+}
+
+function Rows(props: {
+  readonly list: JobList;
+  readonly latest: JobList;
+  readonly refresh: () => void;
+}) {
+  const { jobs, readAtMs } = props.list;
+  const [tickets, setTickets] = useState<readonly string[]>([]);
+  const selected = jobs.filter(({ ticket }) => tickets.includes(ticket));
+  const isAll = selected.length === jobs.length;
+  const toggle = (ticket: string): void =>
+    setTickets(
+      tickets.includes(ticket) ? tickets.filter((it) => it !== ticket) : [...tickets, ticket],
+    );
+  const selection: Column<JobRow> = {
+    kind: "narrow",
+    title: (
+      <label>
+        <span class="hidden">Select all jobs of this page</span>
+        <input
+          type="checkbox"
+          checked={isAll}
+          onChange={() => setTickets(isAll ? [] : jobs.map(({ ticket }) => ticket))}
+        />
+      </label>
+    ),
+    cell: ({ ticket }) => (
+      <input
+        type="checkbox"
+        aria-label={`Select ${shortTicket(ticket)}`}
+        checked={tickets.includes(ticket)}
+        onChange={() => toggle(ticket)}
+      />
+    ),
+  };
+  const hasKinds = jobs.some(({ kind }) => kind !== undefined);
+  const changes = describeChanges(props.list, props.latest);
+  const onEnd = (): void => {
+    setTickets([]);
+    props.refresh();
+  };
+  return (
+    <>
+      <div class="toolbar">
+        <span class="muted">
+          {selected.length > 0 && `${selected.length} selected of `}
+          {countOf(jobs.length, "job")}
+          {props.list.next !== undefined && " on this page"}, the newest first
+        </span>
+        <div class="buttons">
+          <JobButtons jobs={selected} onEnd={onEnd} />
+        </div>
+        {changes !== undefined && (
+          <button type="button" class="news" onClick={props.refresh}>
+            {changes}: refresh
+          </button>
+        )}
+      </div>
+      <Table
+        label="Jobs"
+        columns={[
+          selection,
+          ...jobColumns(readAtMs).filter(({ title }) => title !== "Kind" || hasKinds),
+        ]}
+        rows={jobs}
+        keyOf={({ ticket }) => ticket}
+      />
+    </>
+  );
+}
+
+/** Tickets of one queue differ only at their ends. */
+export function shortTicket(ticket: string): string {
+  return `…${ticket.slice(-10)}`;
+}
+
+function jobColumns(nowMs: number): readonly Column<JobRow>[] {
+  return [
+    {
+      title: "Ticket",
+      cell: ({ ticket }) => (
+        <Link class="code" href={paths.job(ticket)} title={ticket}>
+          {shortTicket(ticket)}
+        </Link>
+      ),
+    },
+    { title: "State", cell: (it) => <State state={it.state} isSleeping={it.isSleeping} /> },
+    { title: "Demand", cell: ({ demand }) => demand },
+    { title: "Kind", cell: ({ kind }) => kind ?? <None /> },
+    {
+      title: "Key",
+      cell: ({ idempotencyKey, orderingKey, uniqueKey, fairnessKey }) => {
+        const key = idempotencyKey ?? orderingKey ?? uniqueKey ?? fairnessKey;
+        if (key === undefined) return <None />;
+        return (
+          <span class="clip short" title={key}>
+            {key}
+          </span>
+        );
+      },
+    },
+    {
+      title: "Request",
+      cell: ({ preview }) =>
+        preview === undefined ? (
+          <None />
+        ) : (
+          <code class="clip medium" title={preview}>
+            {preview}
+          </code>
+        ),
+    },
+    { title: "Added", kind: "number", cell: (it) => <Time atMs={it.createdAtMs} nowMs={nowMs} /> },
+    { title: "Attempts", kind: "number", cell: ({ attemptCount }) => attemptCount },
+    { title: "Last worker", cell: ({ worker }) => worker ?? <None /> },
+    {
+      title: "Last error",
+      cell: ({ code, message }) =>
+        code === undefined && message === undefined ? (
+          <None />
+        ) : (
+          <span class="clip" title={message}>
+            <code>{code}</code> <span class="muted">{message}</span>
+          </span>
+        ),
+    },
+  ];
+}

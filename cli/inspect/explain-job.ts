@@ -1,0 +1,280 @@
+/** `spillway explain`: asks the sidecar with the job's queue why the job is not moving. */
+import { z } from "zod";
+import { CodedError } from "../../runtime/pure/coded-error.ts";
+import { parseBatchId } from "../../sidecar/work/core/batch-id.ts";
+import {
+  describeWaits,
+  type EndpointsOf,
+  type ExplainedProgress,
+  formatProgress,
+  readProgress,
+  redriveWarningOf,
+  type UnsavedStep,
+  unsavedStepOf,
+} from "./explain-steps.ts";
+import { seeStatus, InspectError } from "./inspect-error.ts";
+import { sentence } from "./problem.ts";
+import {
+  fetchJob,
+  jobStates,
+  type ReportedAttempt,
+  type ReportedJobDetail,
+} from "./queue-reports.ts";
+import { type OpsResult, type SidecarEndpoint, withNames } from "./sidecar-endpoint.ts";
+import { parseProblem, throwIfBadInput } from "./sidecar-problem.ts";
+import { oneLine } from "./status-text.ts";
+
+const explanation = z.object({
+  state: z.enum(jobStates),
+  /** The node whose queue has the job. Absent at an older sidecar. */
+  nodeId: z.string().optional(),
+  reasons: z.array(
+    z.object({
+      code: z.string(),
+      message: z.string(),
+      facts: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
+    }),
+  ),
+});
+
+/** The known facts about a job, with the names of pods in place of node ids. */
+interface FoundJob {
+  readonly state: ReportedJobDetail["state"];
+  /** The pod whose queue has it. */
+  readonly pod: string;
+  readonly reasons: readonly { readonly code: string; readonly text: string }[];
+  readonly job?: ReportedJobDetail;
+  readonly checkpoint?: ExplainedProgress | undefined;
+  readonly unsavedStep?: UnsavedStep | undefined;
+  /** The saved sleeps and batches that it waits for, which a redrive does not end. */
+  readonly waits?: string | undefined;
+  readonly redriveWarning?: string | undefined;
+  /** Why `job` is absent, as a sentence. */
+  readonly withheld?: string;
+}
+
+type Pods = readonly Pick<SidecarEndpoint, "name" | "nodeId">[];
+
+export interface ExplainResult {
+  readonly found?: FoundJob;
+  /** The code of the refusal, if the job was not found. */
+  readonly code?: string;
+  /** The output of `spillway explain --json`. */
+  readonly body: unknown;
+  /** The text output, ending in a newline. */
+  readonly text: string;
+  /** False if the job is no longer known, or not known yet. */
+  readonly good: boolean;
+}
+
+const timeoutMs = 10_000;
+
+/** How many characters of an invalid ticket are quoted. */
+const maxQuotedTicket = 64;
+
+/** The maximum number of sidecars to try. Those without the Demand do not count. */
+const maxQueried = 20;
+
+/**
+ * Queries the sidecar that issued the ticket first, and then the others, because every pod of the
+ * Demand can find the job.
+ * @param pods All pods that the explanation may name.
+ * @param endpointsOf It is asked for the Demands of the job's batches.
+ * @throws {InspectError} `NOTHING_ANSWERS`, `ARGUMENT_INVALID`, `INPUT_REFUSED`.
+ */
+export async function explainJob(
+  endpoints: readonly SidecarEndpoint[],
+  ticket: string,
+  pods: Pods = endpoints,
+  endpointsOf: EndpointsOf = async () => endpoints,
+): Promise<ExplainResult> {
+  if (!/^[A-Za-z0-9_-]{1,256}$/.test(ticket)) {
+    const text = `"${ticket.slice(0, maxQuotedTicket)}" is not a ticket`;
+    throw new InspectError(
+      "ARGUMENT_INVALID",
+      text,
+      "Write the ticket that `spillway send` printed.",
+    );
+  }
+  const reply = await queryEach(issuerFirst(endpoints, ticket), ticket);
+  const redacted = explanation.safeParse(reply.response.body).data;
+  if (redacted === undefined) return toRefusal(reply, ticket, pods);
+  const { nodeId: node = reply.endpoint.nodeId } = redacted;
+  const owner = endpoints.find(({ nodeId }) => nodeId === node);
+  const details = await fetchDetails(owner, ticket, pods);
+  // Only a call with a token gets the tickets of other jobs and the text of an error.
+  const call = { method: "GET", path: pathOf(ticket), timeoutMs, needsToken: true } as const;
+  const whole = details.job && (await owner?.request(call));
+  const explained = explanation.safeParse(whole?.ok === true && whole.body).data ?? redacted;
+  const sizeBytes = details.job?.checkpointBytes;
+  const checkpoint =
+    owner && sizeBytes ? await readProgress(owner, { ticket, sizeBytes }, endpointsOf) : undefined;
+  // The parent of a batch wakes often, so the two responses may disagree.
+  const isSleeping =
+    details.job?.isSleeping === true || explained.reasons.some(({ code }) => code === "SLEEPING");
+  const waits = isSleeping ? describeWaits(checkpoint, Date.now()) : undefined;
+  const reasons = explained.reasons.map((it) =>
+    it.code === "SLEEPING" ? { ...it, message: waits ?? it.message } : it,
+  );
+  const found: FoundJob = {
+    state: explained.state,
+    pod: owner?.name ?? withNames(node, pods),
+    reasons: reasons.map(({ code, message }) => ({ code, text: withNames(message, pods) })),
+    ...details,
+    checkpoint,
+    unsavedStep: details.job && unsavedStepOf(details.job, checkpoint),
+    waits,
+    redriveWarning: explained.state === "dead" ? redriveWarningOf(checkpoint) : undefined,
+  };
+  const { pod, job, withheld } = found;
+  const body = {
+    ...explained,
+    reasons,
+    pod,
+    attempts: job?.attempts,
+    ...inputOf(job),
+    checkpoint,
+    withheld,
+  };
+  return { found, body, text: formatFound(ticket, found), good: true };
+}
+
+/** The explanation needs only a port forward, so a missing right is not an error here. */
+async function fetchDetails(
+  owner: SidecarEndpoint | undefined,
+  ticket: string,
+  pods: Pods,
+): Promise<Pick<FoundJob, "job" | "withheld">> {
+  const fetched = await (owner && fetchJob(owner, ticket))?.catch((error: unknown) => {
+    if (!(error instanceof CodedError)) throw error;
+    return { ok: false, reason: error.message } as const;
+  });
+  if (fetched?.ok !== true) {
+    const reason = fetched?.reason ?? "its pod cannot be asked";
+    return { withheld: sentence(`Its attempts cannot be shown: ${reason}`) };
+  }
+  const named = <T extends { worker?: string | undefined; message?: string | undefined }>(
+    it: T,
+  ) => ({
+    ...it,
+    ...(it.worker !== undefined && { worker: withNames(it.worker, pods) }),
+    ...(it.message !== undefined && { message: withNames(it.message, pods) }),
+  });
+  return { job: { ...named(fetched.value), attempts: fetched.value.attempts.map(named) } };
+}
+
+function inputOf(job: ReportedJobDetail | undefined): Record<string, string | undefined> {
+  const { idempotencyKey, orderingKey, fairnessKey, uniqueKey, preview: request } = job ?? {};
+  const { kind, batch } = job ?? {};
+  const parent = batch && parseBatchId(batch)?.parentTicket;
+  return { kind, batch, parent, idempotencyKey, orderingKey, fairnessKey, uniqueKey, request };
+}
+
+function formatFound(ticket: string, found: FoundJob): string {
+  const { state, pod, reasons, job, checkpoint, redriveWarning, withheld } = found;
+  const attempts = job?.attempts.flatMap(formatAttempt) ?? [];
+  const lines = [
+    `${ticket} is ${state}, in the queue of ${pod}`,
+    ...reasons.map(({ text }) => `  ${text}`),
+    ...(checkpoint === undefined ? [] : formatProgress(checkpoint)),
+    ...(redriveWarning === undefined ? [] : [redriveWarning]),
+    ...(attempts.length === 0 ? [] : ["attempts", ...attempts]),
+    ...Object.entries(inputOf(job)).flatMap(([name, text]) => (text ? `${name}  ${text}` : [])),
+    ...(withheld === undefined ? [] : [withheld]),
+  ];
+  return `${lines.map(oneLine).join("\n")}\n`;
+}
+
+function formatAttempt({
+  worker,
+  startAtMs,
+  durationMs,
+  end,
+  step,
+  ...error
+}: ReportedAttempt): string[] {
+  const time = `${end === "running" ? "for" : "after"} ${Math.round(durationMs)} ms`;
+  const isLost = end === "failed" && [undefined, "APPLICATION_GONE"].includes(error.code);
+  const where = step ? `, ${isLost ? "last seen in" : "in"} the step ${JSON.stringify(step)}` : "";
+  const outcome = [`${end} ${time}${where}`, error.code, error.message].filter(Boolean).join(": ");
+  const stack = error.stack?.trimEnd().replaceAll("\t", "    ").split(/\r?\n/) ?? [];
+  const head = `  ${new Date(startAtMs).toISOString()}  ${worker}  ${outcome}`;
+  return [head, ...stack.map((line) => `    ${line}`)];
+}
+
+interface Reply {
+  readonly endpoint: SidecarEndpoint;
+  readonly response: Extract<OpsResult, { readonly ok: true }>;
+}
+
+/** A ticket contains the id of the node that issued it. */
+function issuerFirst(
+  endpoints: readonly SidecarEndpoint[],
+  ticket: string,
+): readonly SidecarEndpoint[] {
+  const content = Buffer.from(ticket, "base64url");
+  const issuers = endpoints.filter(({ nodeId }) => nodeId !== "" && content.includes(nodeId));
+  return [...issuers, ...endpoints.filter((endpoint) => !issuers.includes(endpoint))];
+}
+
+/**
+ * Refusal codes, the most informative first. Other codes rank before all of them. A sidecar without
+ * the Demand or without a configuration knows nothing about the job.
+ */
+const refusalOrder = [
+  "OUTCOME_DROPPED",
+  "QUEUE_AWAY",
+  "QUEUE_LOST",
+  "UNKNOWN_DEMAND",
+  "NOT_CONFIGURED",
+];
+
+function codeOf({ response }: Reply): string {
+  return parseProblem(response.body)?.code ?? "";
+}
+
+/** Returns the first explanation, or else the most informative refusal. */
+async function queryEach(endpoints: readonly SidecarEndpoint[], ticket: string): Promise<Reply> {
+  let unreachable: InspectError | undefined;
+  const refusals: Reply[] = [];
+  let queriedCount = 0;
+  for (const endpoint of endpoints) {
+    if (queriedCount >= maxQueried) break;
+    const response = await endpoint.request({ method: "GET", path: pathOf(ticket), timeoutMs });
+    if (response.ok && response.status === 200) return { endpoint, response };
+    if (response.ok) refusals.push({ endpoint, response });
+    else unreachable ??= noResponseError(endpoint, response);
+    // A namespace may have many workers before the first pod of the Demand.
+    if (!response.ok || codeOf({ endpoint, response }) !== "UNKNOWN_DEMAND") queriedCount += 1;
+  }
+  const rank = (reply: Reply): number => refusalOrder.indexOf(codeOf(reply));
+  const [best] = refusals.sort((one, other) => rank(one) - rank(other));
+  // The sidecar that did not respond may be the only one that has the Demand.
+  const isInconclusive = best === undefined || (unreachable && codeOf(best) === "UNKNOWN_DEMAND");
+  if (!isInconclusive) return best;
+  const remedy = "Start programs with sidecars first.";
+  throw unreachable ?? new InspectError("NOTHING_ANSWERS", "there is no sidecar to ask", remedy);
+}
+
+function noResponseError(
+  endpoint: SidecarEndpoint,
+  { reason, remedy = seeStatus }: { readonly reason: string; readonly remedy?: string },
+): InspectError {
+  const text = `the sidecar of ${endpoint.name} does not answer: ${reason}`;
+  return new InspectError("NOTHING_ANSWERS", text, remedy);
+}
+
+function pathOf(ticket: string): string {
+  return `/v1/jobs/${ticket}/explain`;
+}
+
+function toRefusal({ endpoint, response }: Reply, ticket: string, pods: Pods): ExplainResult {
+  const { body } = response;
+  const problem = parseProblem(body);
+  if (problem === undefined)
+    throw noResponseError(endpoint, { reason: `it answered ${String(response.status)}` });
+  throwIfBadInput(body, `"${ticket.slice(0, maxQuotedTicket)}"`);
+  const { code, detail } = problem;
+  const text = code === "NOT_CONFIGURED" ? `not configured yet: ${detail}` : `${code}: ${detail}`;
+  return { code, body, text: `${withNames(text, pods)}\n`, good: false };
+}

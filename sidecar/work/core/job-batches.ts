@@ -1,0 +1,58 @@
+/**
+ * Finds a parent's batches in the checkpoint of a client (clients/typescript/work/steps/). They
+ * are only shown, and the queue decides nothing by them. A worker may save any bytes. The rest of a
+ * checkpoint is as secret as a payload, so only these three fields leave it.
+ */
+import { parseBatchId } from "./batch-id.ts";
+
+/** A batch that a job has begun. */
+export interface JobBatch {
+  /** The name that the parent has given it. */
+  readonly name: string;
+  /** The name of its children's Demand. */
+  readonly demand: string;
+  /** For `lookupBatch` and the filter `batchId` of that Demand. */
+  readonly id: string;
+}
+
+const utf8 = new TextDecoder("utf-8", { fatal: true });
+
+/** @returns them in the order of their entries. It skips whatever has another form. */
+export function batchesIn(checkpoint: Uint8Array | undefined): JobBatch[] {
+  if (checkpoint === undefined) return [];
+  try {
+    const text = utf8.decode(checkpoint);
+    const steps = text.includes('"batch"') ? memberOf(JSON.parse(text), "steps") : undefined;
+    return Array.isArray(steps) ? steps.flatMap((entry) => batchOf(entry) ?? []) : [];
+  } catch {
+    // It is not JSON.
+    return [];
+  }
+}
+
+/** @returns a checkpoint that has only the batches of this one, or undefined if there are none. */
+export function onlyBatches(checkpoint: Uint8Array): Uint8Array | undefined {
+  const steps = batchesIn(checkpoint).map(({ name, ...batch }) => ({ name, batch }));
+  return steps.length === 0 ? undefined : new TextEncoder().encode(JSON.stringify({ steps }));
+}
+
+/** An estimate of their size in a response. */
+export function batchesBytes(batches: readonly JobBatch[] = []): number {
+  return batches.reduce((sum, it) => sum + it.name.length + it.demand.length + it.id.length, 0);
+}
+
+function batchOf(entry: unknown): JobBatch | undefined {
+  const [name, batch] = [memberOf(entry, "name"), memberOf(entry, "batch")];
+  const [demand, id] = [memberOf(batch, "demand"), memberOf(batch, "id")];
+  const isValid = isText(name) && isText(demand) && isText(id) && parseBatchId(id) !== undefined;
+  return isValid ? { name, demand, id } : undefined;
+}
+
+/** Protobuf cannot carry a lone surrogate. */
+function isText(value: unknown): value is string {
+  return typeof value === "string" && value.isWellFormed();
+}
+
+function memberOf(value: unknown, name: string): unknown {
+  return Reflect.get(Object(value), name);
+}

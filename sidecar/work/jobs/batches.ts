@@ -1,0 +1,402 @@
+/**
+ * A batch is a group of jobs that another job, its *parent*, adds and then waits for.
+ *
+ * **Problem.** The usual design decrements a counter at each child's end, and wakes the parent at
+ * zero. An event that is lost leaves the parent asleep, and one that is repeated wakes it early.
+ * Here no queue calls another, and no event wakes anybody. The parent is an ordinary job that
+ * looks, sleeps and looks again (clients/typescript/work/steps/batch.ts).
+ *
+ * **The record** of a batch is in its children's queue. It has the number of pages, the cursor of
+ * the next one, whether the batch is sealed, and how its jobs have ended. It changes in the tick
+ * that changes a job, so every replica has both changes or neither. Open jobs are counted from
+ * the jobs themselves.
+ *
+ * **Pages** are added whole or not at all, and only the next one is. So a parent that has crashed,
+ * a former parent that was frozen, and a page that has changed since, repeat and skip nothing. The
+ * last page seals the batch. ../queue/batch-calls.ts says when a page fits.
+ *
+ * **Eviction.** A record without open jobs is *expendable* (../core/memory-charge.ts) once its
+ * parent has saved the result. A parent that was cancelled or has expired never does, but it looks
+ * like one that waits behind a backlog. So unsaved records are expendable only beyond half of a
+ * pod's memory, the oldest first. A parent takes more than its record, so the backlog of a whole
+ * pod fits. A record is *abandoned* after an idle hour, and those keep only an eighth.
+ *
+ * The Demands of a pod divide both shares by the square roots of their unsaved bytes. With equal
+ * parts, nearly empty Demands would waste theirs. With proportional parts, a flood in one Demand
+ * would evict the few records of another.
+ *
+ * A forgotten batch looks like a new one. Two rules keep its first page from being added again:
+ * - **The pin** is for later attempts. A record is not expendable before its parent has saved that
+ *   it has a page. From then on, every attempt notices the loss.
+ * - **The fence** is for former attempts, however long they were frozen. A parent looks, saves a
+ *   checkpoint, and sends its first page with the fence from that look. The save proves that no
+ *   later attempt had begun, so the batch had not been forgotten then. The fence is the lowest
+ *   sequence that its record can have, and the page is ignored if the queue has since forgotten a
+ *   record that new. A live parent then saves and sends it again, which a former one cannot. A
+ *   restored queue assumes that it has forgotten any earlier sequence, so this needs no record.
+ *
+ * **Invariants.**
+ * - Never early: a look reads one committed state, so a batch that is sealed and has no open job
+ *   there has ended.
+ * - Never stuck: a parent depends on no message. A record never ends while it has open jobs.
+ *   If the queue has lost it, the parent finds fewer pages than it saved.
+ */
+import type { Batch as BatchMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { FinalState, Job } from "../core/job.ts";
+import { type Charge, chargeOf, type PodMemory, recordBytes } from "../core/memory-charge.ts";
+import type { Recorded, RestoredRecord, StateRecords } from "./state-records.ts";
+import { batchLimits } from "../core/batch-id.ts";
+
+/** A record without open jobs ends this long after its last move. */
+export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as const;
+
+/** The shares of a pod's limit for all unsaved records, and for those that are abandoned. */
+const unsavedLimits = { share: 1 / 2, abandonedShare: 1 / 8, abandonedAfterMs: 3_600_000 } as const;
+
+/** A batch is reported after `idleMs`. A parent whose page is refused tries within `retryMs`. */
+export const stalledLimits = { idleMs: 600_000, retryMs: 120_000, reported: 10 } as const;
+
+const counters = ["pages", "added", "done", "dead", "cancelled", "expired"] as const;
+const maxRestoredAgeMs = 1e12;
+
+/** The response for a batch without a record. */
+export const unknownBatch: BatchMessage = {
+  $typeName: "spillway.app.v1.Batch",
+  isKnown: false,
+  pages: 0,
+  isSealed: false,
+  wasCancelled: false,
+  isSaved: false,
+  added: 0,
+  open: 0,
+  done: 0,
+  dead: 0,
+  cancelled: 0,
+  expired: 0,
+};
+
+/** The open jobs of all batches of one level. */
+export interface LevelUsage {
+  jobs: number;
+  bytes: number;
+  /** The jobs by their fairness keys. No count is 0. */
+  readonly byKey: Map<string | undefined, number>;
+}
+
+class Batch implements Recorded {
+  readonly id: string;
+  readonly state = { ...unknownBatch };
+  /** Undefined while it has only open jobs: dead ones can be redriven after their record. */
+  sequence: number | undefined;
+  movedAtMs = -Infinity;
+  refusedAtMs = -Infinity;
+  dueMs = Infinity;
+  timerIndex = -1;
+  /** Undefined while it has open jobs. */
+  list: IdleList | undefined;
+  /** Its size when it joined that list. */
+  listedBytes = 0;
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  get idleSinceMs(): number {
+    return Math.max(this.movedAtMs, this.refusedAtMs);
+  }
+
+  fields(nowMs: number): ReturnType<Recorded["fields"]> {
+    const batchState = { ...this.state, open: 0 };
+    return { state: "batch", batch: this.id, batchState, createdMsAgo: nowMs - this.movedAtMs };
+  }
+}
+
+/** Records without open jobs, the oldest first. Each is due when it has been idle for a time. */
+class IdleList {
+  sizeBytes = 0;
+  readonly #idleMs: number;
+  readonly #timers = new IndexedHeap<Batch>({
+    before: (left, right) => left.dueMs < right.dueMs,
+    indexOf: (batch) => batch.timerIndex,
+    setIndex: (batch, index) => {
+      batch.timerIndex = index;
+    },
+  });
+
+  constructor(idleMs: number) {
+    this.#idleMs = idleMs;
+  }
+
+  get oldest(): Batch | undefined {
+    return this.#timers.peek();
+  }
+
+  get dueMs(): number {
+    return this.oldest?.dueMs ?? Infinity;
+  }
+
+  /** Moves the batch here from the list that it is in. */
+  add(batch: Batch): void {
+    batch.list?.remove(batch);
+    batch.list = this;
+    batch.dueMs = batch.idleSinceMs + this.#idleMs;
+    batch.listedBytes = bytesOf(1, batch.id.length + (batch.state.cursor?.length ?? 0));
+    this.sizeBytes += batch.listedBytes;
+    this.#timers.put(batch);
+  }
+
+  remove(batch: Batch): void {
+    batch.list = undefined;
+    this.sizeBytes -= batch.listedBytes;
+    this.#timers.remove(batch);
+  }
+}
+
+export class Batches {
+  readonly #records: StateRecords;
+  readonly #byId = new ChurnMap<string, Batch>();
+  /** By the first character of an id, which is its level. */
+  readonly #levels = new Map<string, LevelUsage>();
+  readonly #pinned = new IdleList(batchRetentionMs.unsaved);
+  readonly #awaited = new IdleList(unsavedLimits.abandonedAfterMs);
+  readonly #abandoned = new IdleList(batchRetentionMs.unsaved);
+  readonly #saved = new IdleList(batchRetentionMs.saved);
+  #memories: readonly PodMemory[] = [];
+  /** The highest sequence that any record has had, and the highest of a forgotten one. */
+  #lastSequence = 0;
+  #lastForgotten = 0;
+  #textLength = 0;
+
+  constructor(records: StateRecords) {
+    this.#records = records;
+  }
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  get charge(): Charge {
+    const { expendableBytes } = this;
+    const heapBytes = bytesOf(this.size, this.#textLength);
+    const charge = chargeOf(heapBytes, 0, expendableBytes, expendableBytes);
+    return { ...charge, batchWeight: this.#weight };
+  }
+
+  get expendableBytes(): number {
+    const weight = this.#weight;
+    if (weight === 0) return this.#saved.sizeBytes;
+    let excessBytes = 0;
+    for (const { limit, others } of this.#memories) {
+      const part = weight / (weight + others.batchWeight);
+      const partBytes = part * Math.min(limit.heapBytes, limit.totalBytes);
+      excessBytes = Math.max(
+        excessBytes,
+        this.#unsavedBytes - unsavedLimits.share * partBytes,
+        this.#abandoned.sizeBytes - unsavedLimits.abandonedShare * partBytes,
+      );
+    }
+    return this.#saved.sizeBytes + Math.ceil(excessBytes);
+  }
+
+  get #unsavedBytes(): number {
+    return this.#awaited.sizeBytes + this.#abandoned.sizeBytes;
+  }
+
+  get #weight(): number {
+    return Math.ceil(Math.sqrt(this.#unsavedBytes));
+  }
+
+  get nextDeadlineMs(): number {
+    const unsavedMs = Math.min(this.#pinned.dueMs, this.#awaited.dueMs, this.#abandoned.dueMs);
+    return Math.min(unsavedMs, this.#saved.dueMs);
+  }
+
+  /** Names the pods that the queue must fit in. */
+  setMemories(memories: readonly PodMemory[]): void {
+    this.#memories = memories;
+  }
+
+  look(id: string): BatchMessage {
+    const { state = unknownBatch, sequence = this.#lastSequence + 1 } = this.#byId.get(id) ?? {};
+    return { ...state, fence: state.pages === 0 ? sequence : undefined };
+  }
+
+  /** Whether the batch may have been forgotten since a look has returned this fence. */
+  isFenced(id: string, fence = Infinity): boolean {
+    return fence <= this.#lastForgotten && this.#byId.get(id)?.sequence === undefined;
+  }
+
+  /** Notes that a record with this sequence may have been forgotten. */
+  raiseFence(sequence: number): void {
+    this.#lastForgotten = Math.max(this.#lastForgotten, sequence);
+    this.#lastSequence = Math.max(this.#lastSequence, sequence);
+  }
+
+  /** The usage of the batch's level. */
+  usageOf(id: string): LevelUsage {
+    const usage = this.#levels.get(id.charAt(0)) ?? { jobs: 0, bytes: 0, byKey: new Map() };
+    this.#levels.set(id.charAt(0), usage);
+    return usage;
+  }
+
+  /** Counts a job that has become open (1), or is no longer open (-1). */
+  countOpen({ batch: id, request, fairnessKey }: Job, change: 1 | -1): void {
+    if (id === undefined) return;
+    const [batch, usage] = [this.#batch(id), this.usageOf(id)];
+    batch.state.open += change;
+    usage.jobs += change;
+    usage.bytes += change * request.length;
+    const ofKey = (usage.byKey.get(fairnessKey) ?? 0) + change;
+    if (ofKey === 0) usage.byKey.delete(fairnessKey);
+    else usage.byKey.set(fairnessKey, ofKey);
+    if (batch.state.open <= 1) this.#review(batch);
+  }
+
+  /** Counts a job that has ended (1), or a dead one that is redriven (-1). A restore does not. */
+  countEnded(id: string | undefined, end: FinalState | "dead", change: 1 | -1, nowMs: number) {
+    const batch = id === undefined ? undefined : this.#byId.get(id);
+    if (batch?.sequence === undefined) return;
+    batch.state[end] = Math.max(0, batch.state[end] + change);
+    this.#moved(batch, nowMs);
+  }
+
+  /** @returns the id, which the page's jobs should share. */
+  addPage(id: string, page: { jobs: number; next: string | undefined }, nowMs: number): string {
+    const batch = this.#batch(id);
+    const { state } = batch;
+    this.#textLength += (page.next?.length ?? 0) - (state.cursor?.length ?? 0);
+    state.cursor = page.next;
+    if (state.pages === 0) state.isPinned = true;
+    state.pages += 1;
+    state.added += page.jobs;
+    state.isSealed = page.next === undefined;
+    this.#moved(batch, nowMs);
+    return batch.id;
+  }
+
+  /** Notes that its next page has found no room, so that it is reported if that goes on. */
+  refusePage(id: string, nowMs: number): void {
+    const batch = this.#batch(id);
+    batch.refusedAtMs = nowMs;
+    if (batch.sequence === undefined) this.#moved(batch, nowMs);
+    else this.#review(batch);
+  }
+
+  /** Seals a batch, even one that has no page yet. One that has ended stays as it is. */
+  cancel(id: string, nowMs: number): void {
+    const batch = this.#batch(id);
+    if (batch.state.isSealed && batch.state.open === 0) return;
+    batch.state.isSealed = batch.state.wasCancelled = true;
+    if (batch.state.pages === 0) batch.state.isPinned = true;
+    this.#moved(batch, nowMs);
+  }
+
+  /** The parent has saved that the batch has a page. */
+  unpin(id: string): void {
+    const batch = this.#byId.get(id);
+    if (batch?.state.isPinned !== true || batch.state.pages === 0) return;
+    batch.state.isPinned = false;
+    this.#moved(batch, batch.movedAtMs);
+  }
+
+  /** The parent no longer needs the record. */
+  markSaved(id: string, nowMs: number): void {
+    const batch = this.#byId.get(id);
+    if (batch?.sequence === undefined || !batch.state.isSealed) return;
+    batch.state.isSaved = true;
+    this.#moved(batch, nowMs);
+  }
+
+  restore({ record, recordedAtMs, sequence }: RestoredRecord): void {
+    if (record.batch === undefined || record.batchState === undefined) return;
+    const batch = this.#batch(record.batch);
+    const { state } = batch;
+    const { cursor } = record.batchState;
+    this.#textLength += (cursor?.length ?? 0) - (state.cursor?.length ?? 0);
+    Object.assign(state, record.batchState, { cursor, open: state.open });
+    // A count or an age that grew out of its range would make every backup refuse the record.
+    for (const name of counters) state[name] = Math.min(state[name], batchLimits.size);
+    const ageMs = Math.min(Math.max(0, record.createdMsAgo), maxRestoredAgeMs);
+    this.#records.remove(batch.sequence);
+    batch.sequence = sequence;
+    this.#moved(batch, recordedAtMs - ageMs);
+  }
+
+  /** Ends the records that are past their retention. */
+  expire(nowMs: number): void {
+    if (nowMs < this.nextDeadlineMs) return;
+    for (const list of [this.#awaited, this.#abandoned, this.#pinned, this.#saved]) {
+      for (let it = list.oldest; it && it.dueMs <= nowMs; it = list.oldest) {
+        if (list === this.#awaited) this.#abandoned.add(it);
+        else this.#forget(it);
+      }
+    }
+  }
+
+  /** Evicts a share of the expendable records, from 0 to 1. */
+  evict(share: number): void {
+    const maxBytes = (1 - share) * this.expendableBytes;
+    for (const list of [this.#saved, this.#abandoned, this.#awaited]) {
+      while (list.oldest && this.expendableBytes > maxBytes) this.#forget(list.oldest);
+    }
+  }
+
+  /** Scans all batches. */
+  stalled(nowMs: number): NonNullable<DemandReport["stalledBatches"]> {
+    const stalled = [];
+    for (const { id, state, movedAtMs, refusedAtMs } of this.#byId.values()) {
+      const waits = state.open > 0 || nowMs - refusedAtMs < stalledLimits.retryMs;
+      if (!state.isKnown || !waits || nowMs - movedAtMs < stalledLimits.idleMs) continue;
+      stalled.push({ id, open: state.open, idleSeconds: (nowMs - movedAtMs) / 1_000 });
+      if (stalled.length === stalledLimits.reported) break;
+    }
+    return stalled;
+  }
+
+  #batch(id: string): Batch {
+    const known = this.#byId.get(id);
+    if (known !== undefined) return known;
+    const batch = new Batch(id);
+    this.#byId.set(id, batch);
+    this.#textLength += id.length;
+    return batch;
+  }
+
+  #moved(batch: Batch, nowMs: number): void {
+    batch.movedAtMs = nowMs;
+    batch.state.isKnown = true;
+    batch.sequence = this.#records.put(batch, batch.sequence);
+    this.#lastSequence = Math.max(this.#lastSequence, batch.sequence);
+    this.#review(batch);
+  }
+
+  #forget(batch: Batch): void {
+    this.raiseFence(batch.sequence ?? 0);
+    this.#records.remove(batch.sequence);
+    batch.sequence = undefined;
+    this.#review(batch);
+  }
+
+  /** Sets the timer of a batch, or forgets one that has neither a record nor open jobs. */
+  #review(batch: Batch): void {
+    const { id, state, sequence } = batch;
+    if (state.open === 0 && sequence !== undefined) {
+      if (state.isSaved) this.#saved.add(batch);
+      else if (state.isPinned === true) this.#pinned.add(batch);
+      else this.#awaited.add(batch);
+      return;
+    }
+    batch.list?.remove(batch);
+    if (state.open > 0) return;
+    this.#byId.delete(id);
+    this.#textLength -= id.length + (state.cursor?.length ?? 0);
+  }
+}
+
+/** The memory of records whose ids and cursors have this length together. */
+function bytesOf(records: number, textLength: number): number {
+  return records * recordBytes.other + 2 * textLength;
+}

@@ -1,0 +1,64 @@
+import type { DemandSettings } from "../../../resources/settings/index.ts";
+import { largestPayloadBytes } from "../core/limits.ts";
+
+/** The settings of a Demand, plus limits that users cannot configure. */
+export interface DemandOptions extends Omit<DemandSettings, "schedules"> {
+  readonly queue: DemandSettings["queue"] & typeof waitingLimits;
+  readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
+  /** At most 32, with different names. */
+  readonly schedules?: readonly Schedule[];
+}
+
+/** Adds a job at each time of a cron expression. See schedules.ts. */
+export interface Schedule {
+  /** Identifies it across changes of the configuration. At most 256 characters. */
+  readonly name: string;
+  /** Together with `timeZone`, it must have passed `validateCronRule`. */
+  readonly cron: string;
+  /** An IANA name. */
+  readonly timeZone: string;
+  /** The encoded request of each job. */
+  readonly request: Uint8Array;
+  readonly kind?: string | undefined;
+}
+
+const mebibyte = 1_048_576;
+
+const waitingLimits: {
+  /** The maximum number of adds that wait for capacity. */
+  readonly maxWaiters: number;
+  /** The maximum total size of their requests. */
+  readonly maxWaitingBytes: number;
+  /** The maximum size of one request or result, so that it fits in a message. */
+  readonly maxPayloadBytes: number;
+} = {
+  maxWaiters: 20_000,
+  maxWaitingBytes: 64 * mebibyte,
+  maxPayloadBytes: largestPayloadBytes,
+};
+
+/** Dead jobs retain their requests, so they need a byte limit. */
+const deadLetterLimits: { readonly maxBytes: number } = { maxBytes: 256 * mebibyte };
+
+/** Whether all pods of the Demand have one queue, at a primary. */
+export function isOneQueue({ queue }: Pick<DemandSettings, "queue">): boolean {
+  return queue.durability === "replicated" || queue.durability === "postgres";
+}
+
+/** Adds the fixed limits and the defaults to a Demand's settings. */
+export function demandOptions(
+  settings: DemandSettings,
+  schedules: readonly Schedule[] = [],
+): DemandOptions {
+  return {
+    ...settings,
+    schedules,
+    queue: { ...settings.queue, ...waitingLimits },
+    deadLetter: {
+      ...settings.deadLetter,
+      // If an outage fails a whole queue, every job must remain available for a redrive.
+      maxJobs: settings.deadLetter.maxJobs ?? settings.queue.maxJobs,
+      ...deadLetterLimits,
+    },
+  };
+}

@@ -1,0 +1,134 @@
+/**
+ * The one filter of lists, counts and bulk calls. Payloads are never read.
+ *
+ * These calls go through a queue by sequence. The next primary has the same sequences, so their
+ * cursors outlive a failover, and no job is met twice.
+ */
+import { validateKind } from "../../../runtime/pure/job-key.ts";
+import {
+  invalid,
+  validateBatchId,
+  validateNumber,
+  validateString,
+} from "../core/field-validation.ts";
+import { maxEpochMs } from "../core/limits.ts";
+import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
+import { isTicket } from "../core/ticket.ts";
+import { Job, type JobState, type KnownJob } from "../core/job.ts";
+import { failedAtMs } from "./failure-counts.ts";
+import { failureOf } from "./job-attempts.ts";
+import type { JobStore } from "./job-store.ts";
+import { hasCode } from "./message-groups.ts";
+
+/** The most tickets that a filter may name. */
+export const maxFilterTickets = 1_000;
+
+/** The most jobs that one search looks at, because the queues stand still meanwhile. */
+export const maxScannedJobs = 10_000;
+
+/** Each slice or page sorts the jobs of an index again. For more than these, a scan is cheaper. */
+const maxSortedJobs = 1_000;
+
+/** The most ended jobs that are tested for a key at once: twice the default retention. */
+const maxEndedJobs = 20_000;
+
+/** Selects the jobs that match all given fields. work.proto of spillway.app.v1 describes them. */
+export interface JobFilter {
+  readonly state?: JobState | undefined;
+  readonly kind?: string | undefined;
+  readonly batch?: string | undefined;
+  readonly fairnessKey?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly orderingKey?: string | undefined;
+  readonly code?: string | undefined;
+  readonly olderThanMs?: number | undefined;
+  readonly tickets?: readonly string[] | undefined;
+}
+
+export function validateFilter(filter: JobFilter): WorkRefusal | undefined {
+  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
+  return (
+    invalid(validateKind(kind || undefined)) ??
+    (batch === undefined ? undefined : validateBatchId(batch)) ??
+    validateString("fairnessKey", fairnessKey || undefined) ??
+    validateString("idempotencyKey", filter.idempotencyKey) ??
+    validateString("uniqueKey", filter.uniqueKey) ??
+    validateString("orderingKey", filter.orderingKey) ??
+    validateString("code", code) ??
+    validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
+    // An empty list would be no filter at all in a message.
+    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
+    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
+  );
+}
+
+/**
+ * The jobs that a filter can match and whose sequences are above `after`, in their order.
+ * @param onlyOpen the caller ignores the jobs that have ended.
+ */
+export function candidatesOf(
+  store: JobStore,
+  filter: JobFilter,
+  after: number,
+  onlyOpen = false,
+): Iterable<KnownJob> {
+  const jobs = indexedJobs(store, filter, onlyOpen);
+  if (jobs === undefined) return store.after(after);
+  const later = jobs.filter(({ sequence }) => sequence > after);
+  return later.sort((one, other) => one.sequence - other.sequence);
+}
+
+/** @returns undefined if no index serves the filter. */
+function indexedJobs(
+  store: JobStore,
+  { tickets, idempotencyKey, uniqueKey, orderingKey, state }: JobFilter,
+  onlyOpen: boolean,
+): readonly KnownJob[] | undefined {
+  if (tickets !== undefined) return [...new Set(tickets.flatMap((it) => store.byTicket(it) ?? []))];
+  if (idempotencyKey !== undefined) return store.byKeyInAllKinds(idempotencyKey);
+  const keys = { uniqueKey, orderingKey };
+  const open = openJobsOfKey(store, keys);
+  if (open === undefined) return undefined;
+  if (onlyOpen || state === "ready" || state === "delayed" || state === "leased") return open;
+  // A job leaves these indexes when it ends. A scan of the ended ones still skips the backlog.
+  if (store.size - store.pendingJobs > maxEndedJobs) return undefined;
+  return [...open, ...endedJobsOfKey(store, keys)];
+}
+
+function* endedJobsOfKey(store: JobStore, keys: JobFilter): Generator<KnownJob> {
+  for (const state of ["done", "dead", "cancelled", "expired"] as const) {
+    const jobs = store.olderThan(state, { createdAtMs: Infinity, sequence: 0 });
+    for (let job = jobs.next().value; job !== undefined; job = jobs.next().value) {
+      if (hasKeys(job, keys)) yield job;
+    }
+  }
+}
+
+function openJobsOfKey({ ready }: JobStore, { uniqueKey, orderingKey }: JobFilter) {
+  if (uniqueKey !== undefined) return ready.uniqueKeys.inAllKinds(uniqueKey);
+  if (orderingKey !== undefined) return ready.ofOrderingKey(orderingKey, maxSortedJobs);
+  return undefined;
+}
+
+/** Tests all fields of a filter but its tickets. */
+export function matchesFilter(job: KnownJob, filter: JobFilter, nowMs: number): boolean {
+  const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
+  return (
+    (state === undefined || job.state === state) &&
+    (kind === undefined || (job.kind ?? "") === kind) &&
+    (batch === undefined || job.batch === batch) &&
+    (fairnessKey === undefined || (job.fairnessKey ?? "") === fairnessKey) &&
+    hasKeys(job, filter) &&
+    (!olderThanMs || (job instanceof Job ? failedAtMs(job) : job.atMs) <= nowMs - olderThanMs) &&
+    (code === undefined || hasCode(failureOf(job), code))
+  );
+}
+
+function hasKeys(job: KnownJob, { idempotencyKey, uniqueKey, orderingKey }: JobFilter): boolean {
+  return (
+    (idempotencyKey === undefined || job.idempotencyKey === idempotencyKey) &&
+    (uniqueKey === undefined || job.uniqueKey === uniqueKey) &&
+    (orderingKey === undefined || job.orderingKey === orderingKey)
+  );
+}

@@ -1,0 +1,723 @@
+import type { JobCounts } from "../../reports/demand-report.ts";
+import { type Age, AgeIndex } from "./age-index.ts";
+import { Batches } from "./batches.ts";
+import { checkpointOfNextRun, Checkpoints, finalCheckpoint } from "./checkpoints.ts";
+import type { DemandOptions } from "./demand-options.ts";
+import { type FailureGroup, FailureGroups, WorkerCounts } from "./failure-counts.ts";
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
+import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
+import {
+  type Attempt,
+  type AttemptError,
+  EndedJob,
+  type FinalState,
+  type KnownJob,
+  Job,
+  type JobLease,
+  type JobState,
+  laneOf,
+  type Outcome,
+  type Replacement,
+} from "../core/job.ts";
+import { attemptBytes, truncateAttempts, withoutStack } from "./job-attempts.ts";
+import { ticketOf } from "./job-snapshot.ts";
+import { KeysByKind } from "./keys-by-kind.ts";
+import { Kinds } from "./kinds.ts";
+import { Limiter } from "./limiter.ts";
+import { maxExcerptBytes } from "../core/limits.ts";
+import { addCharges, type Charge, chargeOf, recordBytes } from "../core/memory-charge.ts";
+import { OutcomeLog } from "./outcome-log.ts";
+import { ReadyQueue } from "./ready-queue.ts";
+import { Receipts } from "./receipts.ts";
+import { WorkError } from "../core/refusal.ts";
+import { RetainedKeys } from "./retained-keys.ts";
+import { Retries } from "./retries.ts";
+import type { JobTimes } from "../core/snapshot.ts";
+import { StateRecords } from "./state-records.ts";
+import type { Tickets } from "../core/ticket.ts";
+import { clampCount } from "../core/job-counters.ts";
+import { optionsMessage } from "../core/add-options.ts";
+
+/** The states in which a job has an outcome. */
+export type EndState = FinalState | "dead";
+
+/** Once the attempts of all pending jobs exceed this, a job retains only its last attempt. */
+const maxAttemptBytes = 16 * 1_048_576;
+
+/** Stack traces are dropped earlier, so that they never displace attempts. */
+const maxBytesWithStacks = maxAttemptBytes / 2;
+
+const noChanges: ReadonlySet<number> = new Set();
+
+/**
+ * The jobs of one queue, with their counts, timers and retained outcomes. This is the only code
+ * that changes a job's state. It knows nothing about channels or messages. A transition costs
+ * O(log n).
+ */
+export class JobStore {
+  readonly ready = new ReadyQueue();
+  readonly records: StateRecords;
+  readonly limiter: Limiter;
+  readonly retainedKeys: RetainedKeys;
+  readonly batches: Batches;
+  readonly checkpoints = new Checkpoints();
+  readonly kinds = new Kinds();
+  readonly receipts = new Receipts((sequence) => this.#changed?.add(sequence));
+  readonly workers = new WorkerCounts();
+  readonly retries = new Retries();
+  /** Whether the whole process is short of memory. */
+  isShortOfMemory = false;
+  /** See ../queue/paging.ts. */
+  parksRedriven = false;
+  readonly #tickets: Tickets;
+  readonly #jobs = new SequenceMap<KnownJob>();
+  readonly #keys = new KeysByKind<KnownJob>();
+  readonly #timers = new IndexedHeap<Job>({
+    before: (left, right) => left.dueMs < right.dueMs,
+    indexOf: (job) => job.timerIndex,
+    setIndex: (job, index) => {
+      job.timerIndex = index;
+    },
+  });
+  readonly #outcomes = new OutcomeLog();
+  readonly #dead = new OutcomeLog();
+  readonly #deadCounts = new FailureGroups();
+  /** An excerpt is a copy, because a view would pin the request, or the buffer it came in. */
+  readonly #excerpts = new SlabAllocator();
+  readonly #byState: Readonly<Record<JobState, AgeIndex<KnownJob>>> = {
+    ready: new AgeIndex(),
+    leased: new AgeIndex(),
+    delayed: new AgeIndex(),
+    done: new AgeIndex(),
+    dead: new AgeIndex(),
+    cancelled: new AgeIndex(),
+    expired: new AgeIndex(),
+  };
+  /** The sequences of the jobs whose tickets this process has not issued. */
+  readonly #foreign = new Map<string, number>();
+  /** The sequences that changed since the last `takeChanges`. Undefined while tracking is off. */
+  #changed: Set<number> | undefined;
+  /** Undefined until the first `takeTimes`, so that unread samples cannot pile up. */
+  #times: JobTimes | undefined;
+  #pendingBytes = 0;
+  #attemptBytes = 0;
+  /** The memory of the keys of open jobs, and of the idempotency keys of ended ones. */
+  readonly #keyBytes = { open: 0, ended: 0 };
+  #lastOrder = 0;
+  #lastPosition = 0;
+  #lastOutcome = 0;
+
+  constructor(tickets: Tickets) {
+    this.records = new StateRecords(tickets, (sequence) => this.#changed?.add(sequence));
+    this.limiter = new Limiter(this.ready, this.records);
+    this.retainedKeys = new RetainedKeys(this.records);
+    this.batches = new Batches(this.records);
+    this.#tickets = tickets;
+  }
+
+  get pendingJobs(): number {
+    const { ready, leased, delayed } = this.#byState;
+    return ready.size + leased.size + delayed.size;
+  }
+
+  /** The number of retained jobs, including ended ones. */
+  get size(): number {
+    return this.#jobs.size;
+  }
+
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  /** The memory of the failed attempts of pending jobs, with their stack traces. */
+  get attemptBytes(): number {
+    return this.#attemptBytes;
+  }
+
+  get endedBytes(): number {
+    const { sizeBytes, excerptBytes } = this.#outcomes;
+    return sizeBytes + excerptBytes + this.#dead.sizeBytes + this.retainedKeys.sizeBytes;
+  }
+
+  /** See core/memory-charge.ts. */
+  get charge(): Charge {
+    const [outcomes, dead] = [this.#outcomes, this.#dead];
+    const payloadBytes = outcomes.payloadBytes + dead.payloadBytes;
+    const records = Math.max(0, this.records.size - this.batches.size);
+    const heapBytes =
+      (outcomes.size + dead.size) * recordBytes.job +
+      (records + this.receipts.detached.size) * recordBytes.other +
+      (outcomes.sizeBytes + dead.sizeBytes - payloadBytes) +
+      (this.#keyBytes.ended + this.#keys.overheadBytes + this.retainedKeys.keyBytes);
+    const ended = chargeOf(heapBytes, payloadBytes + outcomes.excerptBytes);
+    const jobs = addCharges(this.#openCharge(), { ...ended, endedBytes: ended.totalBytes });
+    return addCharges(jobs, this.batches.charge);
+  }
+
+  #openCharge(): Charge {
+    const keyBytes = this.#keyBytes.open + this.limiter.sizeBytes + this.ready.uniqueKeys.sizeBytes;
+    const stringBytes = this.#attemptBytes + keyBytes;
+    const heapBytes = this.pendingJobs * recordBytes.job + stringBytes;
+    return chargeOf(heapBytes, this.#pendingBytes + this.checkpoints.sizeBytes);
+  }
+
+  /** The number of the last outcome, or 0. */
+  get lastOutcome(): number {
+    return this.#lastOutcome;
+  }
+
+  /** Lets a restored queue continue the numbers of its outcomes. They never go back. */
+  skipOutcomes(through: number): void {
+    this.#lastOutcome = Math.max(this.#lastOutcome, through);
+  }
+
+  get deadLettersDropped(): number {
+    return this.#dead.dropped;
+  }
+
+  /** When a dead job was last dropped because of a size limit. */
+  get deadOverflowAtMs(): number {
+    return this.#dead.overflowAtMs;
+  }
+
+  get outcomesDropped(): number {
+    return this.#outcomes.dropped;
+  }
+
+  counts(): JobCounts {
+    const { ready, leased, delayed, done, dead, cancelled, expired } = this.#byState;
+    return {
+      ready: ready.size,
+      leased: leased.size,
+      delayed: delayed.size,
+      done: done.size,
+      dead: dead.size,
+      cancelled: cancelled.size,
+      expired: expired.size,
+    };
+  }
+
+  /** The jobs in a state that are older than `age`, the newest first. */
+  olderThan(state: JobState, age: Age): Iterator<KnownJob, undefined> {
+    return this.#byState[state].olderThan(age);
+  }
+
+  /** The codes with the most dead jobs. */
+  deadGroups(): FailureGroup[] {
+    return this.#deadCounts.largest();
+  }
+
+  get(sequence: number): KnownJob | undefined {
+    return this.#jobs.get(sequence);
+  }
+
+  /** The job of a kind that was added with this idempotency key, while it is retained. */
+  byKey(kind: string | undefined, idempotencyKey: string): KnownJob | undefined {
+    return this.#keys.get(kind, idempotencyKey);
+  }
+
+  byKeyInAllKinds(idempotencyKey: string): KnownJob[] {
+    return this.#keys.inAllKinds(idempotencyKey);
+  }
+
+  /** The job with this ticket, while it is retained. */
+  byTicket(ticket: string): KnownJob | undefined {
+    const foreign = this.sequenceOfForeign(ticket);
+    if (foreign !== undefined) return this.get(foreign);
+    const own = this.#tickets.resolve(ticket);
+    const found = own.ok ? this.get(own.value) : undefined;
+    // In a replicated queue, a job of another pod may have the sequence of this pod's ticket.
+    return found && ticketOf(found, this.#tickets) === ticket ? found : undefined;
+  }
+
+  /** The sequence of the job with this foreign ticket, while it is retained. */
+  sequenceOfForeign(ticket: string): number | undefined {
+    return this.#foreign.get(ticket);
+  }
+
+  /** Lets a further ticket name a job, or without a sequence no longer. */
+  setAlias(ticket: string, sequence: number | undefined): void {
+    if (sequence === undefined) this.#foreign.delete(ticket);
+    else this.#foreign.set(ticket, sequence);
+  }
+
+  /** Turns change tracking on or off. */
+  trackChanges(enabled: boolean): void {
+    this.#changed = enabled ? (this.#changed ?? new Set()) : undefined;
+  }
+
+  /** Has the job's record written again, after a change that is not recorded otherwise. */
+  markChanged(job: Job): void {
+    this.#changed?.add(job.sequence);
+  }
+
+  unmarkChanged(sequence: number): void {
+    this.#changed?.delete(sequence);
+  }
+
+  /** Drops a job that is stored elsewhere, with its key. It must not be leased. */
+  forget(known: KnownJob): void {
+    if (known instanceof Job) expectState(known, known.state !== "leased");
+    if (known instanceof EndedJob) this.#outcomes.remove(known);
+    else if (known.state === "dead") this.#dead.remove(known);
+    else {
+      this.#close(known);
+      this.retries.forget(known);
+      this.#keyBytes.ended += textBytes(known.idempotencyKey);
+    }
+    if (this.#ownsKey(known)) this.#keys.delete(known.kind, known.idempotencyKey);
+    this.#remove(known);
+    this.unmarkChanged(known.sequence);
+  }
+
+  /** The sequences that changed since the last call. Some of their jobs may have been dropped. */
+  takeChanges(): ReadonlySet<number> {
+    const changed = this.#changed ?? noChanges;
+    if (changed.size > 0) this.#changed = new Set();
+    return changed;
+  }
+
+  /** All jobs, in no particular order. */
+  all(): IterableIterator<KnownJob> {
+    return this.#jobs.values();
+  }
+
+  /** The jobs whose sequences are above this one, in their order. They may change meanwhile. */
+  after(sequence: number): Iterable<KnownJob> {
+    return this.#jobs.after(sequence);
+  }
+
+  /** Adds a new job. It is ready at once, or delayed until `readyAtMs`. */
+  add(job: Job, readyAtMs: number, nowMs: number): void {
+    this.#jobs.set(job.sequence, job);
+    this.#changed?.add(job.sequence);
+    if (job.hasForeignTicket) this.#foreign.set(job.ticket, job.sequence);
+    this.#keys.set(job.kind, job.idempotencyKey, job);
+    this.#countPending(job, 1);
+    this.#enterState(job);
+    this.#append(job);
+    if (readyAtMs > nowMs) this.#delay(job, readyAtMs);
+    else this.#makeReady(job, nowMs);
+  }
+
+  /** Gives a waiting job a new request. It is ready at once, or delayed until `readyAtMs`. */
+  replace(job: Job, replacement: Replacement, readyAtMs: number, nowMs: number): void {
+    expectState(job, job.state === "ready" || job.state === "delayed");
+    this.#changed?.add(job.sequence);
+    this.#countPending(job, -1);
+    const { priority, fairnessKey, idempotencyKey } = job.options ?? {};
+    const options = { ...replacement.options, priority, fairnessKey, idempotencyKey };
+    Object.assign(job, replacement, { options: optionsMessage(options) });
+    job.isSleepDelay = false;
+    // Another system may know the step keys of the old request.
+    if (job.delivery > 0) job.checkpoint = checkpointOfNextRun(job, true);
+    if (job.acquired > 0) {
+      resetAttempts(job);
+      job.attempts = [];
+      if (job.state === "delayed") job.order = 0;
+      if (job.lease?.end === "lapsed") job.lease.end = "withdrawn";
+    }
+    this.#countPending(job, 1);
+    if (readyAtMs > nowMs) {
+      if (job.state === "ready") this.ready.remove(job, false);
+      // The producer's delay is not waiting time.
+      job.order = 0;
+      this.#delay(job, readyAtMs);
+    } else if (job.state === "delayed") this.#makeReady(job, nowMs);
+    else this.reschedule(job);
+  }
+
+  /** ready → leased. */
+  lease(job: Job, lease: JobLease): void {
+    expectState(job, job.state === "ready");
+    this.ready.remove(job, false);
+    this.limiter.countRunning(laneOf(job).key, 1);
+    this.#setState(job, "leased");
+    lease.previous = job.lease;
+    if (lease.previous !== undefined) lease.previous.previous = undefined;
+    job.lease = lease;
+    job.acquired = clampCount(job.acquired + 1);
+    lease.provider.leased.set(job.sequence, job);
+    lease.provider.unstartedBytes += job.request.length;
+    this.reschedule(job);
+    const superseded = this.ready.uniqueKeys.supersedeDead(job);
+    if (superseded !== undefined) this.markChanged(superseded);
+  }
+
+  /** The ready job is about to be granted. Only the first grant of a run ends its waiting time. */
+  recordWait(job: Job, nowMs: number): void {
+    if (job.acquired === 0) this.#times?.waitedMs.push(nowMs - job.readySinceMs);
+  }
+
+  /** @returns the samples since the last call. The first call starts the recording. */
+  takeTimes(): JobTimes {
+    const times = this.#times ?? { waitedMs: [], ranMs: [] };
+    this.#times = { waitedMs: [], ranMs: [] };
+    return times;
+  }
+
+  /** Records that the provider's application has received the leased job. */
+  start(job: Job, lease: JobLease, nowMs: number): void {
+    lease.startedAtMs = nowMs;
+    lease.provider.unstartedBytes -= job.request.length;
+  }
+
+  /** Records that the attempt at a leased job has failed. */
+  recordFailure(job: Job, { code, message, stack, step }: AttemptError, nowMs: number): void {
+    const { provider, startedAtMs = nowMs } = job.lease ?? {};
+    const attempt = { worker: provider?.nodeId ?? "", startedAtMs, end: "failed" } as const;
+    const durationMs = nowMs - startedAtMs;
+    const error = { code, message, stack, step };
+    this.#setAttempts(job, [...job.attempts, { ...attempt, durationMs, ...error }]);
+  }
+
+  /** Takes back the last attempt of a pending job, because its result has come after all. */
+  retractFailure(job: Job): void {
+    this.#setAttempts(job, job.attempts.slice(0, -1));
+  }
+
+  /** leased → ready, or delayed until `readyAtMs`. */
+  requeue(job: Job, readyAtMs: number, nowMs: number): void {
+    expectState(job, job.state === "leased");
+    this.#changed?.add(job.sequence);
+    this.#endAttempt(job, nowMs);
+    if (readyAtMs > nowMs) this.#delay(job, readyAtMs);
+    else this.#makeReady(job, nowMs);
+  }
+
+  /** Puts a ready job behind the others of its fairness key and priority. */
+  moveToBack(job: Job): void {
+    expectState(job, job.state === "ready");
+    this.ready.remove(job, false);
+    this.#lastOrder += 1;
+    job.order = this.#lastOrder;
+    this.ready.add(job);
+  }
+
+  /** delayed → ready. */
+  wake(job: Job, nowMs: number): void {
+    expectState(job, job.state === "delayed");
+    this.#makeReady(job, nowMs);
+  }
+
+  /** Any pending state → an end state. Records the outcome. */
+  end(job: Job, state: EndState, outcome: Outcome, nowMs: number): void {
+    expectState(job, job.outcome === undefined);
+    this.#changed?.add(job.sequence);
+    if (job.state === "leased") this.#endAttempt(job, nowMs);
+    this.#close(job);
+    this.#keyBytes.ended += textBytes(job.idempotencyKey);
+    this.#leaveState(job);
+    job.state = state;
+    job.outcome = outcome;
+    this.#lastOutcome += 1;
+    job.outcomeNumber = this.#lastOutcome;
+    if (state === "dead") {
+      this.#dead.add(job, nowMs);
+      this.#deadCounts.add(job);
+      this.ready.uniqueKeys.addDead(job);
+      this.#enterState(job);
+    } else {
+      // A stack trace would displace outcomes, and nobody mends a job that is done.
+      if (state === "done" && job.attempts.length > 0) job.attempts = withoutStack(job.attempts);
+      if (state === "done") this.retries.done += 1;
+      job.checkpoint = finalCheckpoint(job);
+      const ended = new EndedJob(job, this.#excerptOf(job.request), nowMs);
+      this.#jobs.set(job.sequence, ended);
+      if (this.#ownsKey(job)) this.#keys.set(ended.kind, ended.idempotencyKey, ended);
+      this.#outcomes.add(ended, nowMs);
+      this.#enterState(ended);
+    }
+  }
+
+  /** The most recent job that is still dead, and when it died. */
+  lastDead(): { readonly job: Job; readonly atMs: number } | undefined {
+    return this.#dead.lastDead();
+  }
+
+  /** Removes a dead job and its idempotency key, so that the work can be added again. */
+  discard(job: Job): void {
+    expectState(job, job.state === "dead");
+    this.#dead.remove(job);
+    if (this.#ownsKey(job)) this.#keys.delete(job.kind, job.idempotencyKey);
+    this.#remove(job);
+  }
+
+  /**
+   * dead → ready. Starts run n + 1 at the back of the queue, with a new deadline.
+   * @param restarts the run begins without the checkpoint.
+   */
+  redrive(job: Job, nowMs: number, restarts = false): void {
+    expectState(job, job.state === "dead");
+    this.#changed?.add(job.sequence);
+    this.#dead.remove(job);
+    this.#deadCounts.remove(job);
+    this.#keyBytes.ended -= textBytes(job.idempotencyKey);
+    this.ready.uniqueKeys.removeDead(job);
+    job.outcome = undefined;
+    job.attempts = this.#truncate(job.attempts);
+    job.run = clampCount(job.run + 1);
+    job.checkpoint = checkpointOfNextRun(job, restarts);
+    this.batches.countEnded(job.batch, "dead", -1, nowMs);
+    resetAttempts(job);
+    job.order = 0;
+    job.deadlineAtMs = nowMs + job.lifetimeMs;
+    if (this.parksRedriven) this.ready.parked.add(job.sequence);
+    this.#countPending(job, 1);
+    this.#append(job);
+    this.#makeReady(job, nowMs);
+  }
+
+  /** Evicts whatever exceeds the retention limits. */
+  trim(options: DemandOptions, nowMs: number): void {
+    for (const job of this.#outcomes.trim(options.retention, nowMs)) this.#remove(job);
+    const freeBytes = options.retention.maxBytes - this.#outcomes.sizeBytes;
+    this.#trimExcerpts(this.isShortOfMemory ? 0 : freeBytes);
+    for (const job of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(job);
+    this.receipts.expire(nowMs);
+    this.batches.expire(nowMs);
+    this.retainedKeys.trim(options, nowMs);
+  }
+
+  /**
+   * Evicts excerpts, and then the oldest outcomes, dead jobs or retained keys: whichever use the
+   * most memory.
+   */
+  evictEnded(wantedBytes: number, nowMs: number): void {
+    const dropBytes = wantedBytes - this.#outcomes.excerptBytes;
+    this.#trimExcerpts(this.isShortOfMemory ? 0 : -dropBytes);
+    if (dropBytes <= 0) return;
+    const log = this.#dead.sizeBytes > this.#outcomes.sizeBytes ? this.#dead : this.#outcomes;
+    if (this.retainedKeys.sizeBytes > log.sizeBytes) {
+      this.retainedKeys.evict(dropBytes);
+      return;
+    }
+    const maxBytes = log.sizeBytes - dropBytes;
+    for (const job of log.trim({ maxBytes, maxJobs: Infinity, maxAgeMs: Infinity }, nowMs)) {
+      this.#remove(job);
+    }
+  }
+
+  /**
+   * Updates the job's timer after a change. An earlier time is applied at once, and a later one
+   * lazily by `due`.
+   */
+  reschedule(job: Job): void {
+    const dueMs = dueTimeOf(job);
+    if (job.timerIndex >= 0 && dueMs >= job.dueMs) return;
+    if (dueMs === Infinity) return;
+    job.dueMs = dueMs;
+    this.#timers.put(job);
+  }
+
+  /**
+   * @returns a job whose timer is due, or undefined. The same job is returned until its state or
+   *   its due time changes.
+   */
+  due(nowMs: number): Job | undefined {
+    for (;;) {
+      const job = this.#timers.peek();
+      if (job === undefined || job.dueMs > nowMs) return undefined;
+      const dueMs = dueTimeOf(job);
+      if (dueMs <= nowMs) return job;
+      if (dueMs === Infinity) {
+        this.#timers.remove(job);
+      } else {
+        job.dueMs = dueMs;
+        this.#timers.put(job);
+      }
+    }
+  }
+
+  nextDeadlineMs(options: DemandOptions): number {
+    return Math.min(
+      this.#timers.peek()?.dueMs ?? Infinity,
+      this.#outcomes.nextDeadlineMs(options.retention),
+      this.#dead.nextDeadlineMs(options.deadLetter),
+      this.receipts.nextDeadlineMs,
+      this.batches.nextDeadlineMs,
+      this.limiter.nextDeadlineMs(),
+      this.retainedKeys.nextDeadlineMs(options),
+    );
+  }
+
+  #excerptOf(request: Uint8Array): Uint8Array | undefined {
+    if (request.length === 0 || this.isShortOfMemory) return undefined;
+    return this.#excerpts.copy(request, 0, Math.min(request.length, maxExcerptBytes));
+  }
+
+  /**
+   * A record with a large result is not sent again, because its excerpt adds little to it. Nor is
+   * any while memory is short, because sending takes memory.
+   */
+  #trimExcerpts(maxBytes: number): void {
+    for (const { sequence, outcome } of this.#outcomes.trimExcerpts(maxBytes)) {
+      const isLarge = outcome?.kind === "result" && outcome.result.length > 4 * maxExcerptBytes;
+      if (!isLarge && !this.isShortOfMemory) this.#changed?.add(sequence);
+    }
+  }
+
+  #countPending(job: Job, change: 1 | -1): void {
+    const ownBytes = textBytes(job.idempotencyKey) + textBytes(job.uniqueKey);
+    const sharedBytes = textBytes(job.orderingKey) + textBytes(job.fairnessKey);
+    const labelBytes = textBytes(job.kind) + textBytes(job.batch);
+    const optionsBytes = job.options === undefined ? 0 : recordBytes.options;
+    this.#keyBytes.open += change * (ownBytes + sharedBytes + labelBytes + optionsBytes);
+    this.#pendingBytes += change * job.request.length;
+    if (job.attempts.length > 0) this.#attemptBytes += change * attemptBytes(job);
+  }
+
+  #setAttempts(job: Job, attempts: readonly Attempt[]): void {
+    const truncated = this.#truncate(attempts);
+    this.#countPending(job, -1);
+    job.attempts = truncated;
+    this.#countPending(job, 1);
+  }
+
+  #truncate(attempts: readonly Attempt[]): Attempt[] {
+    const usedBytes = this.isShortOfMemory ? Infinity : this.#attemptBytes;
+    const retained = usedBytes > maxBytesWithStacks ? withoutStack(attempts) : attempts;
+    return truncateAttempts(retained, usedBytes > maxAttemptBytes);
+  }
+
+  /**
+   * Puts the job behind all others. A restored job retains its position, so its record stays
+   * valid.
+   */
+  #append(job: Job): void {
+    this.#lastPosition = Math.max(this.#lastPosition + 1, job.position);
+    job.position = this.#lastPosition;
+    this.ready.join(job, this.limiter.join(job.fairnessKey));
+    this.batches.countOpen(job, 1);
+    if (job.checkpoint !== undefined) this.checkpoints.join(job);
+  }
+
+  /** Takes a job out of everything that lists or counts open jobs. */
+  #close(job: Job): void {
+    this.ready.remove(job, true);
+    this.#timers.remove(job);
+    this.#countPending(job, -1);
+    this.limiter.leave(laneOf(job).key);
+    job.lane = undefined;
+    this.batches.countOpen(job, -1);
+    if (job.checkpoint !== undefined) this.checkpoints.leave(job);
+  }
+
+  #endAttempt(job: Job, nowMs: number): void {
+    const startedAtMs = job.lease?.startedAtMs;
+    if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
+    if (job.lease !== undefined) this.workers.count(job.lease, nowMs);
+    if (job.lease?.step !== undefined) job.lease.step = undefined;
+    takeFromProvider(job);
+    this.limiter.countRunning(laneOf(job).key, -1);
+  }
+
+  #makeReady(job: Job, nowMs: number): void {
+    if (job.order === 0) {
+      this.#lastOrder += 1;
+      job.order = this.#lastOrder;
+      job.readySinceMs = nowMs;
+    }
+    this.#setState(job, "ready");
+    job.isRetryDelay = false;
+    job.isSleepDelay = false;
+    this.ready.add(job);
+    this.ready.uniqueKeys.review(job);
+    this.reschedule(job);
+  }
+
+  #delay(job: Job, untilMs: number): void {
+    job.delayedUntilMs = untilMs;
+    this.#setState(job, "delayed");
+    this.ready.uniqueKeys.review(job);
+    this.retries.review(job);
+    this.reschedule(job);
+  }
+
+  #remove(known: KnownJob): void {
+    if (this.#ownsKey(known)) this.#releaseKey(known);
+    this.#jobs.delete(known.sequence);
+    this.#keyBytes.ended -= textBytes(known.idempotencyKey);
+    this.receipts.jobDropped(known.sequence);
+    this.#changed?.add(known.sequence);
+    const ticket = known instanceof Job ? known.ticket : known.foreignTicket;
+    if (ticket !== undefined) this.#foreign.delete(ticket);
+    this.#byState[known.state].remove(known);
+    this.kinds.countState(known, -1);
+    if (known.state === "dead") this.#deadCounts.remove(known);
+    if (known.state === "dead") this.ready.uniqueKeys.removeDead(known);
+  }
+
+  #releaseKey(known: KnownJob): void {
+    const { kind, idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
+    this.#keys.delete(kind, key);
+    this.retainedKeys.add({ kind, key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
+  }
+
+  #ownsKey({ kind, idempotencyKey, sequence }: KnownJob): boolean {
+    return this.#keys.get(kind, idempotencyKey)?.sequence === sequence;
+  }
+
+  #setState(job: Job, state: JobState): void {
+    if (state === job.state) return;
+    this.#leaveState(job);
+    job.state = state;
+    this.#enterState(job);
+  }
+
+  #enterState(known: KnownJob): void {
+    this.#byState[known.state].add(known);
+    this.kinds.countState(known, 1);
+  }
+
+  #leaveState(job: Job): void {
+    this.#byState[job.state].remove(job);
+    this.kinds.countState(job, -1);
+    if (job.state === "delayed") this.retries.remove(job);
+  }
+}
+
+/** The earliest of the job's timers, or Infinity. */
+function dueTimeOf(job: Job): number {
+  const deadlineMs = job.deadlineAtMs;
+  switch (job.state) {
+    case "ready":
+      return deadlineMs;
+    case "delayed":
+      return Math.min(deadlineMs, job.delayedUntilMs);
+    case "leased": {
+      const lease = job.lease;
+      if (lease === undefined) return deadlineMs;
+      return Math.min(deadlineMs, lease.untilMs, lease.runtimeUntilMs, lease.progressUntilMs);
+    }
+    default:
+      return Infinity;
+  }
+}
+
+function textBytes(text: string | undefined): number {
+  return 2 * (text?.length ?? 0);
+}
+
+function resetAttempts(job: Job): void {
+  job.acquired = 0;
+  job.failed = 0;
+  job.interrupted = 0;
+  job.holds = 0;
+  job.isRetryDelay = false;
+}
+
+function takeFromProvider({ lease, sequence, request }: Job): void {
+  if (lease === undefined) return;
+  lease.provider.leased.delete(sequence);
+  if (lease.startedAtMs === undefined) lease.provider.unstartedBytes -= request.length;
+}
+
+function expectState(job: Job, condition: boolean): void {
+  if (condition) return;
+  throw new WorkError(
+    "BROKEN_INVARIANT",
+    `job ${String(job.sequence)} is ${job.state}, which this transition does not leave`,
+  );
+}

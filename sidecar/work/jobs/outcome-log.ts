@@ -1,0 +1,260 @@
+import { assertNever } from "../../../runtime/pure/ports.ts";
+import type { DemandSettings } from "../../../resources/settings/index.ts";
+import { checkpointBytes, EndedJob, type KnownJob, type Job, type Outcome } from "../core/job.ts";
+import { attemptBytes } from "./job-attempts.ts";
+
+/** The memory of an entry without its payloads: the job and its map entries. */
+const entryOverheadBytes = 512;
+/** The memory of a `Uint8Array`, without its bytes. */
+const viewOverheadBytes = 128;
+
+/**
+ * Outcomes beyond the count limit are evicted together, once they exceed this share of it or none
+ * has come for this long. Otherwise each would cause a tick, and a round trip to the backup.
+ */
+const evictionBatch = { share: 0.01, delayMs: 1_000 } as const;
+
+/** A dead job, which can still be redriven or discarded. */
+interface DeadEntry {
+  readonly outcomeNumber: number;
+  readonly job: Job;
+  readonly atMs: number;
+}
+
+/** A removed entry leaves its outcome number behind, because the binary search needs it. */
+type Tombstone = number;
+
+type LiveEntry = EndedJob | DeadEntry;
+type Entry = LiveEntry | Tombstone;
+
+/**
+ * Ended jobs in the order of their outcomes, limited by count, bytes and age. The oldest are
+ * evicted first. Excerpts (see `EndedJob`) get only the bytes that the outcomes leave free.
+ */
+export class OutcomeLog {
+  /** The slots before `#first` are cleared, so that evicted jobs can be garbage collected. */
+  #entries: (Entry | undefined)[] = [];
+  #first = 0;
+  #live = 0;
+  #bytes = 0;
+  #payloadBytes = 0;
+  #excerptBytes = 0;
+  /** No entry up to this outcome number has an excerpt. */
+  #strippedThrough = 0;
+  #dropped = 0;
+  #overflowAtMs = -Infinity;
+  #batchDueAtMs = -Infinity;
+
+  /** The number of entries that were evicted by a limit. */
+  get dropped(): number {
+    return this.#dropped;
+  }
+
+  /** When an entry was last evicted by the count or byte limit, and not by age. */
+  get overflowAtMs(): number {
+    return this.#overflowAtMs;
+  }
+
+  /** The most recent dead job, and when it died. */
+  lastDead(): { readonly job: Job; readonly atMs: number } | undefined {
+    return this.#entries.findLast(isDead);
+  }
+
+  /** The number of entries, without tombstones. */
+  get size(): number {
+    return this.#live;
+  }
+
+  /** Without the excerpts. */
+  get sizeBytes(): number {
+    return this.#bytes;
+  }
+
+  /** The part of `sizeBytes` that is not on the heap: results, and the payloads of dead jobs. */
+  get payloadBytes(): number {
+    return this.#payloadBytes;
+  }
+
+  get excerptBytes(): number {
+    return this.#excerptBytes;
+  }
+
+  /** Appends a job that has just received its outcome. */
+  add(known: KnownJob, nowMs: number): void {
+    const { outcomeNumber } = known;
+    this.#entries.push(
+      known instanceof EndedJob ? known : { outcomeNumber, job: known, atMs: nowMs },
+    );
+    if (known instanceof EndedJob) this.#batchDueAtMs = nowMs + evictionBatch.delayMs;
+    this.#live += 1;
+    this.#count(known, 1);
+    this.#excerptBytes += excerptSizeOf(known);
+  }
+
+  /** Replaces the job's entry with a tombstone. Call this before clearing the job's outcome. */
+  remove(job: KnownJob): void {
+    this.#entries[this.#lowerBound(job.outcomeNumber - 1)] = job.outcomeNumber;
+    this.#live -= 1;
+    this.#count(job, -1);
+    this.#excerptBytes -= excerptSizeOf(job);
+    this.#compact();
+  }
+
+  /**
+   * Evicts the entries that exceed the limits.
+   * @returns their jobs, oldest first.
+   */
+  trim(limits: Omit<DemandSettings["retention"], "keys">, nowMs: number): readonly KnownJob[] {
+    if (this.#isBatching(limits) && nowMs < this.nextDeadlineMs(limits)) return noJobs;
+    let out: KnownJob[] | undefined;
+    for (;;) {
+      const entry = this.#head();
+      if (entry === undefined) break;
+      if (entry.atMs + limits.maxAgeMs > nowMs) {
+        if (!this.#exceeds(limits)) break;
+        this.#overflowAtMs = nowMs;
+      }
+      const known = jobOf(entry);
+      this.#dropFirst();
+      this.#live -= 1;
+      this.#count(known, -1);
+      this.#excerptBytes -= excerptSizeOf(known);
+      this.#dropped += 1;
+      out ??= [];
+      out.push(known);
+    }
+    if (out === undefined) return noJobs;
+    this.#compact();
+    return out;
+  }
+
+  /**
+   * Drops the oldest excerpts, until the others take at most `maxBytes`.
+   * @returns their jobs.
+   */
+  trimExcerpts(maxBytes: number): readonly KnownJob[] {
+    const limitBytes = Math.max(0, maxBytes);
+    if (this.#excerptBytes <= limitBytes) return noJobs;
+    const out: KnownJob[] = [];
+    let index = this.#lowerBound(this.#strippedThrough);
+    for (; this.#excerptBytes > limitBytes && index < this.#entries.length; index++) {
+      const entry = this.#entries[index];
+      if (!(entry instanceof EndedJob) || excerptSizeOf(entry) === 0) continue;
+      this.#excerptBytes -= excerptSizeOf(entry);
+      this.#strippedThrough = entry.outcomeNumber;
+      entry.request = entry.fairnessKey = entry.uniqueKey = undefined;
+      out.push(entry);
+    }
+    return out;
+  }
+
+  /** When `trim` is next needed, or Infinity. */
+  nextDeadlineMs(limits: Omit<DemandSettings["retention"], "keys">): number {
+    const entry = this.#head();
+    if (entry === undefined) return Infinity;
+    const expiresAtMs = entry.atMs + limits.maxAgeMs;
+    if (!this.#exceeds(limits)) return expiresAtMs;
+    return this.#isBatching(limits) ? Math.min(expiresAtMs, this.#batchDueAtMs) : entry.atMs;
+  }
+
+  #count(known: KnownJob, change: 1 | -1): void {
+    const requestBytes =
+      (known instanceof EndedJob ? 0 : known.request.length) + checkpointBytes(known);
+    const resultBytes = known.outcome?.kind === "result" ? known.outcome.result.length : 0;
+    this.#bytes += change * sizeOf(known);
+    this.#payloadBytes += change * (requestBytes + resultBytes);
+  }
+
+  /** Whether an excess may wait. That of dead jobs never does. */
+  #isBatching({ maxJobs, maxBytes }: Omit<DemandSettings["retention"], "keys">): boolean {
+    const isSlight = this.#live < maxJobs * (1 + evictionBatch.share) && this.#bytes <= maxBytes;
+    return isSlight && this.#batchDueAtMs > -Infinity;
+  }
+
+  #exceeds(limits: Omit<DemandSettings["retention"], "keys">): boolean {
+    return this.#live > limits.maxJobs || this.#bytes > limits.maxBytes;
+  }
+
+  #head(): LiveEntry | undefined {
+    for (;;) {
+      const entry = this.#entries[this.#first];
+      if (typeof entry !== "number") return entry;
+      this.#dropFirst();
+    }
+  }
+
+  #dropFirst(): void {
+    this.#entries[this.#first] = undefined;
+    this.#first += 1;
+  }
+
+  /** The first index whose outcome number is above `after`. Entries are sorted by that number. */
+  #lowerBound(after: number): number {
+    let low = this.#first;
+    let high = this.#entries.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const entry = this.#entries[middle];
+      if (entry !== undefined && numberOf(entry) <= after) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Removes cleared slots and tombstones once they make up half of the array. */
+  #compact(): void {
+    if (this.#entries.length < 256 || this.#entries.length < 2 * this.#live) return;
+    this.#entries = this.#entries.filter(isLive);
+    this.#first = 0;
+  }
+}
+
+const noJobs: readonly KnownJob[] = [];
+
+function jobOf(entry: LiveEntry): KnownJob {
+  return entry instanceof EndedJob ? entry : entry.job;
+}
+
+function numberOf(entry: Entry): number {
+  return typeof entry === "number" ? entry : entry.outcomeNumber;
+}
+
+function isLive(entry: Entry | undefined): entry is LiveEntry {
+  return entry !== undefined && typeof entry !== "number";
+}
+
+function isDead(entry: Entry | undefined): entry is DeadEntry {
+  return isLive(entry) && !(entry instanceof EndedJob);
+}
+
+function sizeOf(known: KnownJob): number {
+  const dead = known instanceof EndedJob ? undefined : known;
+  const ownKeyChars = (dead?.fairnessKey?.length ?? 0) + (dead?.uniqueKey?.length ?? 0);
+  const ownBytes = (dead?.request.length ?? 0) + checkpointBytes(known) + 2 * ownKeyChars;
+  const { orderingKey = "", kind = "", batch = "" } = known;
+  const keyBytes = 2 * (orderingKey.length + kind.length + batch.length);
+  return (
+    entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)
+  );
+}
+
+function excerptSizeOf(known: KnownJob): number {
+  if (!(known instanceof EndedJob)) return 0;
+  const { request, fairnessKey = "", uniqueKey = "" } = known;
+  const requestBytes = request === undefined ? 0 : viewOverheadBytes + request.length;
+  return requestBytes + 2 * (fairnessKey.length + uniqueKey.length);
+}
+
+function outcomeBytes(outcome: Outcome | undefined): number {
+  if (outcome === undefined) return 0;
+  switch (outcome.kind) {
+    case "result":
+      return outcome.result.length;
+    case "error":
+      return 2 * (outcome.error.message.length + outcome.error.details.length);
+    case "system":
+      return 2 * outcome.system.message.length;
+    default:
+      return assertNever(outcome);
+  }
+}

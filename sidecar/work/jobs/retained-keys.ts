@@ -1,0 +1,132 @@
+/**
+ * Idempotency keys that no job carries: the job was evicted with its outcome, or the add only
+ * replaced the request of a job (unique-keys.ts). Each is a small record, written in the same
+ * tick as the deletion of its job. Its age counts from its add, and the oldest go first.
+ */
+import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import type { DemandOptions } from "./demand-options.ts";
+import { KeysByKind } from "./keys-by-kind.ts";
+import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
+import { optionsMessage } from "../core/add-options.ts";
+
+/** An add that had an idempotency key. */
+export interface KeyedAdd {
+  readonly kind: string | undefined;
+  readonly key: string;
+  readonly digest: string;
+  readonly ticket: string;
+  readonly addedAtMs: number;
+}
+
+/** Expired keys are removed this much later, so that they need few ticks of their own. */
+const sweepDelayMs = 1_000;
+
+/** The memory of an entry besides its key and kind. A test compares it with the heap. */
+const entryOverheadBytes = 512;
+
+class RetainedKey implements KeyedAdd, Recorded {
+  readonly kind: string | undefined;
+  readonly key: string;
+  readonly digest: string;
+  readonly ticket: string;
+  readonly addedAtMs: number;
+  sequence = 0;
+  heapIndex = -1;
+
+  constructor({ kind, key, digest, ticket, addedAtMs }: KeyedAdd) {
+    this.kind = kind;
+    this.key = key;
+    this.digest = digest;
+    this.ticket = ticket;
+    this.addedAtMs = addedAtMs;
+  }
+
+  fields(nowMs: number): ReturnType<Recorded["fields"]> {
+    const { kind, key: idempotencyKey, digest, ticket: receiptFor } = this;
+    const createdMsAgo = nowMs - this.addedAtMs;
+    const options = optionsMessage({ kind, idempotencyKey });
+    return { state: "key", options, digest, receiptFor, createdMsAgo };
+  }
+}
+
+export class RetainedKeys {
+  readonly #records: StateRecords;
+  readonly #byKey = new KeysByKind<RetainedKey>();
+  readonly #byAge = new IndexedHeap<RetainedKey>({
+    before: (left, right) => left.addedAtMs < right.addedAtMs,
+    indexOf: (entry) => entry.heapIndex,
+    setIndex: (entry, index) => {
+      entry.heapIndex = index;
+    },
+  });
+  #sizeBytes = 0;
+
+  constructor(records: StateRecords) {
+    this.#records = records;
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes + this.#byKey.overheadBytes;
+  }
+
+  /** The part of `sizeBytes` that the keys and their kinds take. */
+  get keyBytes(): number {
+    return this.sizeBytes - this.#byAge.size * entryOverheadBytes;
+  }
+
+  get(kind: string | undefined, key: string): KeyedAdd | undefined {
+    return this.#byKey.get(kind, key);
+  }
+
+  /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
+  add(add: KeyedAdd, restored?: RestoredRecord): void {
+    if (this.#byKey.get(add.kind, add.key) !== undefined) return;
+    const entry = new RetainedKey(add);
+    entry.sequence = this.#records.put(entry, restored?.sequence);
+    this.#byKey.set(entry.kind, entry.key, entry);
+    this.#byAge.put(entry);
+    this.#sizeBytes += sizeOf(entry);
+  }
+
+  restore(restored: RestoredRecord): void {
+    const { options, digest, receiptFor: ticket, createdMsAgo } = restored.record;
+    const { kind, idempotencyKey: key } = options ?? {};
+    if (key === undefined || ticket === "") return;
+    const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
+    this.add({ kind, key, digest, ticket, addedAtMs }, restored);
+  }
+
+  /** Evicts the keys that exceed the limits. */
+  trim({ retention }: DemandOptions, nowMs: number): void {
+    const { maxJobs, maxAgeMs } = retention.keys;
+    for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
+      if (this.#byAge.size <= maxJobs && oldest.addedAtMs + maxAgeMs > nowMs) return;
+      this.#remove(oldest);
+    }
+  }
+
+  /** Evicts the oldest keys, because memory is short. */
+  evict(dropBytes: number): void {
+    const maxBytes = this.sizeBytes - dropBytes;
+    for (let it = this.#byAge.peek(); it && this.sizeBytes > maxBytes; it = this.#byAge.peek()) {
+      this.#remove(it);
+    }
+  }
+
+  nextDeadlineMs({ retention }: DemandOptions): number {
+    const oldest = this.#byAge.peek();
+    if (oldest === undefined) return Infinity;
+    return oldest.addedAtMs + retention.keys.maxAgeMs + sweepDelayMs;
+  }
+
+  #remove(entry: RetainedKey): void {
+    this.#byAge.remove(entry);
+    this.#byKey.delete(entry.kind, entry.key);
+    this.#records.remove(entry.sequence);
+    this.#sizeBytes -= sizeOf(entry);
+  }
+}
+
+function sizeOf({ kind = "", key }: KeyedAdd): number {
+  return entryOverheadBytes + 2 * (kind.length + key.length);
+}

@@ -1,0 +1,154 @@
+/**
+ * Unique keys merge adds that have not run yet. They promise that one job of a key has a lease at
+ * a time, that no request is granted after a newer one, and that the newest one is not lost.
+ * A key holds within a kind, so the same string in two kinds is two keys.
+ *
+ * The open jobs of a key form a FIFO list, of which only the first can be granted. An add replaces
+ * the request of the last one, unless that is leased, has a checkpoint or was redriven, and
+ * otherwise stands behind it. So a list has at most two jobs.
+ * - **Retries.** A replaced job starts afresh: its attempts and errors were those of another
+ *   request. A lapsed lease is withdrawn, or its late result would complete the new request.
+ * - **Two in a list.** Once the first has failed and the second is ready, the first ends as
+ *   SUPERSEDED. It is retried until then, so a job that has added its next run loses no retry.
+ * - **Redrive.** A grant marks the key's dead job as superseded. The mark is in the dead job's
+ *   record, so it outlives the newer job. If that is cancelled before a grant, there is no mark.
+ * - **Debounce.** Each add moves the start to the end of its own delay. Ten delays after the first
+ *   of several adds with one delay, it moves no further. Adds whose delays keep changing end at ten
+ *   times the longest. A limit from the shortest would start a job that was postponed too early.
+ */
+import { checkpointBytes, type Debounce, hasFailedAndWaits, type Job } from "../core/job.ts";
+import { KeysByKind } from "./keys-by-kind.ts";
+
+/** However often a job is replaced, it is ready after this many delays. */
+const maxDelays = 10;
+
+/** The memory of a job's place in a list, besides its key. */
+const entryOverheadBytes = 128;
+
+/** A job, or the options of an add. */
+interface Keyed {
+  readonly kind?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+}
+
+export class UniqueKeys {
+  /** No list is empty. */
+  readonly #lists = new KeysByKind<readonly Job[]>();
+  /** The dead job of each key that is not superseded. */
+  readonly #dead = new KeysByKind<Job>();
+  /** The keys whose first job may have been overtaken since the last `takeOvertaken`. */
+  readonly #changed: Keyed[] = [];
+  #sizeBytes = 0;
+
+  get sizeBytes(): number {
+    return this.#sizeBytes + this.#lists.overheadBytes + this.#dead.overheadBytes;
+  }
+
+  /** The open jobs that have this key, of whatever kind. */
+  inAllKinds(key: string): Job[] {
+    return this.#lists.inAllKinds(key).flat();
+  }
+
+  /** The open job of the key that runs first. */
+  first({ kind, uniqueKey }: Keyed): Job | undefined {
+    return this.#lists.get(kind, uniqueKey)?.[0];
+  }
+
+  /** The open job of the key that has the newest request. */
+  last({ kind, uniqueKey }: Keyed): Job | undefined {
+    return this.#lists.get(kind, uniqueKey)?.at(-1);
+  }
+
+  /** The job whose request an add with this key replaces. */
+  replaceable(key: Keyed): Job | undefined {
+    const last = this.last(key);
+    return last?.run === 1 && last.state !== "leased" && checkpointBytes(last) === 0
+      ? last
+      : undefined;
+  }
+
+  /** Notes that the job has begun to wait, or has become ready. */
+  review(job: Job): void {
+    if ((this.#lists.get(job.kind, job.uniqueKey)?.length ?? 0) > 1) this.#changed.push(job);
+  }
+
+  /** @returns a job that has failed and holds up a ready one. The caller must end it. */
+  takeOvertaken(): Job | undefined {
+    for (let key = this.#changed.pop(); key !== undefined; key = this.#changed.pop()) {
+      const [first, second] = this.#lists.get(key.kind, key.uniqueKey) ?? [];
+      if (first !== undefined && second?.state === "ready" && hasFailedAndWaits(first))
+        return first;
+    }
+    return undefined;
+  }
+
+  /** Whether a newer request of the dead job's key has been granted, or is open. */
+  hasNewer(dead: Job): boolean {
+    return dead.isSuperseded || this.first(dead) !== undefined;
+  }
+
+  addDead(job: Job): void {
+    if (!job.isSuperseded) this.#dead.set(job.kind, job.uniqueKey, job);
+  }
+
+  removeDead({ kind, uniqueKey, isSuperseded }: Job): void {
+    if (!isSuperseded) this.#dead.delete(kind, uniqueKey);
+  }
+
+  /** Marks the dead job of a key that is being granted. @returns that job, if there is one. */
+  supersedeDead({ kind, uniqueKey }: Job): Job | undefined {
+    const dead = this.#dead.get(kind, uniqueKey);
+    if (dead === undefined) return undefined;
+    this.removeDead(dead);
+    dead.isSuperseded = true;
+    return dead;
+  }
+
+  join(job: Job): void {
+    const key = job.uniqueKey;
+    if (key === undefined) return;
+    this.#lists.set(job.kind, key, (this.#lists.get(job.kind, key) ?? []).concat(job));
+    this.#sizeBytes += entryOverheadBytes + 2 * key.length;
+  }
+
+  leave(job: Job): void {
+    const key = job.uniqueKey;
+    if (key === undefined) return;
+    this.#sizeBytes -= entryOverheadBytes + 2 * key.length;
+    const rest = this.#lists.get(job.kind, key)?.filter((it) => it !== job) ?? [];
+    if (rest.length === 0) this.#lists.delete(job.kind, key);
+    else this.#lists.set(job.kind, key, rest);
+  }
+}
+
+/**
+ * The delays and the start of a job after an add with a unique key. `runAt` names a time and
+ * debounces nothing, so no limit applies to it.
+ */
+export function startAfter(
+  add: { readonly addedAtMs: number; readonly delayMs: number; readonly hasRunAt: boolean },
+  replaced?: Job,
+): { readonly debounce: Debounce | undefined; readonly readyAtMs: number } {
+  const { addedAtMs, delayMs, hasRunAt } = add;
+  const before = replaced?.acquired === 0 ? replaced.debounce : undefined;
+  const debounce = hasRunAt ? undefined : debounceAfter(before, delayMs, addedAtMs);
+  return { debounce, readyAtMs: Math.min(addedAtMs + delayMs, latestStartMs(debounce)) };
+}
+
+/** The delays of a job after an add with this one. Undefined until an add has a delay. */
+function debounceAfter(
+  before: Debounce | undefined,
+  delayMs: number,
+  addedAtMs: number,
+): Debounce | undefined {
+  if (delayMs === (before?.delayMs ?? 0)) return before;
+  const { longestMs = 0, firstAtMs = addedAtMs } = before ?? {};
+  return { longestMs: Math.max(longestMs, delayMs), firstAtMs, delayMs, changedAtMs: addedAtMs };
+}
+
+/** The time beyond which no add postpones the job. */
+function latestStartMs(debounce: Debounce | undefined): number {
+  if (debounce === undefined) return Infinity;
+  const { longestMs, firstAtMs, delayMs, changedAtMs } = debounce;
+  return Math.min(changedAtMs + maxDelays * delayMs, firstAtMs + maxDelays * longestMs);
+}

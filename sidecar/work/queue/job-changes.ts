@@ -1,0 +1,224 @@
+/** Cancels, redrives, discards and counts the jobs of a queue, one by one or by a filter. */
+import { invalid, validateNumber } from "../core/field-validation.ts";
+import { EndedJob, Job, type JobState, type KnownJob, waitsForRetry } from "../core/job.ts";
+import { invalidCursor, type WorkRefusal } from "../core/refusal.ts";
+import { droppedOutcome } from "../core/ticket.ts";
+import { noJobs } from "../jobs/kinds.ts";
+import { fitsShare, recordRefusal } from "./batch-calls.ts";
+import type { Bulk, BulkSlice, DemandReply } from "./demand-events.ts";
+import type { DemandState } from "./demand-state.ts";
+import { candidatesOf, matchesFilter, maxScannedJobs, validateFilter } from "../jobs/job-filter.ts";
+import { fullRetryMs, isWithin, keyFullRefusal, limitRefusal } from "./queue-full.ts";
+
+/** A slice of a bulk call changes at most this many jobs, because the queue stands still. */
+export const maxChangedJobs = 1_000;
+
+/** With `partFull`, the fairness key or the batch of a job has no room, but others may. */
+type ChangeResult = "changed" | "ignored" | "skipped" | "partFull" | "queueFull";
+
+/** The circumstances of a bulk call. */
+interface BulkTick {
+  readonly nowMs: number;
+  /** Adds wait for capacity, and they came first. */
+  readonly hasWaiters: boolean;
+}
+
+/** The states in which each action changes a job. */
+const changedStates: Readonly<Record<Exclude<Bulk["action"], "count">, readonly JobState[]>> = {
+  cancel: ["ready", "delayed", "leased"],
+  redrive: ["dead", "delayed"],
+  discard: ["dead"],
+};
+
+const batchFull: WorkRefusal = {
+  code: "QUEUE_FULL",
+  detail: "The job is of a batch, and batches have their share of the queue. Try again later.",
+  retryAfterMs: fullRetryMs,
+};
+
+export function cancelJob(state: DemandState, sequence: number, nowMs: number): DemandReply {
+  const job = state.store.get(sequence);
+  if (job === undefined) return state.refuse(droppedOutcome());
+  if (job instanceof Job && job.outcome === undefined) cancel(state, job, nowMs);
+  if (job.state === "cancelled") return { kind: "cancelled", sequence, state: job.state };
+  const detail = `The job has already ended as ${job.state}. Nothing was changed.`;
+  return state.refuse({ code: "ALREADY_ENDED", detail, value: job.state });
+}
+
+export function redriveJob(
+  state: DemandState,
+  { sequence, restart }: { readonly sequence: number; readonly restart?: boolean | undefined },
+  nowMs: number,
+): DemandReply {
+  const job = state.store.get(sequence);
+  if (job === undefined) return state.refuse(droppedOutcome());
+  if (job.state === "delayed" && restart !== true) {
+    wake(state, job, nowMs);
+    return { kind: "woken" };
+  }
+  if (job instanceof EndedJob || job.state !== "dead") {
+    const only = restart ? "dead job can be restarted" : "dead or delayed job can be redriven";
+    const detail = `The job is ${job.state}. Only a ${only}.`;
+    return state.refuse({ code: "INVALID_ARGUMENT", detail, value: job.state });
+  }
+  const refusal = state.closedRefusal ?? redriveRefusal(state, job);
+  if (refusal !== undefined) return state.refuse(refusal);
+  if (!hasCapacity(state, job)) return state.refuseFull(limitRefusal(state), nowMs);
+  state.store.redrive(job, nowMs, restart);
+  return { kind: "redriven", sequence, state: job.state };
+}
+
+export function validateBulk(bulk: Bulk): WorkRefusal | undefined {
+  const { action, filter, all, limit, restart } = bulk;
+  const refusal = validateFilter(filter) ?? validateNumber("limit", limit, 0, 2 ** 32 - 1);
+  if (refusal !== undefined || action === "count") return refusal;
+  const { state } = filter;
+  if (state !== undefined && !changedStates[action].includes(state)) {
+    const states = changedStates[action].join(", ");
+    return invalid(`The state is ${state}, but ${action} changes only these: ${states}.`);
+  }
+  if (restart === true && (action !== "redrive" || state === "delayed")) {
+    return invalid("restart is only for the redrive of dead jobs. Leave it out.");
+  }
+  return all === true ? undefined : unconfirmedRefusal(bulk);
+}
+
+/** Refuses the filters that a variable without a value can produce. */
+function unconfirmedRefusal({ action, filter }: Bulk): WorkRefusal | undefined {
+  const label = (["kind", "fairnessKey"] as const).find((it) => filter[it] === "");
+  if (label !== undefined) {
+    return invalid(
+      `${label} is empty, which would ${action} the jobs without one. ` +
+        "Give it a value, or confirm it with all.",
+    );
+  }
+  if (Object.values(filter).some((it) => it !== undefined)) return undefined;
+  return invalid(`The filter is empty. Name what to ${action}, or confirm it with all.`);
+}
+
+/** Handles one slice of a bulk call. */
+export function changeJobs(state: DemandState, bulk: Bulk, tick: BulkTick): DemandReply {
+  const range = parseBulkCursor(bulk.cursor ?? `0.${String(state.tickets.last)}`);
+  if (range === undefined) return state.refuse(invalidCursor);
+  const needsRoom = bulk.action === "redrive" && bulk.filter.state !== "delayed";
+  if (needsRoom && state.closedRefusal !== undefined) return state.refuse(state.closedRefusal);
+  const batch = batchToSeal(bulk);
+  if (batch !== undefined) {
+    const refusal = recordRefusal(state, batch);
+    if (refusal !== undefined) return state.refuse(refusal);
+    state.store.batches.cancel(batch, tick.nowMs);
+  }
+  return { kind: "slice", slice: changeSlice(state, bulk, range, tick) };
+}
+
+/** The batch that a bulk call cancels as a whole, if it does. */
+export function batchToSeal({ action, filter, limit, cursor }: Bulk): string | undefined {
+  const isWhole = Object.values(filter).filter((it) => it !== undefined).length === 1;
+  const isFirst = cursor === undefined && limit === undefined;
+  return action === "cancel" && isWhole && isFirst ? filter.batch : undefined;
+}
+
+/**
+ * A cursor has the last sequence that was looked at, and the last that existed at the start.
+ * @returns undefined if the text is no cursor.
+ */
+export function parseBulkCursor(cursor: string): [after: number, through: number] | undefined {
+  const found = /^(\d{1,15})\.(\d{1,15})$/.exec(cursor);
+  return found === null ? undefined : [Number(found[1]), Number(found[2])];
+}
+
+function changeSlice(
+  state: DemandState,
+  bulk: Bulk,
+  [after, through]: readonly [number, number],
+  tick: BulkTick,
+): BulkSlice {
+  const { action, filter, limit = Infinity } = bulk;
+  const slice = { counts: noJobs(), skipped: 0, isFull: false };
+  let changesLeft = action === "count" ? limit : Math.min(limit, maxChangedJobs);
+  let scansLeft = maxScannedJobs;
+  let last = after;
+  for (const job of candidatesOf(state.store, filter, after, action === "cancel")) {
+    if (job.sequence > through) break;
+    if (scansLeft === 0 || changesLeft === 0) {
+      return { ...slice, next: `${String(last)}.${String(through)}` };
+    }
+    scansLeft -= 1;
+    last = job.sequence;
+    if (!matchesFilter(job, filter, tick.nowMs)) continue;
+    const before = job.state;
+    const result = change(state, job, bulk, tick);
+    if (result === "queueFull") return { ...slice, isFull: true };
+    if (result === "partFull") slice.isFull = true;
+    if (result === "skipped") slice.skipped += 1;
+    if (result !== "changed") continue;
+    slice.counts[before] += 1;
+    changesLeft -= 1;
+  }
+  return slice;
+}
+
+function change(
+  state: DemandState,
+  job: KnownJob,
+  { action, filter, restart }: Bulk,
+  { nowMs, hasWaiters }: BulkTick,
+): ChangeResult {
+  if (action === "count") return "changed";
+  if (job instanceof EndedJob) return "ignored";
+  if (action === "cancel") {
+    if (job.outcome !== undefined) return "ignored";
+    cancel(state, job, nowMs);
+  } else if (filter.state === "delayed") {
+    // These jobs are open, so they need no capacity, and a draining queue takes them too.
+    if (!waitsForRetry(job)) return "ignored";
+    wake(state, job, nowMs);
+  } else if (job.state !== "dead") {
+    return "ignored";
+  } else if (action === "discard") {
+    state.store.discard(job);
+  } else {
+    if (state.store.ready.uniqueKeys.hasNewer(job)) return "skipped";
+    if (redriveRefusal(state, job) !== undefined) return "partFull";
+    if (hasWaiters || !hasCapacity(state, job)) return "queueFull";
+    state.store.redrive(job, nowMs, restart);
+  }
+  return "changed";
+}
+
+function cancel(state: DemandState, job: Job, nowMs: number): void {
+  const lease = job.state === "leased" ? job.lease : undefined;
+  const system = { code: "CANCELLED", message: "the producer cancelled the job" } as const;
+  state.settler.withdraw(job, "cancelled", system, nowMs);
+  if (lease === undefined) return;
+  state.notifyCancelled(job, system.message);
+  state.channels.release(lease.provider);
+}
+
+/** The job continues its run. Its record still has the delay, and so must be written again. */
+function wake({ store }: DemandState, job: Job, nowMs: number): void {
+  store.markChanged(job);
+  store.wake(job, nowMs);
+}
+
+/** A redriven job needs no memory, because it is already stored. */
+function hasCapacity(state: DemandState, { request }: Job): boolean {
+  return isWithin(state, { jobs: 1, bytes: request.length }, state.options.queue);
+}
+
+/** Why the keys or the batch of a dead job forbid its redrive, if they do. */
+function redriveRefusal(state: DemandState, job: Job): WorkRefusal | undefined {
+  const { uniqueKeys } = state.store.ready;
+  const { batch, request, fairnessKey } = job;
+  const growth = { jobs: 1, bytes: request.length, byKey: new Map([[fairnessKey, 1]]) };
+  if (batch !== undefined && !fitsShare(state, batch, growth)) return batchFull;
+  if (!uniqueKeys.hasNewer(job)) return keyFullRefusal(state, fairnessKey);
+  const open = job.isSuperseded ? undefined : uniqueKeys.first(job);
+  const detail =
+    open === undefined
+      ? "A newer request with the same unique key has started since, and this one would undo " +
+        "it. Discard the job, or add its request again."
+      : `The job ${open.ticket} has the same unique key and a newer request. Let it run, or ` +
+        "cancel it first.";
+  return { code: "INVALID_ARGUMENT", detail, value: job.uniqueKey ?? "" };
+}

@@ -1,0 +1,60 @@
+/**
+ * `add COUNT` adds jobs and prints the ticket of each that was accepted, a line each.
+ * `finish COUNT` adds jobs, waits for their outcomes, and prints them as `look` does.
+ * `look` reads tickets from standard input and prints how many are how, as JSON: the state, or the
+ * problem.
+ */
+import { text } from "node:stream/consumers";
+import { call } from "./call.ts";
+
+const [what = "", count = "0"] = process.argv.slice(2);
+const lanes = 32;
+
+/** Does something for each, some at a time, and keeps their order. */
+async function forAll<T, R>(all: readonly T[], one: (it: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  let next = 0;
+  const lane = async (): Promise<void> => {
+    while (next < all.length) {
+      const index = next;
+      next += 1;
+      const it = all[index];
+      if (it !== undefined) results[index] = await one(it);
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, lane));
+  return results;
+}
+
+/** The sidecar may end meanwhile: then there is no answer, and no ticket. */
+async function add(): Promise<string | undefined> {
+  const path = "/v1/demands/asks/jobs";
+  const answer = await call({ method: "POST", path, body: {} }).catch(() => undefined);
+  const ticket = answer?.status === 202 ? String(answer.body.ticket) : undefined;
+  if (ticket !== undefined && what === "add") process.stdout.write(`${ticket}\n`);
+  return ticket;
+}
+
+async function look(ticket: string): Promise<string> {
+  const wait = what === "finish" ? "?wait=10s" : "";
+  const { status, body } = await call({ path: `/v1/jobs/${ticket}${wait}` });
+  if (status >= 300) return `${String(status)} ${String(body.code)}`;
+  const isOpen = ["ready", "delayed", "leased"].includes(body.state);
+  return what === "finish" && isOpen ? await look(ticket) : String(body.state);
+}
+
+const tickets =
+  what === "look"
+    ? (await text(process.stdin)).split("\n")
+    : await forAll(
+        Array.from({ length: Number(count) }, (_, it) => it),
+        add,
+      );
+if (what !== "add") {
+  const seen = new Map<string, number>();
+  const known = tickets.flatMap((it) => it || []);
+  for (const how of await forAll(known, look)) seen.set(how, (seen.get(how) ?? 0) + 1);
+  process.stdout.write(`${JSON.stringify(Object.fromEntries(seen))}\n`);
+}
+// Connections are kept: the process ends once everything is written.
+process.stdout.write("", () => process.exit(0));

@@ -1,0 +1,78 @@
+/**
+ * The promises about adds that are repeated: no add is doubled, none that was acknowledged is lost,
+ * and those of one connection reach the queue in order. It judges from outside the queue, by what
+ * producers and workers see. Every request names its add.
+ */
+import type { PulledJob } from "../../../sidecar/work/provider/capability-events.ts";
+import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
+import { requestOf } from "../work/job-behaviour.ts";
+import { Violation } from "../work/observed.ts";
+import type { SimNode } from "../work/sim-node.ts";
+import type { WorkLog } from "../work/worker-app.ts";
+
+/** Knows the ticket of every add. */
+export class OneJob implements WorkLog {
+  /** Repeats that got the ticket of their first add. */
+  found = 0;
+  readonly #tickets = new Map<number, string>();
+  readonly #acknowledged = new Set<string>();
+  readonly #begun = new Set<string>();
+  /** By connection: the last add that created a job. */
+  readonly #lastCreated = new WeakMap<object, number>();
+  #adds = 0;
+
+  get adds(): number {
+    return this.#adds;
+  }
+
+  /** @returns the request of a new add. */
+  newRequest(isSlow: boolean): Uint8Array {
+    this.#adds += 1;
+    const request = requestOf(isSlow ? "slow" : "quick", 5);
+    new DataView(request.buffer).setUint32(1, this.#adds);
+    return request;
+  }
+
+  /** A queue has replied, whether or not the producer will hear it. */
+  replied(connection: object, request: Uint8Array, reply: DemandReply): void {
+    const add = addOf(request);
+    if (reply.kind !== "added") {
+      const ticket = this.#tickets.get(add);
+      if (ticket === undefined) return;
+      throw new Violation("one-job", `add ${add} was refused, although it is ${ticket}`);
+    }
+    this.#saw(add, reply.ticket);
+    this.#acknowledged.add(reply.ticket);
+    if (!reply.created) {
+      this.found += 1;
+      return;
+    }
+    const last = this.#lastCreated.get(connection) ?? 0;
+    if (add < last) throw new Violation("add-order", `add ${last} has overtaken add ${add}`);
+    this.#lastCreated.set(connection, add);
+  }
+
+  began(_node: SimNode, { ticket, request }: PulledJob): void {
+    this.#saw(addOf(request), ticket);
+    this.#begun.add(ticket);
+  }
+
+  ended(): void {
+    // Only the beginning of the work counts.
+  }
+
+  /** Tickets of acknowledged adds that no worker has seen. */
+  open(): readonly string[] {
+    return [...this.#acknowledged].filter((ticket) => !this.#begun.has(ticket));
+  }
+
+  #saw(add: number, ticket: string): void {
+    const first = this.#tickets.get(add) ?? ticket;
+    if (first !== ticket) throw new Violation("one-job", `add ${add} is ${first} and ${ticket}`);
+    this.#tickets.set(add, ticket);
+  }
+}
+
+function addOf(request: Uint8Array): number {
+  return new DataView(request.buffer, request.byteOffset).getUint32(1);
+}

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { deadProblems } from "../../../../cli/inspect/work-status.ts";
+import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
+import { facts } from "../../../support/message-facts.ts";
+
+function told(name: string, ticket: string): string | undefined {
+  const counts = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 1 };
+  const queue = { name, counts, lastDead: { ticket, code: "INVALID", ageSeconds: 1 } };
+  return deadProblems(name, [queue as DemandReport], "-n shop")[0]?.text;
+}
+
+test("the problem of dead jobs suggests explain and redrive commands", () => {
+  expect(told("thumbs", "CgYIARIB_-A")).toMatch(
+    facts("spillway explain -n shop CgYIARIB_-A", "spillway redrive -n shop thumbs"),
+  );
+});
+
+test("the problem of dead jobs suggests their list if the sidecar names no ticket", () => {
+  expect(told("thumbs", "")).toContain("spillway jobs -n shop thumbs --state dead");
+});
+
+test.each([
+  ["thumbs", "$(touch /tmp/PWNED)"],
+  ["thumbs", "a\ntouch /tmp/PWNED"],
+  ["thumbs", "--folder=x"],
+  ["x; touch /tmp/PWNED #", "CgYIARIB"],
+])(
+  "no command is suggested for an unsafe name or ticket from a sidecar: %s, %s",
+  (name, ticket) => {
+    expect(told(name, ticket)).toMatch(facts("1 job", name, "dead", "INVALID"));
+    expect(told(name, ticket)).not.toMatch(/spillway|explain|redrive/);
+    expect(told(name, ticket)).not.toContain(ticket);
+  },
+);

@@ -1,0 +1,233 @@
+/**
+ * The test compares the jobs that the queues hold, and not a view of them. So a new field of a
+ * job is compared too, unless it is listed as local.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { fromBinary } from "@bufbuild/protobuf";
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { JobSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { JobStore } from "../../../../../sidecar/work/jobs/job-store.ts";
+import type {
+  Checkpoint,
+  EndedJob,
+  Job,
+  JobState,
+  KnownJob,
+} from "../../../../../sidecar/work/core/job.ts";
+import { encodeJob } from "../../../../../sidecar/work/wire/record-codec.ts";
+import { addPage } from "../../../../support/batch-pages.ts";
+import { restoreAtOnce } from "../../../../support/queue-steps.ts";
+import { splitAdd, type TestAdd } from "../../../../support/split-add.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
+
+/** These fields describe a job's place in one process, and are rebuilt by the next. */
+const localFields: readonly string[] = [
+  "hasForeignTicket",
+  "foreignTicket",
+  "order",
+  "lane",
+  "readyIndex",
+  "keyIndex",
+  "timerIndex",
+  "dueMs",
+] satisfies (keyof Job | keyof EndedJob)[];
+
+/** These fields are only compared in some states. */
+const onlyIn: Readonly<Record<string, readonly JobState[]>> = {
+  delayedUntilMs: ["delayed"],
+  // A job that fails over during its backoff starts its waiting time again.
+  readySinceMs: ["ready", "leased"],
+  position: ["ready", "leased", "delayed"],
+  outcomeNumber: ["done", "dead", "cancelled", "expired"],
+  startedAtMs: ["done"],
+};
+
+type AllOptions = Required<Omit<TestAdd, "withoutOutcome" | "waiter" | "$typeName" | "$unknown">>;
+
+const key = fc.string({ minLength: 1, maxLength: 4 });
+const addOptions: { [Name in keyof AllOptions]: fc.Arbitrary<AllOptions[Name]> } = {
+  idempotencyKey: key,
+  priority: fc.integer({ min: 0, max: 9 }),
+  delayMs: fc.integer({ min: 0, max: 3_000 }),
+  runAtEpochMs: fc.integer({ min: 0, max: 3_000 }),
+  deadlineMs: fc.integer({ min: 5_000, max: 200_000 }),
+  orderingKey: key,
+  fairnessKey: key,
+  uniqueKey: key,
+  keepExisting: fc.boolean(),
+  kind: fc.constantFrom("a", "b"),
+  maxAttempts: fc.integer({ min: 1, max: 3 }),
+  traceparent: key,
+  origin: fc.record({
+    producerId: key,
+    number: fc.integer({ min: 1, max: 9 }),
+    confirmedThrough: fc.constant(0),
+    isRepeat: fc.constant(false),
+  }),
+};
+
+const settlements = ["complete", "fail", "reject", "release"] as const;
+const ofWorkers = [...settlements, "grant", "start", "hold", "save", "sleep"] as const;
+const actions = [...ofWorkers, "add", "page", "cancel", "redrive", "restart"] as const;
+
+interface History {
+  readonly adds: { options: TestAdd; request: Uint8Array; contractTag: number }[];
+  readonly steps: { action: (typeof actions)[number]; thenMs: number }[];
+}
+
+const anyAdd = fc.record({
+  options: fc.record(addOptions, { requiredKeys: [] }),
+  request: fc.uint8Array({ maxLength: 4 }),
+  contractTag: fc.nat(1_000),
+});
+const anyStep = fc.record({
+  action: fc.constantFrom(...actions),
+  thenMs: fc.constantFrom(0, 7, 2_000, 70_000),
+});
+const histories: fc.Arbitrary<History> = fc.record({
+  adds: fc.array(anyAdd, { minLength: 1, maxLength: 3 }),
+  steps: fc.array(anyStep, { minLength: 1, maxLength: 6 }),
+});
+
+const calendar = { nowEpochMs: () => 0, nextEpochMs: () => Infinity };
+const newPrimary = (nodeId: string) =>
+  new DemandRig({}, { self: { nodeId, incarnation: 1 }, queueId: 77, calendar });
+
+function act(rig: DemandRig, action: string, workerId: string): void {
+  const sequences = rig.queue.sequences();
+  if (action === "cancel") return void rig.cancel(Math.max(0, ...sequences));
+  if (action === "redrive") return sequences.forEach((it) => rig.redrive(it));
+  if (action === "restart") return sequences.forEach((it) => rig.redrive(it, true));
+  if (action === "page") return void addPage(rig, "1.parent.0.name", [{ priority: 9 }]);
+  if (action === "add") return void rig.add({ kind: "k", uniqueKey: "u", priority: 9 });
+  const worker = rig.provider(workerId, 1);
+  worker.credit(-1);
+  if (action === "grant" || worker.deliveries().length === 0) return;
+  worker.started();
+  rig.elapse(3);
+  if (action === "save" || action === "sleep") worker.save(workerId);
+  if (action === "sleep") worker.sleep(5);
+  const settlement = settlements.find((it) => it === action);
+  if (settlement !== undefined) worker[settlement]();
+  if (action === "hold") worker.fail(worker.lease(), { holdKeyMs: 1 });
+}
+
+/** The next primary has another clock, and gets the records as bytes. */
+function failOver({ queue, nowMs }: DemandRig, nodeId: string): DemandRig {
+  const next = newPrimary(nodeId);
+  next.nowMs = nowMs + 12_345;
+  const jobs = queue.sequences().flatMap((sequence) => {
+    const sent = queue.record(sequence, nowMs);
+    if (sent === undefined) return [];
+    const record = fromBinary(JobSchema, encodeJob(sent));
+    return { sequence, record, recordedAtMs: next.nowMs, lease: undefined };
+  });
+  restoreAtOnce(next, jobs, queue.numbers);
+  return next;
+}
+
+/** A copy of a value without local fields, in which times are relative to `nowMs`. */
+function comparable(value: unknown, nowMs: number, name = ""): unknown {
+  if (typeof value === "number")
+    return /(^at|At|Since|Until)Ms$/.test(name) ? value - nowMs : value;
+  // The time of a save counts only while its attempt runs.
+  if (
+    name === "checkpoint" &&
+    value !== undefined &&
+    (value as Checkpoint).hashBefore === undefined
+  )
+    return comparable({ ...value, savedAtMs: nowMs }, nowMs);
+  if (value instanceof Uint8Array) return [...value];
+  if (typeof value !== "object" || value === null) return value;
+  const entries = Object.entries(value).filter(([field]) => !localFields.includes(field));
+  return Object.fromEntries(entries.map(([field, it]) => [field, comparable(it, nowMs, field)]));
+}
+
+function fieldsOf(job: KnownJob, ticket: string): object {
+  const fields = Object.entries(job).filter(([name]) => onlyIn[name]?.includes(job.state) ?? true);
+  const { lease, provider } = job as Partial<Job> & Partial<Pick<EndedJob, "provider">>;
+  return {
+    ...Object.fromEntries(fields),
+    ticket,
+    provider: (lease?.provider ?? provider)?.nodeId,
+    // A lease gets new time limits and a new channel from the next primary.
+    lease: lease && { wire: lease.wire, end: lease.end ?? { startedAtMs: lease.startedAtMs } },
+  };
+}
+
+function jobsOf({ queue, nowMs }: DemandRig): object[] {
+  const sequences = queue.sequences().toSorted();
+  return sequences.flatMap((sequence) => {
+    // The queue does not expose its jobs, so they are taken from its call of the store.
+    const get = vi.spyOn(JobStore.prototype, "get");
+    const ticket = queue.job(sequence)?.ticket;
+    const job = get.mock.results[0]?.value;
+    get.mockRestore();
+    return ticket === undefined ? [] : (comparable(fieldsOf(job, ticket), nowMs) as object);
+  });
+}
+
+/** Fails over after each step. @returns the jobs as they were before and after each failover. */
+function run({ adds, steps }: History) {
+  let rig = newPrimary("web");
+  for (const [call, add] of adds.entries()) {
+    rig.handle({ type: "add", call, ...add, ...splitAdd(add.options) });
+  }
+  const [before, after]: [object[], object[]] = [[], []];
+  for (const [index, { action, thenMs }] of steps.entries()) {
+    act(rig, action, `worker-${index}`);
+    rig.elapse(thenMs);
+    before.push(...jobsOf(rig));
+    rig = failOver(rig, `web-${index}`);
+    after.push(...jobsOf(rig));
+  }
+  return { before, after };
+}
+
+const keys = { kind: "k", maxAttempts: 9, idempotencyKey: "i", fairnessKey: "f", uniqueKey: "u" };
+const options = { ...keys, deadlineMs: 900_000, priority: 7, traceparent: "t" };
+
+/** The property always runs this history, so that no seed misses a field. */
+const example: History = {
+  adds: [
+    { options: { runAtEpochMs: 0 }, request: Uint8Array.of(1), contractTag: 0 },
+    { options, request: Uint8Array.of(2), contractTag: 5 },
+    { options: { orderingKey: "o", delayMs: 800_000 }, request: Uint8Array.of(3), contractTag: 0 },
+    { options: { uniqueKey: "d", delayMs: 800_000 }, request: Uint8Array.of(4), contractTag: 0 },
+  ],
+  steps: [
+    { action: "start", thenMs: 0 },
+    { action: "redrive", thenMs: 70_000 },
+    { action: "fail", thenMs: 0 },
+    { action: "reject", thenMs: 70_000 },
+    { action: "redrive", thenMs: 0 },
+    { action: "hold", thenMs: 7 },
+    { action: "reject", thenMs: 7 },
+    { action: "cancel", thenMs: 7 },
+    { action: "add", thenMs: 7 },
+    { action: "complete", thenMs: 7 },
+    { action: "cancel", thenMs: 7 },
+    { action: "complete", thenMs: 0 },
+    { action: "page", thenMs: 0 },
+    { action: "sleep", thenMs: 0 },
+    { action: "grant", thenMs: 7 },
+    { action: "save", thenMs: 7 },
+  ],
+};
+
+test("every field of a job survives a failover", () => {
+  const property = fc.property(histories, (history) => {
+    const { before, after } = run(history);
+    expect(after).toEqual(before);
+  });
+  fc.assert(property, { examples: [[example]], includeErrorInReport: true });
+});
+
+test("the example varies every field, so that none passes by its default value", () => {
+  const fields = run(example).before.flatMap((job) => Object.entries(job));
+  const constant = [...Map.groupBy(fields, ([name]) => name)]
+    .filter(([, all]) => all.every(([, value]) => isDeepStrictEqual(value, all[0]?.[1])))
+    .map(([name]) => name);
+  expect(constant).toEqual([]);
+});
