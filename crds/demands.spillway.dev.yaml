@@ -23,7 +23,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A Demand is a job queue. The selected pods add jobs to it, and providers take them.
+          description: A Demand is a job queue. The selected pods add jobs to it, and workers take them.
           required:
             - spec
           properties:
@@ -227,14 +227,14 @@ spec:
                                 - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
                                   message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
                 desiredProviders:
-                  description: Number of providers that a queue should have.
+                  description: Number of worker pods that a queue should have.
                   type: integer
                   minimum: 1
                   maximum: 1000
                   default: 1
                   format: int32
                 maxProviders:
-                  description: Most providers that a queue accepts. With Memory and Disk the default is 10.
+                  description: Most workers that a queue accepts. With Memory and Disk the default is 10.
                   type: integer
                   minimum: 1
                   maximum: 1000
@@ -692,7 +692,7 @@ spec:
                       format: int32
                 rateLimit:
                   type: object
-                  description: How fast jobs are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
+                  description: How fast jobs are given to workers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres.
                   properties:
                     demand:
                       type: object
@@ -704,7 +704,7 @@ spec:
                           type: number
                           minimum: 0.001
                           maximum: 1000000
-                          description: Jobs given to providers per second, on average.
+                          description: Jobs given to worker pods per second, on average.
                           x-kubernetes-validations:
                             - rule: self >= 0.001
                               message: is out of range. Write a number from 0.001 to 1000000.
@@ -725,7 +725,7 @@ spec:
                           type: number
                           minimum: 0.001
                           maximum: 1000000
-                          description: Jobs given to providers per second, on average.
+                          description: Jobs given to worker pods per second, on average.
                           x-kubernetes-validations:
                             - rule: self >= 0.001
                               message: is out of range. Write a number from 0.001 to 1000000.
@@ -782,7 +782,7 @@ spec:
                           - rule: self.matches(r'^[-A-Za-z0-9_.:/]+$')
                             message: is malformed. Write a kind of letters, digits and _-.:/, such as resize.
                 paused:
-                  description: If true, providers get no jobs. Jobs can still be added.
+                  description: If true, worker pods get no jobs. Jobs can still be added.
                   type: boolean
                   default: false
             status:
@@ -911,7 +911,7 @@ spec:
                   description: Number of jobs in each state, in all queues. Updated every 30 s at most.
                   properties:
                     ready:
-                      description: Jobs that wait for a provider.
+                      description: Jobs that wait for a worker pod.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
@@ -923,7 +923,7 @@ spec:
                       maximum: 1000000000000
                       format: int64
                     leased:
-                      description: Jobs that a provider is working on.
+                      description: Jobs that a worker pod is working on.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
@@ -957,14 +957,14 @@ spec:
                   maxLength: 64
                   description: Since when the oldest ready job waits. Absent if no job is ready.
                   format: date-time
-                connectedProviders:
-                  description: Connected providers. A provider of several queues counts once.
+                connectedWorkers:
+                  description: Connected worker pods. A worker pod of several queues counts once.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
-                providerDeficit:
-                  description: How many providers are missing to reach desiredProviders, in all queues together.
+                workerDeficit:
+                  description: How many worker pods are missing to reach desiredProviders, in all queues together.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
@@ -1083,19 +1083,19 @@ spec:
         - name: Jobs-Ready
           type: integer
           jsonPath: .status.jobs.ready
-          description: Jobs that wait for a provider.
+          description: Jobs that wait for a worker.
         - name: Jobs-Leased
           type: integer
           jsonPath: .status.jobs.leased
-          description: Jobs that a provider is working on.
+          description: Jobs that a worker is working on.
         - name: Jobs-Dead
           type: integer
           jsonPath: .status.jobs.dead
           description: "Dead jobs that are kept: they were given up."
-        - name: Providers
+        - name: Workers
           type: integer
-          jsonPath: .status.connectedProviders
-          description: Connected providers.
+          jsonPath: .status.connectedWorkers
+          description: Connected workers.
         - name: Jobs-Delayed
           type: integer
           jsonPath: .status.jobs.delayed
@@ -1123,8 +1123,8 @@ spec:
           priority: 1
         - name: Deficit
           type: integer
-          jsonPath: .status.providerDeficit
-          description: How many providers are missing.
+          jsonPath: .status.workerDeficit
+          description: How many workers are missing.
           priority: 1
         - name: Paused
           type: boolean

@@ -26,6 +26,6 @@ plugins:
       - spillway.sessions.v1.ScanRequest
       - spillway.sessions.v1.View
       - spillway.work.v1.ToDemand
-      - spillway.work.v1.ToProvider
+      - spillway.work.v1.ToWorker
 inputs:
   - directory: .

@@ -10,7 +10,7 @@
 export const conditionTypes = {
   Accepted: "The spec is valid. The messages of its contract, if it has one, were found.",
   Ready:
-    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes jobs, or there is no work and the providers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary, and a front reaches them.",
+    "At least one selected sidecar uses this generation of the spec. For a Capability, an application also takes jobs, or there is no work and the workers are scaled to zero. For a SessionTier with `relief`, at most one relief pod is missing, so every partition has a primary, and a front reaches them.",
   Progressing: "A change is under way: sidecars get new settings, or a target is being scaled.",
   Degraded: "It works, but not as well as the spec asks for. The reason says what is missing.",
   Redundant:
@@ -87,12 +87,12 @@ export const conditionReasons = {
     "Selected sidecars have stopped reporting. Look at the pods, and whether they can reach the operator.",
   AuthorityReplaced:
     "The operator has a new certificate authority. The pods that the message names do not trust it yet, so their sidecars cannot connect. The message says what is lost with them, and has the commands. docs/operations/upgrade.md has more.",
-  NoProviders:
-    "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
+  NoWorkers:
+    "No worker is connected. Start pods that do this work: a Capability with the same contract must select them.",
   ApplicationNotAccepting:
     "The application in the pod that the message names takes no jobs. The message says why. Look at the log of that pod, and see docs/runbooks/application-not-accepting.md.",
   BelowDesired:
-    "Fewer providers are connected than desiredProviders. Start more, or lower desiredProviders.",
+    "Fewer workers are connected than desiredProviders. Start more, or lower desiredProviders.",
   VolumeTooSmall:
     "The table of a SessionTier does not fit into the shared memory of the pods that the message names. The message has both sizes. Raise the annotation `spillway.dev/shm-size` and create the pods again, or lower `spec.table`.",
   RestartNeeded:

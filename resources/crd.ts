@@ -37,7 +37,7 @@ const kinds = {
     singular: "demand",
     shortName: "dmd",
     description:
-      "A Demand is a job queue. The selected pods add jobs to it, and providers take them.",
+      "A Demand is a job queue. The selected pods add jobs to it, and workers take them.",
     selectableFields: [...contractFields, ".spec.paused"],
   },
   Capability: {

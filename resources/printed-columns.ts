@@ -33,10 +33,10 @@ const contract: readonly PrintedColumn[] = [
 export const printedColumns = {
   Demand: [
     ...first,
-    count("Jobs-Ready", ".status.jobs.ready", "Jobs that wait for a provider."),
-    count("Jobs-Leased", ".status.jobs.leased", "Jobs that a provider is working on."),
+    count("Jobs-Ready", ".status.jobs.ready", "Jobs that wait for a worker."),
+    count("Jobs-Leased", ".status.jobs.leased", "Jobs that a worker is working on."),
     count("Jobs-Dead", ".status.jobs.dead", "Dead jobs that are kept: they were given up."),
-    count("Providers", ".status.connectedProviders", "Connected providers."),
+    count("Workers", ".status.connectedWorkers", "Connected workers."),
     wide(
       count(
         "Jobs-Delayed",
@@ -48,14 +48,14 @@ export const printedColumns = {
     wide(count("Queues", ".status.queues", "Number of queues: one for each pod, or one in all.")),
     wide(text("Primary", ".status.term.primary.pod", "The pod that has the replicated queue.")),
     wide(text("Backup", ".status.term.backup.pod", "The pod that has its replica.")),
-    wide(count("Deficit", ".status.providerDeficit", "How many providers are missing.")),
+    wide(count("Deficit", ".status.workerDeficit", "How many workers are missing.")),
     wide(of("boolean")("Paused", ".spec.paused", "Whether the Demand is paused.")),
     ...contract,
     last,
   ],
   Capability: [
     ...first,
-    count("Providers", ".status.providers", "Pods that do this work."),
+    count("Workers", ".status.workers", "Pods that do this work."),
     count("Connections", ".status.connections", "Connections to queues."),
     count("Running", ".status.running", "Jobs that are being worked on."),
     count("Replicas", ".status.scale.desiredReplicas", "Replicas that the work needs."),

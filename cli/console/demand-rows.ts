@@ -56,8 +56,8 @@ function podsWithoutReport({ pods }: SourceDemand, queues: readonly PodQueue[]):
 
 export function demandRow(demand: SourceDemand, queues: readonly PodQueue[]): DemandRow {
   const workers = {
-    live: demand.providers.length,
-    stored: demand.connectedProviders,
+    live: demand.workers.length,
+    stored: demand.connectedWorkers,
     unknown: null,
   };
   return {
@@ -79,10 +79,10 @@ export function queueRows(demand: SourceDemand, queues: readonly PodQueue[]): Qu
   if (demand.replication !== undefined) return [];
   const unknown = { ...numbersOf(undefined), workers: null, isStopping: false };
   return [
-    ...queues.map(({ pod, providers, isStopping = false, ...queue }) => ({
+    ...queues.map(({ pod, workers, isStopping = false, ...queue }) => ({
       pod,
       ...numbersOf(queue),
-      workers: providers.length,
+      workers: workers.length,
       isStopping,
     })),
     ...podsWithoutReport(demand, queues).map((pod) => ({ pod, ...unknown })),
@@ -156,7 +156,7 @@ export function workerRows(
   const rows = [...new Set([...queues.keys(), ...counted.keys()])].flatMap((demand) => {
     const [reported, lists = []] = [withQueue(queues.get(demand) ?? []), counted.get(demand)];
     const leases = Map.groupBy(
-      reported.flatMap(({ providers }) => providers),
+      reported.flatMap(({ workers }) => workers),
       ({ id }) => id,
     );
     const totals = Map.groupBy(

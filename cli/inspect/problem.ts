@@ -5,10 +5,10 @@
  * in docs/operations/what-can-break.md.
  */
 export const problemCodes = [
-  /** No provider is connected to any queue of a Demand. */
-  "NO_PROVIDER",
-  /** A queue has fewer providers than `desiredProviders`. */
-  "PROVIDERS_MISSING",
+  /** No worker is connected to any queue of a Demand. */
+  "NO_WORKER",
+  /** A queue has fewer workers than `desiredProviders`. */
+  "WORKERS_MISSING",
   /** New jobs were refused in the last minutes because a queue was full. */
   "QUEUE_FULL",
   /** Attempts keep failing, or jobs wait for retries. The sentence has the most common error. */
@@ -67,7 +67,7 @@ export const problemCodes = [
   "TIER_OVERLOADED",
   /** The certificate of a node of `spillway run` expires within 30 days, or has expired. */
   "CERTIFICATE_ENDS",
-  /** Two sidecars cannot connect, so a queue has fewer providers. */
+  /** Two sidecars cannot connect, so a queue has fewer workers. */
   "PEER_NOT_CONNECTED",
   /** A sidecar does not answer, or has no configuration yet. */
   "SIDECAR_SILENT",

@@ -30,7 +30,7 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
     return [
       name,
       ...Object.entries(counts).map(([state, count]) => `${isKnown ? count : "?"} ${state}`),
-      isKnown ? formatProviders(demand) : "? providers",
+      isKnown ? formatWorkers(demand) : "? workers",
       ...(replication === undefined ? [] : [formatReplication(replication)]),
       ...(limited === undefined ? [] : [`${limited.jobs} held back by ${limited.by.join(", ")}`]),
       ...(progress === undefined ? [] : [formatProgress(progress)]),
@@ -75,10 +75,10 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
   ].join("\n");
 }
 
-function formatProviders({ connectedProviders, desiredProviders }: DemandStatus): string {
-  return connectedProviders > desiredProviders
-    ? `${connectedProviders} providers, ${desiredProviders} desired`
-    : `${connectedProviders} of ${desiredProviders} providers`;
+function formatWorkers({ connectedWorkers, desiredProviders }: DemandStatus): string {
+  return connectedWorkers > desiredProviders
+    ? `${connectedWorkers} workers, ${desiredProviders} desired`
+    : `${connectedWorkers} of ${desiredProviders} workers`;
 }
 
 function formatReplication({ state, primary, backup, database }: ReplicationStatus): string {

@@ -17,8 +17,8 @@ import type {
 } from "./sidecar-report.ts";
 import { sumTier, type TierStatus } from "./tier-status.ts";
 
-/** A provider, summed over all queues of a demand. */
-export interface ProviderStatus {
+/** A worker, summed over all queues of a demand. */
+export interface WorkerStatus {
   readonly id: string;
   /** The highest round-trip time of its connections. Null if unknown. */
   readonly rttMs: number | null;
@@ -38,7 +38,7 @@ export interface DemandCounts {
 export interface DemandStatus {
   readonly name: string;
   readonly counts: DemandCounts;
-  /** Nothing is known of the queue, so the zeros of its jobs and providers mean nothing. */
+  /** Nothing is known of the queue, so the zeros of its jobs and workers mean nothing. */
   readonly countsUnknown?: true;
   /** The maximum over all queues. 0 if no job is ready. */
   readonly oldestReadySeconds: number;
@@ -47,8 +47,8 @@ export interface DemandStatus {
   /** For each queue, as in the manifest. */
   readonly maxProviders: number;
   /** The minimum over all queues. */
-  readonly connectedProviders: number;
-  readonly providers: readonly ProviderStatus[];
+  readonly connectedWorkers: number;
+  readonly workers: readonly WorkerStatus[];
   /** The progress of the longest-running job that has reported any. */
   readonly progress?: ReportedProgress;
   /** The ready jobs that limits or held keys stop now, if there are any. */
@@ -88,16 +88,14 @@ export interface WorkStatus {
  * Sidecars that did not respond are left out.
  * @param target The folder or namespace as a command argument: `demo`, `-n shop`.
  * @param isReportedElsewhere Leaves out the problems of a Demand's primary and backup, or that it
- *   has no provider.
+ *   has no worker.
  * @param known All sidecars, also those that were not queried or no longer exist.
  */
 export function workStatus(
   observed: readonly ObservedSidecar[],
   target: string,
-  isReportedElsewhere: (
-    demand: DemandStatus,
-    subject: "replication" | "providers",
-  ) => boolean = () => false,
+  isReportedElsewhere: (demand: DemandStatus, subject: "replication" | "workers") => boolean = () =>
+    false,
   known: readonly Pick<ObservedSidecar, "name" | "nodeId">[] = observed,
 ): WorkStatus {
   const reports = observed.flatMap(({ report }) => (report.ok ? [report] : []));
@@ -121,7 +119,7 @@ export function workStatus(
         const isShown =
           replication && all.some(isActive) && !isReportedElsewhere(demand, "replication");
         const isExplained =
-          hasContractMismatch(name, reports) || isReportedElsewhere(demand, "providers");
+          hasContractMismatch(name, reports) || isReportedElsewhere(demand, "workers");
         return [
           ...(isShown === true ? replicationProblems(name, replication) : []),
           ...(isShown === true ? databaseProblems(name, databasesOf(name, observed)) : []),
@@ -171,9 +169,8 @@ function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {
     oldestReadySeconds: Math.max(0, ...queues.map((queue) => queue.oldestReadySeconds)),
     desiredProviders: Math.max(...all.map((queue) => queue.desiredProviders)),
     maxProviders: Math.max(...all.map((queue) => queue.maxProviders)),
-    connectedProviders:
-      queues.length === 0 ? 0 : Math.min(...queues.map((it) => it.providers.length)),
-    providers: sumProviders(queues),
+    connectedWorkers: queues.length === 0 ? 0 : Math.min(...queues.map((it) => it.workers.length)),
+    workers: sumWorkers(queues),
     progress,
     ...(limited.length > 0 && {
       limited: {
@@ -199,9 +196,9 @@ function sumFailing(queues: readonly DemandReport[]): Pick<DemandStatus, "failin
   };
 }
 
-function sumProviders(queues: readonly DemandReport[]): ProviderStatus[] {
-  const byId = new Map<string, ProviderStatus>();
-  for (const { id, rttMs, leased, credit } of queues.flatMap((queue) => queue.providers)) {
+function sumWorkers(queues: readonly DemandReport[]): WorkerStatus[] {
+  const byId = new Map<string, WorkerStatus>();
+  for (const { id, rttMs, leased, credit } of queues.flatMap((queue) => queue.workers)) {
     const known = byId.get(id);
     const longest = Math.max(known?.rttMs ?? -1, rttMs ?? -1);
     byId.set(id, {
@@ -238,32 +235,32 @@ function isActive({ droppedInSeconds }: DemandReport): boolean {
   return droppedInSeconds === undefined;
 }
 
-/** Whether a provider would work for the demand, but has an incompatible contract. */
+/** Whether a worker would work for the demand, but has an incompatible contract. */
 function hasContractMismatch(name: string, reports: readonly GoodReport[]): boolean {
   return reports
     .flatMap(({ capabilities }) => capabilities.flatMap(({ demands }) => demands))
     .some(({ demand, state }) => demand === name && state === "incompatible");
 }
 
-/** @param isExplained Another problem, or the operator's scaling, explains a lack of providers. */
+/** @param isExplained Another problem, or the operator's scaling, explains a lack of workers. */
 function demandProblems(
   demand: DemandStatus,
   queues: readonly DemandReport[],
   isExplained: boolean,
 ): Problem[] {
-  const { name, providers, desiredProviders, connectedProviders, counts } = demand;
+  const { name, workers, desiredProviders, connectedWorkers, counts } = demand;
   const which = queues.length === 1 ? `The Demand ${name}` : `A queue of the Demand ${name}`;
   const problems = removalProblems(name, queues);
-  // A removed demand needs no providers, and those of a queue without a primary are unknown.
+  // A removed demand needs no workers, and those of a queue without a primary are unknown.
   if (!queues.some(isActive)) return problems;
-  if (providers.length === 0) {
+  if (workers.length === 0) {
     const verb = counts.ready === 1 ? "waits" : "wait";
     const waiting = counts.ready === 0 ? "" : `, and ${counts.ready} of its jobs ${verb}`;
-    const text = `The Demand ${name} has no provider${waiting}`;
-    if (!isExplained) problems.push(problem("NO_PROVIDER", text));
-  } else if (connectedProviders < desiredProviders) {
-    const found = `${connectedProviders} of ${desiredProviders} desired providers`;
-    problems.push(problem("PROVIDERS_MISSING", `${which} has ${found}`));
+    const text = `The Demand ${name} has no worker${waiting}`;
+    if (!isExplained) problems.push(problem("NO_WORKER", text));
+  } else if (connectedWorkers < desiredProviders) {
+    const found = `${connectedWorkers} of ${desiredProviders} desired workers`;
+    problems.push(problem("WORKERS_MISSING", `${which} has ${found}`));
   }
   const [fullRefusals] = queues.flatMap((queue) => queue.fullRefusals ?? []);
   if (fullRefusals !== undefined) {
@@ -352,12 +349,12 @@ function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {
   });
 }
 
-/** A missing connection is a problem only if a queue lacks providers and the peer could be one. */
+/** A missing connection is a problem only if a queue lacks workers and the peer could be one. */
 function peerProblems(one: ObservedSidecar, all: readonly ObservedSidecar[]): Problem[] {
   if (!one.report.ok) return [];
   const underProvided = one.report.demands.filter(
-    ({ providers, desiredProviders, replication }) =>
-      providers.length < desiredProviders && (replication?.role ?? "primary") === "primary",
+    ({ workers, desiredProviders, replication }) =>
+      workers.length < desiredProviders && (replication?.role ?? "primary") === "primary",
   );
   return one.report.peers.flatMap(({ id, connected, notConnected }) => {
     const other = all.find(({ nodeId }) => nodeId === id)?.report;
@@ -365,7 +362,7 @@ function peerProblems(one: ObservedSidecar, all: readonly ObservedSidecar[]): Pr
     const fits = underProvided.some((demand) =>
       other.capabilities.some((it) => isSameRoute(it, demand)),
     );
-    // The provider dials the queue, so it knows best why that fails.
+    // The worker dials the queue, so it knows best why that fails.
     const reason = other.peers.find((it) => it.id === one.nodeId)?.notConnected ?? notConnected;
     if (!fits || reason === undefined) return [];
     const text = `The sidecar of ${one.name} is not connected to ${id}: ${reason}`;
@@ -415,9 +412,9 @@ function starvedWorkers(queue: DemandReport, observed: readonly ObservedSidecar[
   const owner = observed.find(({ report }) => report.ok && report.demands.includes(queue));
   const isFree = (it: ReportedCapability): boolean =>
     isSameRoute(it, queue) && (it.freeSeconds ?? 0) >= stallSeconds;
-  const isFull = queue.providers.length >= queue.maxProviders;
+  const isFull = queue.workers.length >= queue.maxProviders;
   return observed.flatMap(({ name: worker, nodeId, report }) => {
-    if (!report.ok || (isFull && !queue.providers.some(({ id }) => id === nodeId))) return [];
+    if (!report.ok || (isFull && !queue.workers.some(({ id }) => id === nodeId))) return [];
     return report.capabilities.filter(isFree).flatMap(({ demands }) => {
       const channel = demands.find((it) => it.demand === queue.name && it.node === owner?.nodeId);
       const { state, reason, lastJobSeconds = Infinity } = channel ?? {};

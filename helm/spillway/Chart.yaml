@@ -29,7 +29,7 @@ annotations:
       version: v1alpha1
       name: demands.spillway.dev
       displayName: Demand
-      description: A queue of work beside each selected pod, and what it wants from providers.
+      description: A queue of work beside each selected pod, and what it wants from workers.
     - kind: Capability
       version: v1alpha1
       name: capabilities.spillway.dev

@@ -1,6 +1,6 @@
 /** Conditions for applications that accept no jobs although their sidecars are connected. */
 import type { ConditionValue } from "./conditions.ts";
-import type { StalledProvider } from "./observed.ts";
+import type { StalledWorker } from "./observed.ts";
 import { formatPodNames } from "./sidecar-conditions.ts";
 
 /**
@@ -9,14 +9,14 @@ import { formatPodNames } from "./sidecar-conditions.ts";
  */
 const startupGraceMs = 60_000;
 
-/** `Ready: False`, for an object whose providers are all stalled. */
-export function notReadyBy(stalled: readonly StalledProvider[]): ConditionValue | undefined {
+/** `Ready: False`, for an object whose workers are all stalled. */
+export function notReadyBy(stalled: readonly StalledWorker[]): ConditionValue | undefined {
   return stalledCondition("False", stalled);
 }
 
-/** `Degraded: True` if a provider is still stalled after its startup time, otherwise undefined. */
+/** `Degraded: True` if a worker is still stalled after its startup time, otherwise undefined. */
 export function degradedBy(
-  stalled: readonly StalledProvider[],
+  stalled: readonly StalledWorker[],
   nowMs: number,
 ): ConditionValue | undefined {
   const overdue = stalled.filter(({ pod }) => nowMs - pod.createdAtMs >= startupGraceMs);
@@ -25,7 +25,7 @@ export function degradedBy(
 
 function stalledCondition(
   status: ConditionValue["status"],
-  stalled: readonly StalledProvider[],
+  stalled: readonly StalledWorker[],
 ): ConditionValue | undefined {
   const [first, ...others] = stalled.toSorted((a, b) => (a.pod.name < b.pod.name ? -1 : 1));
   if (first === undefined) return undefined;

@@ -76,7 +76,7 @@ export function stableTime(previous: string | undefined, atMs: number): string {
 const routineReasons: ReadonlySet<ConditionReason> = new Set([
   "NoPods",
   "NoEligiblePod",
-  "NoProviders",
+  "NoWorkers",
   "BelowDesired",
   "Scaling",
   "CopiesMissing",

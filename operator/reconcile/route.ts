@@ -66,7 +66,7 @@ export interface QueuePod extends SelectedPod<QueueReport> {
   readonly removedAtMs?: number;
   /** The Demand's limit of jobs in one queue. */
   readonly maxJobs: number;
-  /** The Demand's limit of providers for one queue. */
+  /** The Demand's limit of workers for one queue. */
   readonly maxProviders: number;
 }
 
@@ -77,8 +77,8 @@ export interface QueueWork {
   /** The jobs that are not blocked, and so could be worked on at the same time. */
   readonly unblockedJobs: number;
   readonly maxProviders: number;
-  /** Node ids of the connected providers. A provider's node id is the uid of its pod. */
-  readonly providers: readonly string[];
+  /** Node ids of the connected workers. A worker's node id is the uid of its pod. */
+  readonly workers: readonly string[];
 }
 
 /** The work of a route, as far as it is known. */
@@ -112,7 +112,7 @@ export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork
       const { ready, leased } = queue.jobs;
       const unblockedJobs = Math.min(Math.max(0, ready - queue.blockedJobs) + leased, maxJobs);
       const jobs = unblockedJobs === 0 ? 0 : Math.min(ready + leased, maxJobs);
-      queues.push({ jobs, unblockedJobs, maxProviders, providers: queue.providers });
+      queues.push({ jobs, unblockedJobs, maxProviders, workers: queue.workers });
       continue;
     }
     if (pod.pending || pod.terminated) continue;

@@ -39,9 +39,9 @@ export const capabilityStatus = z
   .strictObject({
     observedGeneration: generationField.optional(),
     selectedPods: countField("Pods that the selector matches."),
-    providers: countField("Selected pods whose sidecar uses this generation of the spec."),
-    connections: countField("Connections from providers to queues, in all."),
-    running: countField("Jobs that the providers are working on."),
+    workers: countField("Selected pods whose sidecar uses this generation of the spec."),
+    connections: countField("Connections from worker pods to queues, in all."),
+    running: countField("Jobs that the worker pods are working on."),
     multicast: multicast.optional(),
     scale: scaleState.optional(),
     conditions: conditionsField,

@@ -31,7 +31,7 @@ const rate = (description: string) =>
         .min(minRate)
         .max(1_000_000)
         .meta({
-          description: "Jobs given to providers per second, on average.",
+          description: "Jobs given to worker pods per second, on average.",
           // For an integer value, the API server truncates the minimum too, so 0 would pass.
           "x-kubernetes-validations": [
             celRule(`self >= ${minRate}`, {
@@ -50,7 +50,7 @@ export const rateLimitField = z
     perKey: rate("The rate of each fairness key. Jobs without one share a key.").optional(),
   })
   .meta({
-    description: `How fast jobs are given to providers. Every attempt counts. ${needs}`,
+    description: `How fast jobs are given to workers. Every attempt counts. ${needs}`,
   });
 
 export const scheduleNameFormat: StringFormat = {

@@ -12,9 +12,9 @@ import {
 
 const jobs = z
   .strictObject({
-    ready: countField("Jobs that wait for a provider."),
+    ready: countField("Jobs that wait for a worker pod."),
     delayed: countField("Jobs that wait for their start time or for the next attempt."),
-    leased: countField("Jobs that a provider is working on."),
+    leased: countField("Jobs that a worker pod is working on."),
     done: countField("Finished jobs whose result is kept."),
     dead: countField("Dead jobs that are kept: they were given up."),
     cancelled: countField("Cancelled jobs whose outcome is kept."),
@@ -77,11 +77,11 @@ export const demandStatus = z
     oldestReadySince: timeField(
       "Since when the oldest ready job waits. Absent if no job is ready.",
     ).optional(),
-    connectedProviders: countField(
-      "Connected providers. A provider of several queues counts once.",
+    connectedWorkers: countField(
+      "Connected worker pods. A worker pod of several queues counts once.",
     ),
-    providerDeficit: countField(
-      "How many providers are missing to reach desiredProviders, in all queues together.",
+    workerDeficit: countField(
+      "How many worker pods are missing to reach desiredProviders, in all queues together.",
     ),
     losses: jobLossesField,
     conditions: conditionsField,

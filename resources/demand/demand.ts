@@ -1,4 +1,4 @@
-/** The Demand: a queue beside its producers, and what it requires of providers. */
+/** The Demand: a queue beside its producers, and what it requires of worker pods. */
 import { z } from "zod";
 import { contractField } from "./contract.ts";
 import { dedicatedField, dedicatedRules } from "./dedicated-queue.ts";
@@ -178,7 +178,7 @@ const retention = z
   })
   .meta({ description: "How many outcomes are kept, and for how long." });
 
-const providers = notAbove(
+const workers = notAbove(
   { low: "desiredProviders", high: "maxProviders", otherwise: 1_000 },
   "number",
 );
@@ -194,14 +194,14 @@ const fields = z.strictObject({
     .min(1)
     .max(1_000)
     .default(1)
-    .meta({ description: "Number of providers that a queue should have." }),
+    .meta({ description: "Number of worker pods that a queue should have." }),
   maxProviders: z
     .int()
     .min(1)
     .max(1_000)
     .optional()
     .meta({
-      description: `Most providers that a queue accepts. With Memory and Disk the default is ${maxProvidersOfOwnQueue}.`,
+      description: `Most workers that a queue accepts. With Memory and Disk the default is ${maxProvidersOfOwnQueue}.`,
     }),
   lease: lease.prefault({}),
   retry: retry.prefault({}),
@@ -214,26 +214,26 @@ const fields = z.strictObject({
   paused: z
     .boolean()
     .default(false)
-    .meta({ description: "If true, providers get no jobs. Jobs can still be added." }),
+    .meta({ description: "If true, worker pods get no jobs. Jobs can still be added." }),
 });
 
 function withMaxProviders(spec: z.output<typeof fields>) {
-  if (isOneQueue(spec)) return providers.fill(spec);
+  if (isOneQueue(spec)) return workers.fill(spec);
   const { maxProviders = Math.max(maxProvidersOfOwnQueue, spec.desiredProviders) } = spec;
   return { ...spec, maxProviders };
 }
 
 export const demandSpec = fields
-  .superRefine(providers.refine)
+  .superRefine(workers.refine)
   .superRefine(needsReplicated.refine)
   .superRefine(postgresRules.refine)
   .transform(withMaxProviders)
   .meta({
     description: "What work is asked for, which pods ask for it, and the limits of their queue.",
     [exampleKeyword]: "it, with a `contract` and a `selector`",
-    ...providers.meta,
+    ...workers.meta,
     "x-kubernetes-validations": [
-      ...providers.meta["x-kubernetes-validations"],
+      ...workers.meta["x-kubernetes-validations"],
       ...needsReplicated.rules,
       ...postgresRules.rules,
     ],
@@ -252,7 +252,7 @@ export const demandResource = resource({
 export const standaloneDemandResource = demandResource.extend({
   spec: fields
     .extend({ queue: queue("Disk").prefault({}) })
-    .superRefine(providers.refine)
+    .superRefine(workers.refine)
     .superRefine(postgresRules.refine)
     .transform(withMaxProviders),
 });

@@ -366,7 +366,7 @@ export class Neighbourhood {
   }
 }
 
-/** A demand is a candidate for providers only if the incarnation of its node is known. */
+/** A demand is a candidate for workers only if the incarnation of its node is known. */
 function reportsDemands({ demands, incarnation }: NamedPeer): boolean {
   return demands !== undefined && incarnation !== undefined;
 }

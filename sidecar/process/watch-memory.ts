@@ -53,7 +53,7 @@ export function watchMemory(logger: Logger): MemoryAlarm {
     logger.warn(
       { usedBytes: Math.round(share * limitBytes), limitBytes },
       "memory is short. Queues refuse new jobs, and may drop old outcomes and dead jobs. " +
-        "Start more providers, or raise the annotation spillway.dev/memory-limit",
+        "Start more workers, or raise the annotation spillway.dev/memory-limit",
     );
   });
   return alarm;

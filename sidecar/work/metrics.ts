@@ -99,7 +99,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   waited: {
     kind: "histogram",
     name: "spillway_demand_job_wait_seconds",
-    help: "Time from when a job became ready until a provider first got it. Retries do not count.",
+    help: "Time from when a job became ready until a worker first got it. Retries do not count.",
     labels: demand,
     buckets: timeBuckets,
   },
@@ -110,16 +110,16 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     labels: demand,
     buckets: timeBuckets,
   },
-  providers: {
+  workers: {
     kind: "gauge",
-    name: "spillway_demand_providers",
-    help: "Connected providers.",
+    name: "spillway_demand_workers",
+    help: "Connected workers.",
     labels: demand,
   },
   deficit: {
     kind: "gauge",
-    name: "spillway_demand_provider_deficit",
-    help: "How many providers are missing to reach desiredProviders.",
+    name: "spillway_demand_worker_deficit",
+    help: "How many workers are missing to reach desiredProviders.",
     labels: demand,
   },
   added: {
@@ -143,13 +143,13 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   granted: {
     kind: "counter",
     name: "spillway_demand_leases_granted_total",
-    help: "Jobs that were given to providers. Each attempt counts.",
+    help: "Jobs that were given to workers. Each attempt counts.",
     labels: demand,
   },
   failed: {
     kind: "counter",
     name: "spillway_demand_attempts_failed_total",
-    help: "Attempts that failed: the application failed, the lease ended, or the provider was lost.",
+    help: "Attempts that failed: the application failed, the lease ended, or the worker was lost.",
     labels: demand,
   },
   lapsed: {
@@ -275,7 +275,7 @@ const demandGauges = [
   "unknownKinds",
   "limited",
   "oldestReady",
-  "providers",
+  "workers",
   "deficit",
 ] as const satisfies readonly (keyof NodeHandles)[];
 
@@ -368,7 +368,7 @@ function gaugesOf(
     unknownKinds: snapshot.unknownKinds?.length ?? 0,
     limited: snapshot.limited?.jobs ?? 0,
     oldestReady: snapshot.oldestReadySeconds,
-    providers: snapshot.providers.length,
+    workers: snapshot.workers.length,
     deficit: snapshot.deficit,
   };
 }

@@ -176,9 +176,9 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
     async () => {
       const ended = await spillway(ann, "status", "-n", namespace);
       const isSettled = !ended.stdout.includes("NoPrimary");
-      return isSettled && /1 of 1 providers.*PrimaryAlone/s.test(ended.stdout) && ended;
+      return isSettled && /1 of 1 workers.*PrimaryAlone/s.test(ended.stdout) && ended;
     },
-    { intervalMs: 500, what: "a demand with a provider" },
+    { intervalMs: 500, what: "a demand with a worker" },
   );
   expect(status).toMatchObject({ code: 1, stderr: "" });
   expect(status.stdout.replace(/^ {2}The Demand texts .*PrimaryAlone.*\n/m, "")).toBe(
@@ -186,7 +186,7 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
       "pods",
       "  shop-0  Running  ready  sidecar answers",
       "demands",
-      "  texts  0 ready  0 leased  0 delayed  0 done  0 dead  1 of 1 providers  primary shop-0, no backup",
+      "  texts  0 ready  0 leased  0 delayed  0 done  0 dead  1 of 1 workers  primary shop-0, no backup",
       "capabilities",
       "  texts  0 of 1 slots in use  works for texts",
       "problems",
@@ -208,7 +208,7 @@ test("send adds a job, and explain reports that the application is not listening
     code: 0,
     stdout: expect.stringMatching(
       `^${ticket} is ready, in the queue of shop-0\n` +
-        `  application not listening on port ${appPort} at provider shop-0\n` +
+        `  application not listening on port ${appPort} at worker shop-0\n` +
         "Its attempts cannot be shown: .*pods/exec.*\n$",
     ),
     stderr: "",
@@ -219,7 +219,7 @@ test("send adds a job, and explain reports that the application is not listening
     reasons: [
       {
         code: "APPLICATION_NOT_LISTENING",
-        facts: { provider: sidecar.pod.uid, capability: "texts", port: appPort },
+        facts: { worker: sidecar.pod.uid, capability: "texts", port: appPort },
       },
     ],
   });

@@ -45,8 +45,8 @@ async function held() {
   const { body: queues } = await ask(web, "/v1/demands");
   const { body: job } = await ask(web, `/v1/jobs/${ticket}/explain`);
   return {
-    demands: (queues["demands"] as { name: string; providers: { id: string }[] }[]).map(
-      ({ name, providers }) => ({ name, providers: providers.map(({ id }) => id).toSorted() }),
+    demands: (queues["demands"] as { name: string; workers: { id: string }[] }[]).map(
+      ({ name, workers }) => ({ name, workers: workers.map(({ id }) => id).toSorted() }),
     ),
     capabilities: await capabilitiesOf(worker),
     job: job["state"],
@@ -55,9 +55,9 @@ async function held() {
 
 /** What they should have, whoever else provides. */
 function whole(...others: readonly SidecarProcess[]) {
-  const providers = [worker, ...others].map(({ pod }) => pod.uid).toSorted();
+  const workers = [worker, ...others].map(({ pod }) => pod.uid).toSorted();
   return {
-    demands: [{ name: "thumbnails", providers }],
+    demands: [{ name: "thumbnails", workers }],
     capabilities: ["thumbnailer"],
     job: "ready",
   };

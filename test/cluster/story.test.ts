@@ -137,16 +137,16 @@ test("resources become Ready once the sidecars of their pods have received them"
   const port = await reservePort();
   webUrl = `http://127.0.0.1:${port}/thumbnails?width=128`;
   web = await startApp("web-0", "web", { PORT: String(port) });
-  await eventually(async () => (await condition("demands", "Ready"))?.reason === "NoProviders", {
-    what: "a Demand that waits for providers alone",
+  await eventually(async () => (await condition("demands", "Ready"))?.reason === "NoWorkers", {
+    what: "a Demand that waits for workers alone",
   });
   for (const name of ["worker-0", "worker-1"]) workers.push(await startApp(name, "worker"));
   tell(`Ready of the Demand after ${await become("demands", "Ready", "True")} ms`);
   await become("capabilities", "Ready", "True");
   const path = `${collection(namespace, "demands")}/thumbnails`;
   await eventually(
-    async () => (await cluster.admin.api.get(path))["status"]?.connectedProviders === 2,
-    { what: "two providers in the status" },
+    async () => (await cluster.admin.api.get(path))["status"]?.connectedWorkers === 2,
+    { what: "two workers in the status" },
   );
   tell(await cluster.admin.kubectl(["get", "spillway", "-n", namespace, "-o", "wide"]));
 });
@@ -223,11 +223,11 @@ test("a sidecar that restarts while no operator runs works as before", async () 
   tell(`the change made after that is served after ${await changeAndServe(2)} ms`);
 });
 
-test("Ready becomes False when the last provider or the last queue sidecar is killed", async () => {
+test("Ready becomes False when the last worker or the last queue sidecar is killed", async () => {
   await become("demands", "Ready", "True");
   for (const it of workers) await it.process.kill();
-  tell(`Ready False ${await become("demands", "Ready", "False")} ms after the last provider`);
-  expect(await condition("demands", "Ready")).toMatchObject({ reason: "NoProviders" });
+  tell(`Ready False ${await become("demands", "Ready", "False")} ms after the last worker`);
+  expect(await condition("demands", "Ready")).toMatchObject({ reason: "NoWorkers" });
   await web?.process.kill();
   const startedMs = performance.now();
   // A sidecar that comes back at once is no outage: this one is given up after its report is due.

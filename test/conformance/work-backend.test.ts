@@ -65,14 +65,14 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     return made;
   }
 
-  test("gets its job's result and the name of the provider", async () => {
+  test("gets its job's result and the name of the worker", async () => {
     capability(({ value }) => ({ value: `${value}!` }));
     const { outcome } = demand().addWorkItem({ value: "a" });
     expect(await outcome).toMatchObject({
       kind: "result",
       run: 1,
       result: { value: "a!" },
-      provider: "worker-0",
+      worker: "worker-0",
     });
   });
 

@@ -23,10 +23,10 @@ describe("eventually", () => {
       () => {
         throw new Error("2 of 3 there");
       },
-      { timeoutMs: 5, intervalMs: 1, what: "the third provider" },
+      { timeoutMs: 5, intervalMs: 1, what: "the third worker" },
     );
     await expect(never).rejects.toThrow(
-      "the third provider did not come true within 5 ms: 2 of 3 there",
+      "the third worker did not come true within 5 ms: 2 of 3 there",
     );
   });
 

@@ -105,14 +105,14 @@ test("all workers in the docs return results, and each call responds as document
   const running = await startPage();
   onTestFinished(() => running.remove());
   const call = callsOf(running);
-  const providers = new Set<string>();
-  for (let round = 0; providers.size < 3 && round < 20; round += 1) {
-    for (const { provider, outcome } of await addSome(call)) {
+  const workers = new Set<string>();
+  for (let round = 0; workers.size < 3 && round < 20; round += 1) {
+    for (const { worker, outcome } of await addSome(call)) {
       expect(outcome.result).toEqual({ sha256: helloHash, sizeBytes: "5" });
-      providers.add(String(provider).replace(/-0\..*/, ""));
+      workers.add(String(worker).replace(/-0\..*/, ""));
     }
   }
-  expect(providers).toEqual(new Set(["worker", "batcher", "web-worker"]));
+  expect(workers).toEqual(new Set(["worker", "batcher", "web-worker"]));
 
   const web = running.status().programs.find(({ name }) => name === "web");
   const own = { SPILLWAY_SOCKET: web?.sidecar.socketPath };

@@ -222,7 +222,7 @@ export const secondObjects: readonly object[] = [
 /** What the operator will not scale for, in `unscaledNamespace`. */
 export const unscaledObjects: readonly object[] = [capability("forbidden", { scale })];
 
-/** A Demand with more providers than any version allows, see `storeOutgrown`. */
+/** A Demand with more workers than any version allows, see `storeOutgrown`. */
 export const outgrownDemand = demand("outgrown", { maxProviders: 2_000 });
 
 /** What comes while no operator runs. */

@@ -1,7 +1,7 @@
 /** Pods that add jobs to the Demand `asks`, and pods that work on them. */
 import { kubectl, kubectlAside, read } from "./pod-cluster.ts";
 import { podTemplate, programPod } from "./program-pods.ts";
-import type { ProviderLine } from "./programs/provider.ts";
+import type { WorkerLine } from "./programs/worker.ts";
 import { ends } from "./route.ts";
 
 /** Pods that add jobs. */
@@ -18,7 +18,7 @@ export function asksDeployment(replicas: number, graceSeconds = 90, node?: strin
 /** A pod that works on jobs one by one. */
 export function worker(name: string, workMs: number): object {
   const env = { CAPABILITY: "does", WORK_MS: String(workMs) };
-  return programPod(name, { run: ["provider.ts"], labels: ends.does, env, graceSeconds: 5 });
+  return programPod(name, { run: ["worker.ts"], labels: ends.does, env, graceSeconds: 5 });
 }
 
 interface PodObject {
@@ -75,14 +75,14 @@ export class Producers {
 }
 
 /** What a worker told. */
-export interface WorkerLine extends ProviderLine {
+export interface NamedWorkerLine extends WorkerLine {
   readonly worker: string;
 }
 
 /** What a worker told of jobs. */
-export function workerLines(namespace: string, name: string): readonly WorkerLine[] {
+export function workerLines(namespace: string, name: string): readonly NamedWorkerLine[] {
   const lines = kubectl(["-n", namespace, "logs", name, "-c", "app-0"]).split("\n");
   return lines
     .filter((it) => it.startsWith("{"))
-    .map((it) => ({ worker: name, ...(JSON.parse(it) as ProviderLine) }));
+    .map((it) => ({ worker: name, ...(JSON.parse(it) as WorkerLine) }));
 }

@@ -19,7 +19,7 @@ export function demand(
     name,
     desiredProviders: 2,
     maxProviders: 4,
-    connectedProviders: 0,
+    connectedWorkers: 0,
     ...fields,
   });
 }

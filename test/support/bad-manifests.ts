@@ -384,7 +384,7 @@ const demands: readonly BadManifest[] = [
   {
     name: "an unknown field in the status",
     change: (it) => (it.status = { colour: 1 }),
-    up: "status.colour is not a known field (allowed: observedGeneration, selectedPods, queues, term, jobs, oldestReadySince, connectedProviders, providerDeficit, losses, conditions). Remove it, or write one of the known fields.",
+    up: "status.colour is not a known field (allowed: observedGeneration, selectedPods, queues, term, jobs, oldestReadySince, connectedWorkers, workerDeficit, losses, conditions). Remove it, or write one of the known fields.",
     server: 'strict decoding error: unknown field "status.colour"',
   },
   {

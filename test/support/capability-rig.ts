@@ -6,7 +6,7 @@ import {
   LeaseSchema,
   SettledStatus,
   type ToDemand,
-  ToProviderSchema,
+  ToWorkerSchema,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type {
   Candidate,
@@ -15,16 +15,16 @@ import type {
   CapabilityReply,
   PulledJob,
   Settlement,
-} from "../../sidecar/work/provider/capability-events.ts";
-import type { CapabilityOptions } from "../../sidecar/work/provider/capability-options.ts";
-import { CapabilityPool } from "../../sidecar/work/provider/capability-pool.ts";
+} from "../../sidecar/work/worker/capability-events.ts";
+import type { CapabilityOptions } from "../../sidecar/work/worker/capability-options.ts";
+import { CapabilityPool } from "../../sidecar/work/worker/capability-pool.ts";
 import type { Tickets } from "../../sidecar/work/core/ticket.ts";
 import { rigContract, rigTickets } from "./demand-rig.ts";
 import { poolOptions } from "./engine-options.ts";
 
-type Kind = NonNullable<Parameters<typeof create<typeof ToProviderSchema>>[1]>["kind"];
+type Kind = NonNullable<Parameters<typeof create<typeof ToWorkerSchema>>[1]>["kind"];
 
-/** The messages that a provider sends, by kind. */
+/** The messages that a worker sends, by kind. */
 type SentValues = {
   [Sent in Exclude<ToDemand["kind"], { case: undefined }> as Sent["case"]]: Sent["value"];
 };
@@ -112,14 +112,14 @@ export class CapabilityRig {
     this.handle({ type: "candidates", candidates: [...this.#candidates.values()] });
   }
 
-  /** Announces a demand and connects to its node. The provider then sends Hello. */
+  /** Announces a demand and connects to its node. The worker then sends Hello. */
   connect(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
     this.announce(nodeId, fields);
     this.handle({ type: "connectionUp", nodeId, incarnation: fields.incarnation ?? 1 });
     return this.lastChannel(nodeId);
   }
 
-  /** Connects to a demand, which admits the provider. */
+  /** Connects to a demand, which admits the worker. */
   join(nodeId: string, fields: Partial<Candidate> = {}): RigDemand {
     const demand = this.connect(nodeId, fields);
     demand.admit();
@@ -189,7 +189,7 @@ export class RigDemand {
   }
 
   send(kind: Kind): CapabilityEffect[] {
-    const message = create(ToProviderSchema, { kind });
+    const message = create(ToWorkerSchema, { kind });
     return this.#rig.handle({ type: "message", channelId: this.channel, message });
   }
 
@@ -199,14 +199,14 @@ export class RigDemand {
       leaseDurationMs: 15_000,
       maxRuntimeMs: 600_000,
       renewed: [...renewed],
-      providers: { desired: 1, max: 10, connected: 1 },
+      workers: { desired: 1, max: 10, connected: 1 },
     };
     return this.send({ case: "admit", value });
   }
 
   full(retryAfterMs = 1_000): CapabilityEffect[] {
-    const providers = { desired: 1, max: 1, connected: 1 };
-    return this.send({ case: "full", value: { retryAfterMs, providers } });
+    const workers = { desired: 1, max: 1, connected: 1 };
+    return this.send({ case: "full", value: { retryAfterMs, workers } });
   }
 
   deliver(...sequences: number[]): CapabilityEffect[] {

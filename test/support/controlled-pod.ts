@@ -133,7 +133,7 @@ export class ControlledPod {
   }
 }
 
-/** What makes a pod a producer, a provider or both of `echo`. */
+/** What makes a pod a producer, a worker or both of `echo`. */
 export interface EchoRoles {
   readonly demand?: boolean;
   readonly capability?: boolean;

@@ -1,4 +1,4 @@
-/** Runs a DemandQueue on a fake clock. The test acts as its providers. */
+/** Runs a DemandQueue on a fake clock. The test acts as its workers. */
 import { create } from "@bufbuild/protobuf";
 import {
   ApplicationErrorSchema,
@@ -10,7 +10,7 @@ import {
   type SettledStatus,
   type ToDemand,
   ToDemandSchema,
-  type ToProvider,
+  type ToWorker,
 } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { JobFilter } from "../../sidecar/work/jobs/job-filter.ts";
 import type {
@@ -205,23 +205,23 @@ export class DemandRig {
   }
 
   /** Opens a channel without sending Hello. */
-  open(nodeId: string, incarnation = 1): RigProvider {
+  open(nodeId: string, incarnation = 1): RigWorker {
     this.#channel += 1;
     this.handle({ type: "channelOpened", channelId: this.#channel, peer: { nodeId, incarnation } });
-    return new RigProvider(this, this.#channel);
+    return new RigWorker(this, this.#channel);
   }
 
-  /** A provider that has sent Hello and granted this much credit. */
-  provider(nodeId: string, credit = 0, incarnation = 1): RigProvider {
-    const provider = this.open(nodeId, incarnation);
-    provider.hello();
-    if (credit > 0) provider.credit(credit);
-    return provider;
+  /** A worker that has sent Hello and granted this much credit. */
+  worker(nodeId: string, credit = 0, incarnation = 1): RigWorker {
+    const worker = this.open(nodeId, incarnation);
+    worker.hello();
+    if (credit > 0) worker.credit(credit);
+    return worker;
   }
 }
 
-/** A provider's end of one channel. */
-export class RigProvider {
+/** A worker's end of one channel. */
+export class RigWorker {
   readonly channel: number;
   readonly #rig: DemandRig;
   #limit = 0;
@@ -247,7 +247,7 @@ export class RigProvider {
       readonly held?: readonly Lease[];
       readonly heldOfIncarnation?: number;
     } = {},
-  ): ToProvider["kind"] | undefined {
+  ): ToWorker["kind"] | undefined {
     const held = [...(fields.held ?? [])];
     const effects = this.send({
       case: "hello",
@@ -274,7 +274,7 @@ export class RigProvider {
   }
 
   /** Everything that was sent to it since the start. */
-  received(): ToProvider["kind"][] {
+  received(): ToWorker["kind"][] {
     return sentTo(this.#rig.effects, this.channel);
   }
 
@@ -364,7 +364,7 @@ export function rigLease(sequence: number, delivery: number): Lease {
 }
 
 /** Messages to a channel among effects. */
-export function sentTo(effects: readonly DemandEffect[], channel: number): ToProvider["kind"][] {
+export function sentTo(effects: readonly DemandEffect[], channel: number): ToWorker["kind"][] {
   return effects.flatMap((effect) =>
     effect.type === "send" && effect.channelId === channel ? [effect.message.kind] : [],
   );

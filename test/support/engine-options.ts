@@ -10,7 +10,7 @@ import {
 import {
   capabilityOptions,
   type CapabilityOptions,
-} from "../../sidecar/work/provider/capability-options.ts";
+} from "../../sidecar/work/worker/capability-options.ts";
 import { demandOptions, type DemandOptions } from "../../sidecar/work/jobs/demand-options.ts";
 
 type DeepPartial<T> = { readonly [K in keyof T]?: T[K] extends object ? DeepPartial<T[K]> : T[K] };

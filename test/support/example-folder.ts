@@ -29,7 +29,7 @@ message Unused {
 }
 `;
 
-/** Two programs: the producer `web` and the provider `worker`. */
+/** Two programs: the producer `web` and the worker `worker`. */
 export const twoApps = [
   { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"] },
   { name: "worker", labels: { app: "worker" }, command: ["node", "program.mjs"], replicas: 2 },

@@ -46,12 +46,12 @@ function responseTo(method: string, url: string): [number, Json] {
   switch (`${method} ${url}`) {
     case "GET /v1/demands": {
       const counts = { ready: 1, leased: 2, delayed: 0, done: 3, dead: 0 };
-      const providers = [{ id: "worker-0", rttMs: 0.5, leased: 2, credit: 1 }];
+      const workers = [{ id: "worker-0", rttMs: 0.5, leased: 2, credit: 1 }];
       const demands = resourcesOf("Demand").map((it: Json) => ({
         ...it,
         ...it.contract,
         counts,
-        providers,
+        workers,
       }));
       return [200, { demands }];
     }
@@ -79,7 +79,7 @@ function responseTo(method: string, url: string): [number, Json] {
       recordEvent(`drain ${config.nodeId}`);
       return [200, { drained: true }];
     case "GET /v1/jobs/t-1/explain": {
-      const reason = { code: "NO_PROVIDER", message: "no provider is connected", facts: {} };
+      const reason = { code: "NO_WORKER", message: "no worker is connected", facts: {} };
       return [200, { state: "ready", reasons: [reason] }];
     }
     case "POST /v1/ops-tokens":

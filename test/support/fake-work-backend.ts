@@ -83,10 +83,10 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   sendOutcome(
     ticket: string,
     kind: MessageInitShape<typeof OutcomeSchema>["kind"],
-    provider = "",
+    worker = "",
   ): void {
     for (const number of this.#numbers.get(ticket) ?? []) {
-      this.send({ case: "outcome", value: { number, ticket, run: 1, provider, kind } });
+      this.send({ case: "outcome", value: { number, ticket, run: 1, worker, kind } });
     }
   }
 

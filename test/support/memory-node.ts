@@ -130,7 +130,7 @@ export class MemoryNode implements NodeService, WorkService {
         desiredProviders: 1,
         maxProviders: 10,
         deficit: 1,
-        providers: [],
+        workers: [],
         paused: this.isPaused,
       },
     ];
@@ -220,7 +220,7 @@ export class MemoryNode implements NodeService, WorkService {
   async explain(ticket: string): Promise<Result<ExplanationView>> {
     const found = await this.job(ticket);
     if (!found.ok) return found;
-    const reasons = [{ code: "NO_PROVIDER", message: "no provider", facts: {} }] as const;
+    const reasons = [{ code: "NO_WORKER", message: "no worker", facts: {} }] as const;
     return { ok: true, value: { state: found.value.state, nodeId: "web-0", reasons } };
   }
 
@@ -554,7 +554,7 @@ export class MemoryNode implements NodeService, WorkService {
       failed: job.failed,
       priority: job.options.priority ?? 4,
       createdAtMs: 0,
-      ...(job.acquired === 0 ? {} : { provider: "worker-0" }),
+      ...(job.acquired === 0 ? {} : { worker: "worker-0" }),
       ...(job.state === "leased" &&
         job.progress !== undefined && { progress: { text: job.progress, reportedAtMs: 0 } }),
       ...(job.outcome === undefined ? {} : { outcome: job.outcome }),

@@ -254,9 +254,9 @@ export class NodeCluster {
   }
 
   /** Pulls one job within 5 s of fake time; fails when none comes. */
-  async pull(provider: ClusterNode, capability: string, presence?: string): Promise<PulledJob> {
+  async pull(worker: ClusterNode, capability: string, presence?: string): Promise<PulledJob> {
     const options = { max: 1, waitMs: 5_000, ...(presence === undefined ? {} : { presence }) };
-    const pulled = await this.after(provider.node.capabilities.pull(capability, options), 5_100);
+    const pulled = await this.after(worker.node.capabilities.pull(capability, options), 5_100);
     const [job] = pulled.ok ? pulled.value : [];
     if (job === undefined) throw new Error(`nothing was pulled: ${JSON.stringify(pulled)}`);
     return job;

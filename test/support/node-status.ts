@@ -11,14 +11,14 @@ const noJobs = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0
 /** A demand `jobs` with these jobs. It has only the fields that reports read. */
 export function demandStatus(
   counts: Partial<DemandStatus["counts"]> = {},
-  connectedProviders: readonly string[] = [],
+  connectedWorkers: readonly string[] = [],
 ): DemandStatus {
   const reported: Partial<DemandStatus> = {
     name: "jobs",
     counts: { ...noJobs, ...counts },
     blockedJobs: 0,
     oldestReadySeconds: 0,
-    providers: connectedProviders.map((id) => ({ id, leased: 0, credit: 0 })),
+    workers: connectedWorkers.map((id) => ({ id, leased: 0, credit: 0 })),
     unsavedJobs: 0,
     pendingBytes: 0,
     isOnDisk: false,

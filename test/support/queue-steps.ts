@@ -6,7 +6,7 @@ import { nextCronEpochMs } from "../../runtime/calendar.ts";
 import type { DemandQueue, QueueNumbers } from "../../sidecar/work/queue/demand-queue.ts";
 import type { RestoredRecord } from "../../sidecar/work/jobs/state-records.ts";
 import type { JobState } from "../../sidecar/work/core/job.ts";
-import { DemandRig, rigLease, type RigProvider } from "./demand-rig.ts";
+import { DemandRig, rigLease, type RigWorker } from "./demand-rig.ts";
 import type { PartialDemandOptions } from "./engine-options.ts";
 import type { AddOptions } from "../../sidecar/work/core/add-options.ts";
 
@@ -72,7 +72,7 @@ export interface SeenJob {
 /** Plays steps. The worker has credit only during a `pull`, and for one job. */
 export class QueuePlayer {
   rig: DemandRig;
-  worker: RigProvider;
+  worker: RigWorker;
   /** In the order of adding or redriving. */
   readonly jobs = new Map<string, SeenJob>();
   /** Each add, with the ticket that it got. Its request is its index. */
@@ -84,7 +84,7 @@ export class QueuePlayer {
   constructor(options: PartialDemandOptions = {}) {
     this.#options = { lease: { durationMs: 1e9 }, ...options };
     this.rig = new DemandRig(this.#options, { queueId });
-    this.worker = this.rig.provider("worker-0");
+    this.worker = this.rig.worker("worker-0");
   }
 
   /** @returns the job that a `pull` got. */
@@ -179,14 +179,14 @@ export const mixedAdds: fc.Arbitrary<AddOptions> = fc.record(
 /** A queue with a worker, whose primary can fail over. The worker keeps its leases then. */
 export class FailingOver {
   rig: DemandRig;
-  worker: RigProvider;
+  worker: RigWorker;
   readonly #options: PartialDemandOptions;
   #incarnation = 7;
 
   constructor(options: PartialDemandOptions = {}) {
     this.#options = options;
     this.rig = this.#newRig();
-    this.worker = this.rig.provider("worker-0");
+    this.worker = this.rig.worker("worker-0");
   }
 
   /** Grants and starts one job. @returns undefined if none is ready. */

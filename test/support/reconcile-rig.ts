@@ -82,7 +82,7 @@ export function queue(change: Partial<QueueReport> = {}): QueueReport {
   return {
     jobs: jobs(),
     blockedJobs: 0,
-    providers: [],
+    workers: [],
     deficit: 0,
     ...change,
   };

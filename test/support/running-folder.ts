@@ -44,7 +44,7 @@ export interface FolderStatus {
   readonly demands: readonly {
     readonly name: string;
     readonly counts: Readonly<Record<string, number>>;
-    readonly providers: readonly { readonly id: string }[];
+    readonly workers: readonly { readonly id: string }[];
   }[];
   readonly problems: readonly string[];
   readonly problemCodes: readonly string[];

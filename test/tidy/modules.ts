@@ -52,7 +52,7 @@ export const workLayers = [
   "core",
   "jobs",
   "queue",
-  "provider",
+  "worker",
   "replication",
   "window",
   "log",
@@ -79,7 +79,7 @@ const engines: readonly Module[] = [
     messages,
   ),
   pureModule(
-    "sidecar/work/provider",
+    "sidecar/work/worker",
     [...workBasics, "sidecar/work/core", "sidecar/terms"],
     messages,
   ),

@@ -102,7 +102,7 @@ describe("docs/operations/what-can-break.md", () => {
   });
 
   test("has checks that detect a reason without a row, and a message that no test contains", () => {
-    expect(without(situations, ["NoProviders", "NewReason"])).toEqual(["NewReason"]);
+    expect(without(situations, ["NoWorkers", "NewReason"])).toEqual(["NewReason"]);
     const [row] = situations.filter(({ reproducedBy }) => typeof reproducedBy !== "string");
     expect(unclaimed({ ...row, says: { check: "never said" } } as Situation)).toEqual([
       "never said",

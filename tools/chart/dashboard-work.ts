@@ -29,14 +29,14 @@ export const workRow: RowSpec = {
   panels: [
     {
       title: "Jobs waiting",
-      about: "Jobs that are ready and that no provider has taken.",
+      about: "Jobs that are ready and that no worker has taken.",
       kind: "number",
       unit: "short",
       queries: [{ expr: total("spillway_demand_jobs", ',state="ready"'), legend: "ready" }],
     },
     {
       title: "Jobs in work",
-      about: "Jobs that a provider holds by a lease.",
+      about: "Jobs that a worker holds by a lease.",
       kind: "number",
       unit: "short",
       queries: [{ expr: total("spillway_demand_jobs", ',state="leased"'), legend: "leased" }],
@@ -81,7 +81,7 @@ export const workRow: RowSpec = {
     },
     {
       title: "Waiting time",
-      about: "From ready until a provider first got the job. If it rises, add workers.",
+      about: "From ready until a worker first got the job. If it rises, add workers.",
       kind: "lines",
       unit: "s",
       queries: percentiles("spillway_demand_job_wait_seconds"),
@@ -95,7 +95,7 @@ export const workRow: RowSpec = {
     },
     {
       title: "Oldest waiting job by Demand",
-      about: "A line that only rises belongs to a Demand without providers, or a paused one.",
+      about: "A line that only rises belongs to a Demand without workers, or a paused one.",
       kind: "lines",
       unit: "s",
       queries: [
@@ -164,22 +164,22 @@ export const workRow: RowSpec = {
   ],
 };
 
-/** Providers. */
-export const providersRow: RowSpec = {
-  title: "Providers",
+/** Workers. */
+export const workersRow: RowSpec = {
+  title: "Workers",
   panels: [
     {
-      title: "Providers and their deficit",
+      title: "Workers and their deficit",
       about: "Connected, summed over the queues, and how many are missing to desiredProviders.",
       kind: "lines",
       unit: "short",
       queries: [
         {
-          expr: `${byDemand} (spillway_demand_providers{${ofDemand}})`,
+          expr: `${byDemand} (spillway_demand_workers{${ofDemand}})`,
           legend: `connected ${demandName}`,
         },
         {
-          expr: `${byDemand} (spillway_demand_provider_deficit{${ofDemand}})`,
+          expr: `${byDemand} (spillway_demand_worker_deficit{${ofDemand}})`,
           legend: `missing ${demandName}`,
         },
       ],

@@ -17,12 +17,12 @@ import { PanelBuilder as LinesBuilder } from "@grafana/grafana-foundation-sdk/ti
 import type { PanelSpec, RowSpec } from "./dashboard-panel.ts";
 import { operatorRow, sidecarsRow } from "./dashboard-parts.ts";
 import { sessionsRow } from "./dashboard-sessions.ts";
-import { providersRow, workRow } from "./dashboard-work.ts";
+import { workersRow, workRow } from "./dashboard-work.ts";
 
 /** Every row, from the top. */
 export const dashboardRows: readonly RowSpec[] = [
   workRow,
-  providersRow,
+  workersRow,
   sessionsRow,
   sidecarsRow,
   operatorRow,
@@ -68,7 +68,7 @@ function panelOf({ kind, title, about, unit, queries }: PanelSpec): NumberBuilde
 export function dashboardFile(): string {
   const dashboard = new DashboardBuilder("Spillway")
     .uid("spillway")
-    .description("Work, providers, sessions, sidecars and the operator.")
+    .description("Work, workers, sessions, sidecars and the operator.")
     .tags(["spillway"])
     .tooltip(DashboardCursorSync.Crosshair)
     .time({ from: "now-1h", to: "now" })

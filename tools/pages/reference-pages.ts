@@ -8,7 +8,7 @@ import { format } from "node:util";
 import ts from "typescript";
 import { problemStatus } from "../../sidecar/refusals/refusal.ts";
 import { problemDescriptions } from "../../sidecar/http/problems/problem-description.ts";
-import type { TargetRefusal } from "../../sidecar/work/provider/held-lease.ts";
+import type { TargetRefusal } from "../../sidecar/work/worker/held-lease.ts";
 import type { SystemCode } from "../../sidecar/work/core/job.ts";
 import { declaredSets } from "../../test/support/prometheus.ts";
 import { top } from "../../test/tidy/tree.ts";
@@ -93,10 +93,10 @@ const systemOutcomes: Readonly<Record<SystemCode, string>> = {
 };
 
 const linkAnswers: Readonly<Record<TargetRefusal, string>> = {
-  full: "The queue already has `maxProviders` providers. The provider tries again later.",
-  draining: "The pod with the queue is shutting down. The provider tries again after 5 s.",
+  full: "The queue already has `maxProviders` workers. The worker tries again later.",
+  draining: "The pod with the queue is shutting down. The worker tries again after 5 s.",
   incompatible:
-    "A field has different types in the two contracts. The reason names it. The provider tries again after 30 s.",
+    "A field has different types in the two contracts. The reason names it. The worker tries again after 30 s.",
 };
 
 /** @returns docs/reference/errors.md: every code that a program or a peer can be answered with. */
@@ -204,9 +204,9 @@ You see these codes in logs, in \`GET /v1/peers\` and in metrics.
 
 ${wordTable("sidecar/peers/transport/frames/close-code.ts", "closeCodes")}
 
-## Why a queue refuses a provider
+## Why a queue refuses a worker
 
-\`GET /v1/capabilities\` shows this state, with a reason, for each queue that did not accept the provider. The provider can still finish
+\`GET /v1/capabilities\` shows this state, with a reason, for each queue that did not accept the worker. The worker can still finish
 the jobs that it has.
 
 ${table(

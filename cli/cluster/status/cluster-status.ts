@@ -101,7 +101,7 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
     }),
     `-n ${observed.namespace}`,
     (demand, subject) =>
-      (subject === "providers" ? isScaledToZero : isLeftToOperator)(demand, observed),
+      (subject === "workers" ? isScaledToZero : isLeftToOperator)(demand, observed),
     names,
   );
   const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
@@ -292,7 +292,7 @@ function demandOf(
   if (summed !== undefined && summed.replication?.state !== "noPrimary") {
     return { ...summed, live: true, conditions };
   }
-  const { jobs, oldestReadySince, connectedProviders = 0 } = resource.status ?? {};
+  const { jobs, oldestReadySince, connectedWorkers = 0 } = resource.status ?? {};
   const { ready = 0, leased = 0, delayed = 0, done = 0, dead = 0 } = jobs ?? {};
   const sinceMs = oldestReadySince === undefined ? nowEpochMs : Date.parse(oldestReadySince);
   const spec = read.ok && "spec" in resource ? resource.spec : undefined;
@@ -303,8 +303,8 @@ function demandOf(
     oldestReadySeconds: Math.max(0, Math.round((nowEpochMs - sinceMs) / 1_000)),
     desiredProviders: spec?.desiredProviders ?? 0,
     maxProviders: spec?.maxProviders ?? 0,
-    providers: [],
-    connectedProviders,
+    workers: [],
+    connectedWorkers,
     replication: summed?.replication,
     live: false,
     conditions,
@@ -316,13 +316,13 @@ function capabilityOf(
   live: readonly CapabilityStatus[],
 ): ClusterStatus["capabilities"][number] {
   const { name } = resource.metadata;
-  const { conditions = [], running = 0, providers = 0, connections = 0 } = resource.status ?? {};
+  const { conditions = [], running = 0, workers = 0, connections = 0 } = resource.status ?? {};
   const summed = live.find((capability) => capability.name === name);
   if (summed !== undefined) {
     return { ...summed, connections: summed.demands.length, live: true, conditions };
   }
   const spec = read.ok && "spec" in resource ? resource.spec : undefined;
-  const slots = (spec?.concurrency ?? 0) * providers;
+  const slots = (spec?.concurrency ?? 0) * workers;
   return { name, running, slots, demands: [], connections, live: false, conditions };
 }
 
@@ -431,7 +431,7 @@ function unqueriedProblems({ pods, queryError }: ObservedNamespace): Problem[] {
 const coveredByLiveReports: ReadonlySet<string> = new Set([
   "ApplicationNotAccepting",
   "BelowDesired",
-  "NoProviders",
+  "NoWorkers",
 ]);
 
 /**

@@ -9,8 +9,8 @@ const shownAtFirst = 5;
 const nextSteps: Readonly<Record<string, string>> = {
   ATTEMPTS_FAILING: "Correct the cause. The jobs then run at their next retry, or when you say so.",
   JOBS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
-  NO_PROVIDER: "Start a worker that a Capability with the same contract selects.",
-  PROVIDERS_MISSING: "Start more workers, or lower desiredProviders.",
+  NO_WORKER: "Start a worker that a Capability with the same contract selects.",
+  WORKERS_MISSING: "Start more workers, or lower desiredProviders.",
   QUEUE_FULL: "Start more workers, or raise queue.maxJobs and queue.maxBytes.",
   DEMAND_PAUSED: "Its page shows how to resume it.",
   KIND_UNKNOWN: "Start a worker that has the code, or open the kind's jobs and cancel them.",

@@ -1,5 +1,5 @@
 /**
- * The provider's API. It takes a job whenever a slot is free, and runs the program's function.
+ * The worker's API. It takes a job whenever a slot is free, and runs the program's function.
  */
 import type { ApplicationError } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";

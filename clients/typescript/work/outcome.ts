@@ -30,7 +30,7 @@ export type Outcome<Res> = {
   /** 1, and one more each time that a dead job is tried again. 0 if the job was refused. */
   readonly run: number;
   /** The pod or program that did the work, if it is known. */
-  readonly provider?: string;
+  readonly worker?: string;
 } & (
   | { readonly kind: "result"; readonly result: Res }
   | { readonly kind: "error"; readonly error: ApplicationError }
@@ -45,21 +45,21 @@ export function refusedOutcome({ code, message }: SystemError): Outcome<never> {
 /** Decodes an outcome. A result that this program's contract cannot read is `INVALID_RESULT`. */
 export function decodeOutcome<Res>(codec: MessageCodec<Res>, sent: OutcomeMessage): Outcome<Res> {
   const { run, kind } = sent;
-  const provider = sent.provider || undefined;
+  const worker = sent.worker || undefined;
   if (kind.case === "error") {
     const { code, message, retryable, details } = kind.value;
     const error = { code, message, retryable, details: parseDetails(details) };
-    return { run, provider, kind: "error", error };
+    return { run, worker, kind: "error", error };
   }
   if (kind.case !== "result") {
     const { code = "INTERNAL", message = "The outcome is of an unknown kind." } = kind.value ?? {};
-    return { run, provider, kind: "system", system: { code, message } };
+    return { run, worker, kind: "system", system: { code, message } };
   }
   try {
-    return { run, provider, kind: "result", result: codec.fromBinary(kind.value) };
+    return { run, worker, kind: "result", result: codec.fromBinary(kind.value) };
   } catch (error) {
     const message = `The result is not a valid ${codec.typeName}: ${errorMessage(error)}.`;
-    return { run, provider, kind: "system", system: { code: "INVALID_RESULT", message } };
+    return { run, worker, kind: "system", system: { code: "INVALID_RESULT", message } };
   }
 }
 

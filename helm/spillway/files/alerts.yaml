@@ -348,27 +348,27 @@ groups:
 
   - name: spillway-work
     rules:
-      - alert: SpillwayNoProviders
+      - alert: SpillwayNoWorkers
         expr: >-
           sum by (namespace, demand) (
             spillway_demand_jobs{state="ready"} unless ignoring (state) spillway_demand_paused == 1
           ) > 0
-          and sum by (namespace, demand) (spillway_demand_providers) == 0
+          and sum by (namespace, demand) (spillway_demand_workers) == 0
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: Jobs wait, but no worker is connected.
           description: >-
-            {{ $value | humanize }} jobs of Demand {{ $labels.namespace }}/{{ $labels.demand }} wait, and no provider
+            {{ $value | humanize }} jobs of Demand {{ $labels.namespace }}/{{ $labels.demand }} wait, and no worker
             has been connected to any of its queues for 5 minutes.
-          runbook_url: docs/runbooks/no-providers.md
+          runbook_url: docs/runbooks/no-workers.md
 
-      - alert: SpillwayProviderDeficit
+      - alert: SpillwayWorkerDeficit
         expr: >-
-          sum by (namespace, demand) (spillway_demand_provider_deficit) > 0
+          sum by (namespace, demand) (spillway_demand_worker_deficit) > 0
           and sum by (namespace, demand) (spillway_demand_jobs{state="ready"}) > 0
-          and sum by (namespace, demand) (spillway_demand_providers) > 0
+          and sum by (namespace, demand) (spillway_demand_workers) > 0
         for: 15m
         labels:
           severity: warning
@@ -376,8 +376,8 @@ groups:
           summary: Jobs wait, and there are too few workers.
           description: >-
             For 15 minutes, jobs have waited in the queues of Demand {{ $labels.namespace }}/{{ $labels.demand }}
-            while providers were missing. Now {{ $value | humanize }} are missing.
-          runbook_url: docs/runbooks/provider-deficit.md
+            while workers were missing. Now {{ $value | humanize }} are missing.
+          runbook_url: docs/runbooks/worker-deficit.md
 
       - alert: SpillwayJobsWaitTooLong
         expr: >-

@@ -83,7 +83,7 @@ export function checkReport(report: Report): Problem {
       (it) =>
         resourceProblem("demands", it.resource) ??
         tooLong("demands.database_problem", it.databaseProblem, maxMessageLength) ??
-        tooMany("demands.connected_providers", it.connectedProviders, maxNodes),
+        tooMany("demands.connected_workers", it.connectedWorkers, maxNodes),
     ) ??
     firstProblem(
       capabilities,
@@ -100,7 +100,7 @@ export function checkReport(report: Report): Problem {
     nodesProblem([
       ...report.connectedNodes,
       ...report.unreachableNodes,
-      ...demands.flatMap((it) => it.connectedProviders),
+      ...demands.flatMap((it) => it.connectedWorkers),
       ...capabilities.flatMap((it) => it.joinedNodes),
     ]) ??
     tooLong("multicast.message", report.multicast?.message ?? "", maxMessageLength) ??

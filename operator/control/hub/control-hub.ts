@@ -39,7 +39,7 @@
  *
  * Terms. A sidecar sends its part in its replicated queues whenever that changes. The controller
  * decides and stores each term (`operator/controller/terms/term-loop.ts`). The hub then sends it to
- * the pods of the Demand, and marks the primary in the peers of all providers. Only the members of
+ * the pods of the Demand, and marks the primary in the peers of all workers. Only the members of
  * the term also get the list of pods.
  *
  * Leadership. Only the leader accepts streams. A follower refuses with NOT_LEADER and the leader's

@@ -139,7 +139,7 @@ export class PodRecord {
     const { report, incarnation: before } = this.#state;
     this.#update({ incarnation });
     if (report === undefined || before === undefined) return;
-    const demands = report.demands.map((it) => ({ ...it, connectedProviders: [] }));
+    const demands = report.demands.map((it) => ({ ...it, connectedWorkers: [] }));
     this.#update({ previous: { incarnation: before, demands, replacedAtMs: nowMs } });
   }
 

@@ -29,7 +29,7 @@ interface Reported {
 export function usedReport(report: Report): Report {
   const { multicast, peerAddress, draining, isReleased, tiers } = report;
   const interned = new Map<string, string>();
-  // The queues of one node share providers, so each id is interned.
+  // The queues of one node share workers, so each id is interned.
   const shared = (nodeIds: readonly string[]): string[] =>
     nodeIds.map((it) => {
       const first = interned.get(it) ?? it;
@@ -38,7 +38,7 @@ export function usedReport(report: Report): Report {
     });
   const demands = report.demands.map((it) => ({
     ...it,
-    connectedProviders: shared(it.connectedProviders),
+    connectedWorkers: shared(it.connectedWorkers),
   }));
   const capabilities = report.capabilities.map(
     ({ resource, running, joinedNodes, quiesced, notDelivering }) =>

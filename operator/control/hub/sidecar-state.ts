@@ -9,7 +9,7 @@ import type { PodStatus } from "../../../sidecar/terms/term-authority.ts";
 /** The incarnation of a sidecar before its last restart. */
 export interface PreviousStart {
   readonly incarnation: bigint;
-  /** Its queues as last reported, without their providers. */
+  /** Its queues as last reported, without their workers. */
   readonly demands: readonly QueueReport[];
   /** When the next incarnation attached, on the hub's clock. */
   readonly replacedAtMs: number;

@@ -114,7 +114,7 @@ export interface SpecSummary {
   readonly scaleTarget?: string | undefined;
   /** Only for a Demand. */
   readonly desiredProviders?: number;
-  /** For a Demand, the limit of providers of one queue. */
+  /** For a Demand, the limit of workers of one queue. */
   readonly maxProviders?: number;
   /** For a Demand, the limit of jobs in one queue. */
   readonly maxJobs?: number;

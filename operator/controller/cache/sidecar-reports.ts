@@ -104,12 +104,12 @@ export function frontReport(
 }
 
 function queueOf(report: QueueMessage, desiredProviders: number): QueueReport {
-  const { counts, oldestReady, connectedProviders, primaryTerm, isRedundant } = report;
+  const { counts, oldestReady, connectedWorkers, primaryTerm, isRedundant } = report;
   return {
     jobs: counts ?? create(JobCountsSchema),
     blockedJobs: report.blockedJobs,
     ...(report.isPausedByCall && { isPausedByCall: true }),
-    providers: connectedProviders,
+    workers: connectedWorkers,
     ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),
     ...((report.databaseProblem || report.databaseQueueId > 0n) && {
       database: {
@@ -117,7 +117,7 @@ function queueOf(report: QueueMessage, desiredProviders: number): QueueReport {
         queueId: Number(report.databaseQueueId),
       },
     }),
-    deficit: Math.max(0, desiredProviders - connectedProviders.length),
+    deficit: Math.max(0, desiredProviders - connectedWorkers.length),
     ...(oldestReady === undefined ? {} : { oldestReadyMs: durationMs(oldestReady) }),
   };
 }

@@ -1,4 +1,4 @@
-/** Reconciles a Demand: the pods that host its queues, their jobs, and their providers. */
+/** Reconciles a Demand: the pods that host its queues, their jobs, and their workers. */
 import type { Demand, DemandStatus, Selector } from "../../../resources/index.ts";
 import { acceptance } from "../accepted.ts";
 import { degradedBy, notReadyBy } from "../application-conditions.ts";
@@ -70,7 +70,7 @@ export const reconcileDemand = createReconciler<
     if (blocked !== undefined) {
       // The advice of these reasons would not help.
       const { Ready, Redundant } = conditions;
-      const isUnserved = Ready !== "unchanged" && Ready.reason === "NoProviders";
+      const isUnserved = Ready !== "unchanged" && Ready.reason === "NoWorkers";
       const isAlone =
         Redundant?.reason === "PrimaryAlone" && (observed.replication?.eligiblePods ?? 0) > 1;
       return {
@@ -187,8 +187,8 @@ function countsOf(
 function knownCounts(parts: readonly QueueReport[]) {
   return {
     jobs: jobSums(parts),
-    connectedProviders: new Set(parts.flatMap(({ providers }) => providers)).size,
-    providerDeficit: sum(parts.map(({ deficit }) => deficit)),
+    connectedWorkers: new Set(parts.flatMap(({ workers }) => workers)).size,
+    workerDeficit: sum(parts.map(({ deficit }) => deficit)),
   };
 }
 
@@ -225,16 +225,16 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
   const { counts, refusal, paused, supply, replicated, nowMs } = input;
   const unapplied = notApplied(surveyed, input.selector);
   const queues = queuePods(surveyed, replicated).flatMap(({ report }) => report?.part ?? []);
-  const connected = new Set(queues.flatMap(({ providers }) => providers));
+  const connected = new Set(queues.flatMap(({ workers }) => workers));
   const stalled = supply.stalled.filter(({ pod }) => connected.has(pod.uid));
   const idle = new Set(stalled.map(({ pod }) => pod.uid));
   const unserved = idle.size < connected.size ? undefined : notReadyBy(stalled);
   const isServed = counts.selectedPods === 0 ? servingAtStandbys : serving;
-  const served = connected.size > 0 ? isServed : withoutProviders(counts, supply);
+  const served = connected.size > 0 ? isServed : withoutWorkers(counts, supply);
   const belowDesired =
-    (counts.providerDeficit ?? 0) > 0 && unapplied === undefined && served !== scaledToZero;
+    (counts.workerDeficit ?? 0) > 0 && unapplied === undefined && served !== scaledToZero;
   const rolling = rollingOut(surveyed);
-  // A new primary reports within a moment. Until then its providers are unknown, not missing.
+  // A new primary reports within a moment. Until then its workers are unknown, not missing.
   const isChanging = replicated !== undefined && replicated.primary === undefined;
   const working = isChanging ? ("unchanged" as const) : (unserved ?? served);
   const called = queues.some((it) => it.isPausedByCall) ? pausedByCall : undefined;
@@ -246,35 +246,35 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
       sidecarsMissing(surveyed) ??
       replicated?.degraded ??
       degradedBy(stalled, nowMs) ??
-      (belowDesired ? tooFewProviders : asExpected),
+      (belowDesired ? tooFewWorkers : asExpected),
   };
 }
 
-function withoutProviders({ jobs }: Counts, { scaledBy }: Supply): ConditionValue {
-  if (scaledBy === undefined) return noProviders;
+function withoutWorkers({ jobs }: Counts, { scaledBy }: Supply): ConditionValue {
+  if (scaledBy === undefined) return noWorkers;
   const isIdle = jobs?.ready === 0 && jobs.leased === 0;
   if (scaledBy.atZero && isIdle) return scaledToZero;
-  const message = `No provider is connected yet. Capability ${scaledBy.name} starts them. If it stays like this, look at its conditions.`;
-  return { ...noProviders, message };
+  const message = `No worker is connected yet. Capability ${scaledBy.name} starts them. If it stays like this, look at its conditions.`;
+  return { ...noWorkers, message };
 }
 
 const scaledToZero: ConditionValue = {
   status: "True",
   reason: "ScaledToZero",
-  message: "There is no work, so no providers run. New jobs start them.",
+  message: "There is no work, so no workers run. New jobs start them.",
 };
 
-const noProviders: ConditionValue = {
+const noWorkers: ConditionValue = {
   status: "False",
-  reason: "NoProviders",
+  reason: "NoWorkers",
   message:
-    "No provider is connected. Start pods that do this work: a Capability with the same contract must select them.",
+    "No worker is connected. Start pods that do this work: a Capability with the same contract must select them.",
 };
 
 const serving: ConditionValue = {
   status: "True",
   reason: "Serving",
-  message: "Selected sidecars use this generation of the spec, and providers are connected.",
+  message: "Selected sidecars use this generation of the spec, and workers are connected.",
 };
 
 const servingAtStandbys: ConditionValue = {
@@ -295,8 +295,8 @@ const pausedByCall: ConditionValue = {
   message: "A call has paused the queue, so jobs wait. Run spillway resume to continue.",
 };
 
-const tooFewProviders: ConditionValue = {
+const tooFewWorkers: ConditionValue = {
   status: "True",
   reason: "BelowDesired",
-  message: "At least one queue has fewer providers than desiredProviders.",
+  message: "At least one queue has fewer workers than desiredProviders.",
 };

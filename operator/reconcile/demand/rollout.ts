@@ -32,7 +32,7 @@ import type { ReconcileEvent } from "../outcome.ts";
 /** The part of a sidecar's report about a queue that says who reaches it. */
 export interface ReachReport {
   readonly reachesPrimary: boolean;
-  readonly connectedProviders: readonly string[];
+  readonly connectedWorkers: readonly string[];
   readonly databaseProblem: string;
   readonly databaseQueueId: bigint;
 }
@@ -74,7 +74,7 @@ export function whyUnreached(input: ReachInput): Wait | undefined {
 
 function workerWait(input: ReachInput, likeliest: string): Wait | undefined {
   const { nodeId, connectedNodes, holders, siblings, reportOf } = input;
-  const podsAt = (holder: string) => [holder, ...(reportOf(holder)?.connectedProviders ?? [])];
+  const podsAt = (holder: string) => [holder, ...(reportOf(holder)?.connectedWorkers ?? [])];
   const isSibling = (id: string): boolean => siblings.same.has(id) || siblings.other.has(id);
   const target = holders.find((it) => podsAt(it).some(isSibling)) ?? likeliest;
   const serving = new Set(holders.flatMap(podsAt));

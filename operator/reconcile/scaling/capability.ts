@@ -1,4 +1,4 @@
-/** Reconciles a Capability: its providers, their connections, and the replicas of its target. */
+/** Reconciles a Capability: its workers, their connections, and the replicas of its target. */
 import type {
   CapabilityStatus,
   ReadStored,
@@ -135,7 +135,7 @@ function countsOf({ active, fresh, applied }: Survey<PoolReport>) {
   const multicast = multicastCounts(fresh.flatMap(({ report }) => report?.multicast ?? []));
   return {
     selectedPods: active.length,
-    providers: applied.length,
+    workers: applied.length,
     ...(unknown
       ? {}
       : {

@@ -7,7 +7,7 @@
  * 1. The work. Each queue needs a replica for every `jobsPerReplica` jobs, but it cannot use more
  *    replicas than it has slots or unblocked jobs. These needs are added up.
  * 2. The slots. A worker joins every queue that has a free slot, with or without jobs, up to
- *    `maxDemands` queues (`sidecar/work/provider/placement.ts`). So the slots of several queues do
+ *    `maxDemands` queues (`sidecar/work/worker/placement.ts`). So the slots of several queues do
  *    not add up: the first ten workers fill two queues of ten slots, and both refuse the
  *    eleventh. More workers find a slot only if there are more queues than one worker joins.
  */
@@ -29,8 +29,8 @@ export function usableReplicas(
   const slotCounts: number[] = [];
   let usableJobs = 0;
   let maxBusySlots = 0;
-  for (const { jobs, unblockedJobs, maxProviders, providers } of queues) {
-    const slots = Math.max(0, maxProviders - providers.filter((it) => !podUids.has(it)).length);
+  for (const { jobs, unblockedJobs, maxProviders, workers } of queues) {
+    const slots = Math.max(0, maxProviders - workers.filter((it) => !podUids.has(it)).length);
     slotCounts.push(slots);
     usableJobs += Math.min(jobs, Math.min(slots, unblockedJobs) * jobsPerReplica);
     if (jobs > 0) maxBusySlots = Math.max(maxBusySlots, slots);

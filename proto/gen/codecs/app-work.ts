@@ -650,7 +650,7 @@ export function writeOutcome(to: WireWriter, it: Init<pb.Outcome>): number {
   if (it.kind?.case === "system") to.uint32(58, app_refusal.writeRefusal(to, it.kind.value));
   if (it.kind?.case === "error") to.uint32(50, writeApplicationError(to, it.kind.value));
   if (it.kind?.case === "result") to.bytes(42, it.kind.value);
-  if (it.provider !== undefined && it.provider !== "") to.string(34, it.provider);
+  if (it.worker !== undefined && it.worker !== "") to.string(34, it.worker);
   if (it.run !== undefined && it.run !== 0) to.uint32(24, it.run);
   if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
@@ -659,12 +659,12 @@ export function writeOutcome(to: WireWriter, it: Init<pb.Outcome>): number {
 
 export function readOutcome(from: WireReader, end: number): pb.Outcome {
   from.count(5);
-  const it: pb.Outcome = { $typeName: "spillway.app.v1.Outcome", number: 0n, ticket: "", run: 0, provider: "", kind: noCase };
+  const it: pb.Outcome = { $typeName: "spillway.app.v1.Outcome", number: 0n, ticket: "", run: 0, worker: "", kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
     case 18: it.ticket = from.string(); break;
     case 24: it.run = from.uint32(); break;
-    case 34: it.provider = from.string(); break;
+    case 34: it.worker = from.string(); break;
     case 42: it.kind = { case: "result", value: from.bytes() }; break;
     case 50: it.kind = { case: "error", value: readApplicationError(from, from.end()) }; break;
     case 58: it.kind = { case: "system", value: app_refusal.readRefusal(from, from.end()) }; break;

@@ -134,7 +134,7 @@ export function writeJobInfo(to: WireWriter, it: Init<pb.JobInfo>): number {
   if (it.failed !== undefined && it.failed !== 0) to.uint32(64, it.failed);
   if (it.acquired !== undefined && it.acquired !== 0) to.uint32(56, it.acquired);
   if (it.priority !== undefined && it.priority !== 0) to.uint32(48, it.priority);
-  if (it.provider !== undefined) to.string(34, it.provider);
+  if (it.worker !== undefined) to.string(34, it.worker);
   if (it.outcome !== undefined) to.uint32(26, writeOutcome(to, it.outcome));
   if (it.state !== undefined && it.state !== "") to.string(18, it.state);
   if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
@@ -143,12 +143,12 @@ export function writeJobInfo(to: WireWriter, it: Init<pb.JobInfo>): number {
 
 export function readJobInfo(from: WireReader, end: number): pb.JobInfo {
   from.count(17);
-  const it: pb.JobInfo = { $typeName: "spillway.queues.v1.JobInfo", ticket: "", state: "", outcome: undefined, provider: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
+  const it: pb.JobInfo = { $typeName: "spillway.queues.v1.JobInfo", ticket: "", state: "", outcome: undefined, worker: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.ticket = from.string(); break;
     case 18: it.state = from.string(); break;
     case 26: it.outcome = readOutcome(from, from.end()); break;
-    case 34: it.provider = from.string(); break;
+    case 34: it.worker = from.string(); break;
     case 48: it.priority = from.uint32(); break;
     case 56: it.acquired = from.uint32(); break;
     case 64: it.failed = from.uint32(); break;

@@ -4,7 +4,7 @@ import { noBytes, noCase, type WireReader, type WireWriter } from "../../../runt
 import type * as pb from "../spillway/work/v1/work_pb.ts";
 
 export const toDemandCodec = new Codec(writeToDemand, readToDemand);
-export const toProviderCodec = new Codec(writeToProvider, readToProvider);
+export const toWorkerCodec = new Codec(writeToWorker, readToWorker);
 
 export function writeToDemand(to: WireWriter, it: Init<pb.ToDemand>): number {
   const end = to.size;
@@ -42,11 +42,11 @@ export function readToDemand(from: WireReader, end: number): pb.ToDemand {
   return it;
 }
 
-export function writeToProvider(to: WireWriter, it: Init<pb.ToProvider>): number {
+export function writeToWorker(to: WireWriter, it: Init<pb.ToWorker>): number {
   const end = to.size;
   if (it.kind?.case === "saved") to.uint32(330, writeSaved(to, it.kind.value));
   if (it.kind?.case === "renewed") to.uint32(322, writeRenewed(to, it.kind.value));
-  if (it.kind?.case === "providers") to.uint32(82, writeProviders(to, it.kind.value));
+  if (it.kind?.case === "workers") to.uint32(82, writeWorkers(to, it.kind.value));
   if (it.kind?.case === "creditTaken") to.uint32(74, writeCreditTaken(to, it.kind.value));
   if (it.kind?.case === "backlog") to.uint32(66, writeBacklog(to, it.kind.value));
   if (it.kind?.case === "cancel") to.uint32(58, writeCancel(to, it.kind.value));
@@ -59,9 +59,9 @@ export function writeToProvider(to: WireWriter, it: Init<pb.ToProvider>): number
   return to.size - end;
 }
 
-export function readToProvider(from: WireReader, end: number): pb.ToProvider {
+export function readToWorker(from: WireReader, end: number): pb.ToWorker {
   from.count(1);
-  const it: pb.ToProvider = { $typeName: "spillway.work.v1.ToProvider", kind: noCase };
+  const it: pb.ToWorker = { $typeName: "spillway.work.v1.ToWorker", kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.kind = { case: "admit", value: readAdmit(from, from.end()) }; break;
     case 18: it.kind = { case: "full", value: readFull(from, from.end()) }; break;
@@ -72,7 +72,7 @@ export function readToProvider(from: WireReader, end: number): pb.ToProvider {
     case 58: it.kind = { case: "cancel", value: readCancel(from, from.end()) }; break;
     case 66: it.kind = { case: "backlog", value: readBacklog(from, from.end()) }; break;
     case 74: it.kind = { case: "creditTaken", value: readCreditTaken(from, from.end()) }; break;
-    case 82: it.kind = { case: "providers", value: readProviders(from, from.end()) }; break;
+    case 82: it.kind = { case: "workers", value: readWorkers(from, from.end()) }; break;
     case 322: it.kind = { case: "renewed", value: readRenewed(from, from.end()) }; break;
     case 330: it.kind = { case: "saved", value: readSaved(from, from.end()) }; break;
     default: from.skip(tag);
@@ -393,7 +393,7 @@ export function readApplicationError(from: WireReader, end: number): pb.Applicat
 export function writeAdmit(to: WireWriter, it: Init<pb.Admit>): number {
   const end = to.size;
   if (it.mayLeaseAhead !== undefined) to.bool(48, it.mayLeaseAhead);
-  if (it.providers !== undefined) to.uint32(42, writeProviders(to, it.providers));
+  if (it.workers !== undefined) to.uint32(42, writeWorkers(to, it.workers));
   for (let at = it.renewed?.length ?? 0; at-- > 0; ) to.uint32(34, writeLease(to, it.renewed![at]!));
   if (it.maxRuntimeMs !== undefined && it.maxRuntimeMs !== 0) to.uint32(24, it.maxRuntimeMs);
   if (it.leaseDurationMs !== undefined && it.leaseDurationMs !== 0) to.uint32(16, it.leaseDurationMs);
@@ -403,13 +403,13 @@ export function writeAdmit(to: WireWriter, it: Init<pb.Admit>): number {
 
 export function readAdmit(from: WireReader, end: number): pb.Admit {
   from.count(6);
-  const it: pb.Admit = { $typeName: "spillway.work.v1.Admit", incarnation: 0n, leaseDurationMs: 0, maxRuntimeMs: 0, renewed: [], providers: undefined, mayLeaseAhead: undefined };
+  const it: pb.Admit = { $typeName: "spillway.work.v1.Admit", incarnation: 0n, leaseDurationMs: 0, maxRuntimeMs: 0, renewed: [], workers: undefined, mayLeaseAhead: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.incarnation = from.uint64(); break;
     case 16: it.leaseDurationMs = from.uint32(); break;
     case 24: it.maxRuntimeMs = from.uint32(); break;
     case 34: it.renewed.push(readLease(from, from.end())); break;
-    case 42: it.providers = readProviders(from, from.end()); break;
+    case 42: it.workers = readWorkers(from, from.end()); break;
     case 48: it.mayLeaseAhead = from.bool(); break;
     default: from.skip(tag);
   }
@@ -418,17 +418,17 @@ export function readAdmit(from: WireReader, end: number): pb.Admit {
 
 export function writeFull(to: WireWriter, it: Init<pb.Full>): number {
   const end = to.size;
-  if (it.providers !== undefined) to.uint32(18, writeProviders(to, it.providers));
+  if (it.workers !== undefined) to.uint32(18, writeWorkers(to, it.workers));
   if (it.retryAfterMs !== undefined && it.retryAfterMs !== 0) to.uint32(8, it.retryAfterMs);
   return to.size - end;
 }
 
 export function readFull(from: WireReader, end: number): pb.Full {
   from.count(2);
-  const it: pb.Full = { $typeName: "spillway.work.v1.Full", retryAfterMs: 0, providers: undefined };
+  const it: pb.Full = { $typeName: "spillway.work.v1.Full", retryAfterMs: 0, workers: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.retryAfterMs = from.uint32(); break;
-    case 18: it.providers = readProviders(from, from.end()); break;
+    case 18: it.workers = readWorkers(from, from.end()); break;
     default: from.skip(tag);
   }
   return it;
@@ -602,7 +602,7 @@ export function readCreditTaken(from: WireReader, end: number): pb.CreditTaken {
   return it;
 }
 
-export function writeProviders(to: WireWriter, it: Init<pb.Providers>): number {
+export function writeWorkers(to: WireWriter, it: Init<pb.Workers>): number {
   const end = to.size;
   if (it.connected !== undefined && it.connected !== 0) to.uint32(24, it.connected);
   if (it.max !== undefined && it.max !== 0) to.uint32(16, it.max);
@@ -610,9 +610,9 @@ export function writeProviders(to: WireWriter, it: Init<pb.Providers>): number {
   return to.size - end;
 }
 
-export function readProviders(from: WireReader, end: number): pb.Providers {
+export function readWorkers(from: WireReader, end: number): pb.Workers {
   from.count(3);
-  const it: pb.Providers = { $typeName: "spillway.work.v1.Providers", desired: 0, max: 0, connected: 0 };
+  const it: pb.Workers = { $typeName: "spillway.work.v1.Workers", desired: 0, max: 0, connected: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.desired = from.uint32(); break;
     case 16: it.max = from.uint32(); break;

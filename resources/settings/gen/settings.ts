@@ -3,9 +3,9 @@ import type { Settings } from "../field.ts";
 
 /** What work is asked for, which pods ask for it, and the limits of their queue. */
 export interface DemandSettings {
-  /** Number of providers that a queue should have. 1 to 1,000. @default 1 */
+  /** Number of worker pods that a queue should have. 1 to 1,000. @default 1 */
   readonly desiredProviders: number;
-  /** Most providers that a queue accepts. With Memory and Disk the default is 10. 1 to 1,000. @default 10, or `desiredProviders` if that is more */
+  /** Most workers that a queue accepts. With Memory and Disk the default is 10. 1 to 1,000. @default 10, or `desiredProviders` if that is more */
   readonly maxProviders: number;
   /** Time limits of one attempt. */
   readonly lease: {
@@ -80,18 +80,18 @@ export interface DemandSettings {
     /** Most jobs of one fairness key that run at once. Jobs without one share a key. 1 to 1,000,000. */
     readonly perKey?: number;
   };
-  /** How fast jobs are given to providers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
+  /** How fast jobs are given to workers. Every attempt counts. In a cluster and under `spillway up`, this needs durability Replicated or Postgres. */
   readonly rateLimit?: {
     /** The rate of the whole queue. */
     readonly demand?: {
-      /** Jobs given to providers per second, on average. 0.001 to 1,000,000. */
+      /** Jobs given to worker pods per second, on average. 0.001 to 1,000,000. */
       readonly perSecond: number;
       /** Jobs that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
       readonly burst: number;
     };
     /** The rate of each fairness key. Jobs without one share a key. */
     readonly perKey?: {
-      /** Jobs given to providers per second, on average. 0.001 to 1,000,000. */
+      /** Jobs given to worker pods per second, on average. 0.001 to 1,000,000. */
       readonly perSecond: number;
       /** Jobs that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
       readonly burst: number;
@@ -110,7 +110,7 @@ export interface DemandSettings {
     /** The kind of each job. */
     readonly kind?: string;
   }[];
-  /** If true, providers get no jobs. Jobs can still be added. @default false */
+  /** If true, worker pods get no jobs. Jobs can still be added. @default false */
   readonly paused: boolean;
 }
 

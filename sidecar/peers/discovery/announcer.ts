@@ -217,7 +217,7 @@ export class Announcer {
 }
 
 /**
- * Whether a change affects how providers choose demands: a demand came or went, its limits changed,
+ * Whether a change affects how workers choose demands: a demand came or went, its limits changed,
  * or it moved to another group (below desired, below max, full). Other changes of counts wait for
  * the next period.
  */
@@ -240,6 +240,6 @@ function isMaterialChange(
 }
 
 function group(demand: DemandSummary): "below desired" | "below max" | "full" {
-  if (demand.connectedProviders < demand.desiredProviders) return "below desired";
-  return demand.connectedProviders < demand.maxProviders ? "below max" : "full";
+  if (demand.connectedWorkers < demand.desiredProviders) return "below desired";
+  return demand.connectedWorkers < demand.maxProviders ? "below max" : "full";
 }

@@ -57,7 +57,7 @@ export function sameDemands(
       other !== undefined &&
       other.desiredProviders === demand.desiredProviders &&
       other.maxProviders === demand.maxProviders &&
-      other.connectedProviders === demand.connectedProviders &&
+      other.connectedWorkers === demand.connectedWorkers &&
       isSamePrimary(other, demand)
     );
   });

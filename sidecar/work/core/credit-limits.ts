@@ -1,12 +1,12 @@
-/** The limits on credit and leases on which a queue and its providers must agree. */
+/** The limits on credit and leases on which a queue and its workers must agree. */
 
 /**
- * The most credit of one channel. A queue ignores more, so a provider must not give more: it would
+ * The most credit of one channel. A queue ignores more, so a worker must not give more: it would
  * wait for ever for the rest to be used, or for its withdrawal to be confirmed.
  */
 export const maxChannelCredit = 1_000;
 
-/** A provider gives no credit while this many settlements are unconfirmed. */
+/** A worker gives no credit while this many settlements are unconfirmed. */
 export const maxUnconfirmed = 1_000;
 
 /**

@@ -4,7 +4,7 @@
  *   complete → done.
  * - `delayed`: waits for its delay or backoff, then becomes ready. Cancel, deadline and a late
  *   complete apply as in `ready`.
- * - `leased`: one provider holds it. Complete → done; fail or lapse → delayed or dead; reject →
+ * - `leased`: one worker holds it. Complete → done; fail or lapse → delayed or dead; reject →
  *   dead; release, or a lapse before the start → ready; sleep → delayed; cancel → cancelled;
  *   deadline → expired.
  * - `done`, `cancelled`, `expired`: final.
@@ -77,7 +77,7 @@ export interface AttemptError {
 
 /** One attempt at a job. Unless it has failed, it has no code and an empty message. */
 export interface Attempt extends AttemptError {
-  /** The provider's node id. */
+  /** The worker's node id. */
   readonly worker: string;
   readonly startedAtMs: number;
   /** So far, if it is running. */
@@ -131,7 +131,7 @@ export interface JobInfo {
   /** When a delayed job becomes ready. Only its own queue knows that. */
   readonly delayedUntilMs?: number | undefined;
   /** The node that holds the job, or held it last. */
-  readonly provider?: string | undefined;
+  readonly worker?: string | undefined;
   /** The progress of the delivery in flight. */
   readonly progress?: Progress | undefined;
   readonly outcome?: Outcome | undefined;
@@ -148,7 +148,7 @@ export interface JobInfo {
 }
 
 /**
- * How a lease ended. `lapsed` means that it expired or its provider was lost, so a late complete
+ * How a lease ended. `lapsed` means that it expired or its worker was lost, so a late complete
  * may still be accepted.
  */
 export type LeaseEnd = (typeof leaseEnds)[number];
@@ -156,13 +156,13 @@ export type LeaseEnd = (typeof leaseEnds)[number];
 export const leaseEnds = ["complete", "fail", "reject", "release", "lapsed", "withdrawn"] as const;
 
 /**
- * One delivery of a job to a provider. It is live while the job is `leased` and this is the
+ * One delivery of a job to a worker. It is live while the job is `leased` and this is the
  * job's current lease.
  */
 export interface JobLease {
   /** The identifier that both sides use. Its delivery number grows with each grant of the job. */
   readonly wire: Lease;
-  readonly provider: DemandProvider;
+  readonly worker: DemandWorker;
   /** The channel that the lease was granted on. Undefined if another pod granted it. */
   readonly channelId: number | undefined;
   /** When Started arrived. A lapse only counts as a failed attempt if this is set. */
@@ -188,11 +188,11 @@ export interface JobLease {
 }
 
 /** A demand's view of one Capability in one incarnation of a node. */
-export interface DemandProvider {
+export interface DemandWorker {
   readonly nodeId: NodeId;
   readonly capability: string;
   readonly incarnation: Incarnation;
-  /** The provider's open channel. Undefined while it is disconnected. */
+  /** The worker's open channel. Undefined while it is disconnected. */
   channelId: number | undefined;
   /** Whether it counts towards maxProviders. Invariant: true only while it has a channel. */
   admitted: boolean;
@@ -412,8 +412,8 @@ export class EndedJob {
   readonly outcomeNumber: number;
   /** When the job ended, rounded up. */
   readonly atMs: number;
-  /** The provider of the last delivery. Undefined if the job was never granted. */
-  readonly provider: DemandProvider | undefined;
+  /** The worker of the last delivery. Undefined if the job was never granted. */
+  readonly worker: DemandWorker | undefined;
   /** When the last delivery was started, rounded. */
   readonly startedAtMs: number;
   readonly attempts: readonly Attempt[];
@@ -458,7 +458,7 @@ export class EndedJob {
     this.outcome = outcome;
     this.outcomeNumber = job.outcomeNumber;
     this.atMs = Math.ceil(nowMs);
-    this.provider = lease?.provider;
+    this.worker = lease?.worker;
     this.startedAtMs = Math.round(lease?.startedAtMs ?? nowMs);
     this.attempts = job.attempts;
     this.delivery = lease?.wire.delivery ?? 0;
@@ -471,8 +471,8 @@ export class EndedJob {
 
   /** Finds a delivery by its number. Only the last two are known. */
   findDelivery(delivery: number): PastDelivery | undefined {
-    if (this.provider !== undefined && this.delivery === delivery) {
-      return { provider: this.provider, end: this.end };
+    if (this.worker !== undefined && this.delivery === delivery) {
+      return { worker: this.worker, end: this.end };
     }
     const previous = this.#previous;
     return previous?.wire.delivery === delivery ? previous : undefined;
@@ -480,7 +480,7 @@ export class EndedJob {
 }
 
 /** A delivery that has ended. */
-export type PastDelivery = Pick<JobLease, "provider" | "end">;
+export type PastDelivery = Pick<JobLease, "worker" | "end">;
 
 /** A job that the queue still retains. */
 export type KnownJob = Job | EndedJob;

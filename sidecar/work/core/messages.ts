@@ -6,17 +6,17 @@
 import type {
   Delivery,
   Lease,
-  Providers,
+  Workers,
   SettledStatus,
   ToDemand,
-  ToProvider,
+  ToWorker,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 
-type ToProviderKind = Exclude<ToProvider["kind"], { case: undefined }>;
+type ToWorkerKind = Exclude<ToWorker["kind"], { case: undefined }>;
 type ToDemandKind = Exclude<ToDemand["kind"], { case: undefined }>;
 
-export function toProvider(kind: ToProviderKind): ToProvider {
-  return { $typeName: "spillway.work.v1.ToProvider", kind };
+export function toWorker(kind: ToWorkerKind): ToWorker {
+  return { $typeName: "spillway.work.v1.ToWorker", kind };
 }
 
 export function toDemand(kind: ToDemandKind): ToDemand {
@@ -28,13 +28,13 @@ export function leaseOf(sequence: number, delivery: number): Lease {
   return { $typeName: "spillway.work.v1.Lease", sequence: BigInt(sequence), delivery };
 }
 
-export function deliver(jobs: Delivery[]): ToProvider {
-  return toProvider({ case: "deliver", value: { $typeName: "spillway.work.v1.Deliver", jobs } });
+export function deliver(jobs: Delivery[]): ToWorker {
+  return toWorker({ case: "deliver", value: { $typeName: "spillway.work.v1.Deliver", jobs } });
 }
 
 /** Reports the same status for several leases. */
-export function settled(leases: Lease[], status: SettledStatus, state: string): ToProvider {
-  return toProvider({
+export function settled(leases: Lease[], status: SettledStatus, state: string): ToWorker {
+  return toWorker({
     case: "settled",
     value: { $typeName: "spillway.work.v1.Settled", leases, status, state },
   });
@@ -43,12 +43,12 @@ export function settled(leases: Lease[], status: SettledStatus, state: string): 
 /** The maximum number of leases in one message. */
 export const maxLeasesPerMessage = 1_000;
 
-export function providersOf(counts: {
+export function workersOf(counts: {
   readonly desired: number;
   readonly max: number;
   readonly connected: number;
-}): Providers {
-  return { $typeName: "spillway.work.v1.Providers", ...counts };
+}): Workers {
+  return { $typeName: "spillway.work.v1.Workers", ...counts };
 }
 
 /** @param limit the cumulative number of deliveries allowed since Admit. */

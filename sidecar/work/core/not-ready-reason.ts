@@ -9,7 +9,7 @@ import { oneLine } from "./one-line.ts";
 /** A demand retains at most this many characters of the detail. */
 const maxDetailLength = 256;
 
-/** Why an application with push delivery cannot accept jobs. Providers report this to demands. */
+/** Why an application with push delivery cannot accept jobs. Workers report this to demands. */
 export interface NotReadyReason {
   readonly kind: "notListening" | "notReady";
   /** The application's port. */
@@ -25,7 +25,7 @@ export function sameNotReadyReason(
   return left?.kind === right?.kind && left?.port === right?.port && left?.detail === right?.detail;
 }
 
-/** Builds the provider's message. Undefined means that the application is ready again. */
+/** Builds the worker's message. Undefined means that the application is ready again. */
 export function notReadyMessage(reason: NotReadyReason | undefined): ToDemand {
   const { port = 0, detail = "" } = reason ?? {};
   return toDemand({

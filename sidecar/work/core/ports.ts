@@ -44,7 +44,7 @@ export interface DemandComponents {
   /** Not called if both contracts have the same hash. */
   readonly compareContracts: ContractComparer;
   /**
-   * Only for a replicated queue: its identity, which is the same at every primary. Providers see it
+   * Only for a replicated queue: its identity, which is the same at every primary. Workers see it
    * instead of the node's incarnation, so their leases outlive the node.
    */
   readonly queueId?: number;

@@ -57,7 +57,7 @@ export const volumeRefusals = {
   full: {
     code: "STORAGE_FULL",
     detail:
-      "The volume of the queue is nearly full. Start more providers, or make the volume larger.",
+      "The volume of the queue is nearly full. Start more workers, or make the volume larger.",
   },
   unwritable: {
     code: "STORAGE_FULL",

@@ -35,7 +35,7 @@ export interface TicketParts {
 export interface LeaseTokenParts {
   readonly ticket: TicketParts;
   readonly delivery: number;
-  readonly providerIncarnation: Incarnation;
+  readonly workerIncarnation: Incarnation;
 }
 
 /** The refusal for a ticket whose job its queue has lost. */
@@ -162,7 +162,7 @@ export class LeaseTokenWriter {
   #delivery = -1;
   #tail = "";
 
-  /** @param incarnation the incarnation of the provider's node. */
+  /** @param incarnation the incarnation of the worker's node. */
   constructor(incarnation: Incarnation) {
     this.#incarnation = incarnation;
   }
@@ -249,9 +249,9 @@ export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   const bytes = ticket === undefined ? undefined : tokenBytes(text.slice(dot + 1));
   if (ticket === undefined || bytes === undefined) return undefined;
   try {
-    const { delivery, providerIncarnation } = readMessage(LeaseTokenSchema, bytes);
+    const { delivery, workerIncarnation } = readMessage(LeaseTokenSchema, bytes);
     if (delivery === 0) return undefined;
-    return { ticket, delivery, providerIncarnation: Number(providerIncarnation) };
+    return { ticket, delivery, workerIncarnation: Number(workerIncarnation) };
   } catch {
     return undefined;
   }

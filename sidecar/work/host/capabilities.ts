@@ -3,7 +3,7 @@ import type {
   NotReadyReason,
   CapabilityView,
   Settlement,
-  ProviderService,
+  WorkerService,
   LeaseListener,
   PulledJob,
   Unsubscribe,
@@ -21,8 +21,8 @@ export interface CapabilitiesComponents extends HostComponents {
   readonly onStarted: (host: CapabilityHost) => void;
 }
 
-/** The provider's side of the API. It has one host for each configured Capability. */
-export class Capabilities implements ProviderService {
+/** The worker's side of the API. It has one host for each configured Capability. */
+export class Capabilities implements WorkerService {
   readonly #components: CapabilitiesComponents;
   readonly #hosts = new Map<string, CapabilityHost>();
   readonly #wanted = new Map<string, readonly string[]>();

@@ -13,11 +13,11 @@ import type {
   CapabilityEffect,
   CapabilityInput,
   CapabilityReply,
-} from "../provider/capability-events.ts";
-import { CapabilityPool } from "../provider/capability-pool.ts";
+} from "../worker/capability-events.ts";
+import { CapabilityPool } from "../worker/capability-pool.ts";
 import type { CapabilitySnapshot } from "../core/snapshot.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
-import { decodeToProvider, encodeToDemand } from "../wire/work-messages.ts";
+import { decodeToWorker, encodeToDemand } from "../wire/work-messages.ts";
 import { validatePayload, type NodeContract } from "./contracts.ts";
 import type { BatchPump } from "../../../runtime/engine/batch-pump.ts";
 import { type HostComponents, workService, createHostPump } from "./host-components.ts";
@@ -56,7 +56,7 @@ const maxEndedLeases = 1_000;
 
 type LeaseEnded = Extract<CapabilityEffect, { readonly type: "leaseEnded" }>;
 
-/** See ProviderService.openPresence. */
+/** See WorkerService.openPresence. */
 interface PresenceListeners {
   readonly onEnd: (() => void) | undefined;
   readonly onConfigured: (() => void) | undefined;
@@ -129,7 +129,7 @@ export class CapabilityHost implements ChannelHandler {
     else this.#pump.handle(input);
   }
 
-  /** See ProviderService.pull. */
+  /** See WorkerService.pull. */
   pull(
     options: { readonly max: number; readonly waitMs: number; readonly presence?: string },
     signal?: AbortSignal,
@@ -145,7 +145,7 @@ export class CapabilityHost implements ChannelHandler {
       : pulled.then((result) => this.#unlessAborted(result, signal));
   }
 
-  /** See ProviderService.settle. */
+  /** See WorkerService.settle. */
   settle(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
     return new Promise((resolve) => {
       const call = this.#calls.open((reply) => {
@@ -155,7 +155,7 @@ export class CapabilityHost implements ChannelHandler {
     });
   }
 
-  /** See ProviderService.openPresence. */
+  /** See WorkerService.openPresence. */
   openPresence(listeners: PresenceListeners): { readonly id: string; readonly close: () => void } {
     const id = randomUUID();
     this.#pump.handle({ type: "presenceOpened", presence: id });
@@ -166,7 +166,7 @@ export class CapabilityHost implements ChannelHandler {
     return { id, close };
   }
 
-  /** See ProviderService.onLeaseEnded. */
+  /** See WorkerService.onLeaseEnded. */
   onLeaseEnded(lease: string, listener: LeaseListener): Unsubscribe {
     const end = this.#endedLeases.get(lease);
     if (end !== undefined) {
@@ -188,7 +188,7 @@ export class CapabilityHost implements ChannelHandler {
     return this.#pool.holds(lease);
   }
 
-  /** See ProviderService.checkpointOf. */
+  /** See WorkerService.checkpointOf. */
   checkpointOf(lease: string): Result<Uint8Array | undefined> {
     return this.#pool.checkpointOf(lease);
   }
@@ -202,7 +202,7 @@ export class CapabilityHost implements ChannelHandler {
     if (ids === undefined) {
       return;
     }
-    const decoded = decodeToProvider(message, this.#slabs);
+    const decoded = decodeToWorker(message, this.#slabs);
     if (decoded.ok) {
       this.#pump.later({ type: "message", channelId: ids.poolId, message: decoded.value });
     } else {

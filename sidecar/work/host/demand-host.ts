@@ -25,7 +25,7 @@ import type { DemandSnapshot } from "../core/snapshot.ts";
 import { lostJob, type TicketParts } from "../core/ticket.ts";
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
-import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
+import { decodeToDemand, encodeToWorker } from "../wire/work-messages.ts";
 import type { MemoryLedger } from "./memory-ledger.ts";
 import { OutcomeStreams } from "./outcome-streams.ts";
 import { type NoReply, PendingCalls, refusalOf } from "./pending-calls.ts";
@@ -42,8 +42,8 @@ import { WorkerBackpressure } from "./worker-backpressure.ts";
 
 /** The callbacks from a `DemandHost` to its node. */
 export interface DemandHostEvents {
-  /** The desired, maximum or connected number of providers has changed. */
-  providersChanged(): void;
+  /** The desired, maximum or connected number of workers has changed. */
+  workersChanged(): void;
   /** A ticket has an outcome. */
   jobEnded(ticket: string, viewOf: () => JobInfo): void;
   /** Some awaited outcomes will not come, because the queue does not have their jobs. */
@@ -281,7 +281,7 @@ export class DemandHost implements ChannelHandler {
     return { role: "primary", ...pair, isRedundant, isStalled: !this.isServing, countsFrom };
   }
 
-  /** Counters and sizes, for metrics and reports. Only the primary counts jobs and providers. */
+  /** Counters and sizes, for metrics and reports. Only the primary counts jobs and workers. */
   snapshot(): DemandSnapshot {
     const own = this.queue.snapshot(this.#components.clock.nowMs());
     const snapshot = this.store.snapshot?.(own) ?? own;
@@ -529,7 +529,7 @@ export class DemandHost implements ChannelHandler {
     const { channels, logger } = this.#components;
     switch (effect.type) {
       case "send":
-        return void channels.send(effect.channelId, () => encodeToProvider(effect.message));
+        return void channels.send(effect.channelId, () => encodeToWorker(effect.message));
       case "closeChannel":
         logger.debug({ demand: this.name, reason: effect.reason }, "channel closed");
         this.backpressure.channelClosed(effect.channelId);
@@ -544,8 +544,8 @@ export class DemandHost implements ChannelHandler {
         if (effect.job === undefined) this.#hasMissingJobs = true;
         else this.#addedJobEnded(effect.job);
         return;
-      case "providersChanged":
-        return this.#events.providersChanged();
+      case "workersChanged":
+        return this.#events.workersChanged();
       case "incompatible": {
         const { nodeId: peer, capability, reason } = effect;
         const demand = this.name;

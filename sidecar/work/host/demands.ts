@@ -24,7 +24,7 @@ const guaranteedShares = { open: 1 / 8, ended: 1 / 32 } as const;
 
 export interface DemandsComponents extends HostComponents {
   readonly waiters: OutcomeWaiters<JobInfo>;
-  /** Called when the list of Demands changes, or the numbers of providers of one of them. */
+  /** Called when the list of Demands changes, or the numbers of workers of one of them. */
   readonly onChange: () => void;
   readonly primaryChanged: (demand: string) => void;
   /**
@@ -72,7 +72,7 @@ export class Demands {
     return this.#isClosed;
   }
 
-  /** The hosts of the configured Demands. Only these accept providers. */
+  /** The hosts of the configured Demands. Only these accept workers. */
   get configured(): readonly DemandHost[] {
     return [...this.#hosts.values()].filter((host) => host.removedUntilMs === Infinity);
   }
@@ -319,7 +319,7 @@ export class Demands {
     const { waiters, onChange, primaryChanged } = this.#components;
     const events: DemandHostEvents = {
       ledger: this.#ledger,
-      providersChanged: onChange,
+      workersChanged: onChange,
       jobEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
       terms: () => [...this.#hosts.values()].flatMap((it) => (it.isReplicated && it.term) || []),
       stores: () => [...this.#hosts.values()].map(({ store }) => store),

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
-import { ToProviderSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { ToWorkerSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Logger } from "../../../runtime/index.ts";
-import { decodeToDemand, encodeToProvider } from "../wire/work-messages.ts";
+import { decodeToDemand, encodeToWorker } from "../wire/work-messages.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { ChannelId, ChannelHandler, ChannelPeer, Channels } from "../../peers/channels.ts";
 
@@ -56,8 +56,8 @@ export class IncomingChannel implements ChannelHandler {
   /** The Demand no longer exists. The peer acted on an outdated announcement. */
   #refuse(channel: ChannelId, demand: string): void {
     const reason = `there is no demand ${demand.slice(0, 63)} here`;
-    const message = create(ToProviderSchema, { kind: { case: "draining", value: { reason } } });
-    this.#components.channels.send(channel, encodeToProvider(message));
+    const message = create(ToWorkerSchema, { kind: { case: "draining", value: { reason } } });
+    this.#components.channels.send(channel, encodeToWorker(message));
     this.#components.channels.close(channel);
   }
 }

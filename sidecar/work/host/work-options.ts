@@ -2,7 +2,7 @@
  * Converts resources into engine options and contracts. All are converted before any is applied, so
  * that a configuration is applied atomically.
  */
-import { capabilityOptions, type CapabilityOptions } from "../provider/capability-options.ts";
+import { capabilityOptions, type CapabilityOptions } from "../worker/capability-options.ts";
 import { demandOptions, type DemandOptions } from "../jobs/demand-options.ts";
 import { NodeError } from "../../../runtime/node-error.ts";
 import { encodeSchedules } from "../../contract/encode-schedules.ts";

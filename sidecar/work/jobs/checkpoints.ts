@@ -1,7 +1,7 @@
 /**
  * Checkpoints let a long job go on where its last attempt has stopped.
  *
- * A job has one, which is a part of its record. Only the live lease writes it, and the provider
+ * A job has one, which is a part of its record. Only the live lease writes it, and the worker
  * hears of that only after the commit, so each later delivery has every acknowledged checkpoint. A
  * retry and a redrive keep it. It ends with the job, unless that is dead. Only the names and ids
  * of its batches stay with the outcome, because a parent's children may outlive it.

@@ -125,10 +125,10 @@ export class WorkerCounts {
   readonly #rows = new Map<string, Mutable<WorkerCount> & { lastAtMs: number }>();
 
   /** Counts a lease that has just ended, unless it was released or its work never began. */
-  count({ provider, startedAtMs, end }: JobLease, nowMs: number): void {
+  count({ worker, startedAtMs, end }: JobLease, nowMs: number): void {
     const isSettled = end === "complete" || end === "fail" || end === "reject";
     if (end === "release" || (!isSettled && startedAtMs === undefined)) return;
-    const { nodeId: id, capability } = provider;
+    const { nodeId: id, capability } = worker;
     let row = this.#rows.get(id);
     if (row === undefined) {
       if (this.#rows.size >= maxRows) this.#evict(nowMs);

@@ -70,19 +70,19 @@ export function countErrorChars({
 
 /** The last attempts that have ended, in any run, oldest first. */
 export function endedAttempts(job: KnownJob): readonly Attempt[] {
-  if (job instanceof Job || job.state !== "done" || job.provider === undefined) {
+  if (job instanceof Job || job.state !== "done" || job.worker === undefined) {
     return job.attempts;
   }
-  const { provider, startedAtMs, atMs } = job;
-  return withLast(job, "done", { worker: provider.nodeId, startedAtMs, untilMs: atMs });
+  const { worker, startedAtMs, atMs } = job;
+  return withLast(job, "done", { worker: worker.nodeId, startedAtMs, untilMs: atMs });
 }
 
 /** The same, followed by the attempt that is running. */
 export function lastAttempts(job: KnownJob, nowMs: number): readonly Attempt[] {
   const lease = job.state === "leased" ? job.lease : undefined;
   if (lease?.startedAtMs === undefined) return endedAttempts(job);
-  const { provider, startedAtMs, step } = lease;
-  return withLast(job, "running", { worker: provider.nodeId, startedAtMs, untilMs: nowMs, step });
+  const { worker, startedAtMs, step } = lease;
+  return withLast(job, "running", { worker: worker.nodeId, startedAtMs, untilMs: nowMs, step });
 }
 
 /**

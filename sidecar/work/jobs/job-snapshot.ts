@@ -8,7 +8,7 @@ export function ticketOf(job: KnownJob, tickets: Tickets): string {
 
 export function jobInfoOf(job: KnownJob, tickets: Tickets): JobInfo {
   const pending = job instanceof Job;
-  const provider = pending ? job.lease?.provider : job.provider;
+  const worker = pending ? job.lease?.worker : job.worker;
   return {
     sequence: job.sequence,
     ticket: ticketOf(job, tickets),
@@ -22,7 +22,7 @@ export function jobInfoOf(job: KnownJob, tickets: Tickets): JobInfo {
     createdAtMs: job.createdAtMs,
     createdEpochMs: job.createdEpochMs,
     delayedUntilMs: job.state === "delayed" ? job.delayedUntilMs : undefined,
-    provider: provider?.nodeId,
+    worker: worker?.nodeId,
     progress: pending && job.state === "leased" ? job.lease?.progress : undefined,
     outcome: job.outcome,
   };

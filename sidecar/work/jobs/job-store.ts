@@ -338,8 +338,8 @@ export class JobStore {
     if (lease.previous !== undefined) lease.previous.previous = undefined;
     job.lease = lease;
     job.acquired = clampCount(job.acquired + 1);
-    lease.provider.leased.set(job.sequence, job);
-    lease.provider.unstartedBytes += job.request.length;
+    lease.worker.leased.set(job.sequence, job);
+    lease.worker.unstartedBytes += job.request.length;
     this.reschedule(job);
     const superseded = this.ready.uniqueKeys.supersedeDead(job);
     if (superseded !== undefined) this.markChanged(superseded);
@@ -357,16 +357,16 @@ export class JobStore {
     return times;
   }
 
-  /** Records that the provider's application has received the leased job. */
+  /** Records that the worker's application has received the leased job. */
   start(job: Job, lease: JobLease, nowMs: number): void {
     lease.startedAtMs = nowMs;
-    lease.provider.unstartedBytes -= job.request.length;
+    lease.worker.unstartedBytes -= job.request.length;
   }
 
   /** Records that the attempt at a leased job has failed. */
   recordFailure(job: Job, { code, message, stack, step }: AttemptError, nowMs: number): void {
-    const { provider, startedAtMs = nowMs } = job.lease ?? {};
-    const attempt = { worker: provider?.nodeId ?? "", startedAtMs, end: "failed" } as const;
+    const { worker, startedAtMs = nowMs } = job.lease ?? {};
+    const attempt = { worker: worker?.nodeId ?? "", startedAtMs, end: "failed" } as const;
     const durationMs = nowMs - startedAtMs;
     const error = { code, message, stack, step };
     this.#setAttempts(job, [...job.attempts, { ...attempt, durationMs, ...error }]);
@@ -609,7 +609,7 @@ export class JobStore {
     if (startedAtMs !== undefined) this.#times?.ranMs.push(nowMs - startedAtMs);
     if (job.lease !== undefined) this.workers.count(job.lease, nowMs);
     if (job.lease?.step !== undefined) job.lease.step = undefined;
-    takeFromProvider(job);
+    takeFromWorker(job);
     this.limiter.countRunning(laneOf(job).key, -1);
   }
 
@@ -708,10 +708,10 @@ function resetAttempts(job: Job): void {
   job.isRetryDelay = false;
 }
 
-function takeFromProvider({ lease, sequence, request }: Job): void {
+function takeFromWorker({ lease, sequence, request }: Job): void {
   if (lease === undefined) return;
-  lease.provider.leased.delete(sequence);
-  if (lease.startedAtMs === undefined) lease.provider.unstartedBytes -= request.length;
+  lease.worker.leased.delete(sequence);
+  if (lease.startedAtMs === undefined) lease.worker.unstartedBytes -= request.length;
 }
 
 function expectState(job: Job, condition: boolean): void {

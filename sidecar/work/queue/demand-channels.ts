@@ -1,24 +1,24 @@
 /**
- * The channels of a queue and their providers: who is admitted, how much credit each channel has,
+ * The channels of a queue and their workers: who is admitted, how much credit each channel has,
  * and which one gets the next job.
  *
  * A channel is `opened` until its Hello arrives. Then it is `admitted`, which counts towards
  * maxProviders and can get jobs, or a `guest`. A guest gets no jobs, but can renew and settle the
- * leases that it already holds. So a lease survives a lost connection even if another provider has
+ * leases that it already holds. So a lease survives a lost connection even if another worker has
  * been admitted in the meantime.
  */
 import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { WorkPeer } from "./demand-events.ts";
-import type { DemandProvider } from "../core/job.ts";
+import type { DemandWorker } from "../core/job.ts";
 import { maxChannelCredit } from "../core/credit-limits.ts";
 
 /** The maximum number of channels of one queue, admitted or not. */
 export const maxChannels = 4_096;
 
 /**
- * A provider gets no more jobs while it has not sent Started for this many bytes of requests.
+ * A worker gets no more jobs while it has not sent Started for this many bytes of requests.
  * Otherwise leases would expire while their jobs wait for the network. The last job may exceed
  * the limit, so that a job of any size can be delivered.
  */
@@ -30,7 +30,7 @@ export interface DemandChannel {
   readonly peer: WorkPeer;
   phase: "opened" | "admitted" | "guest";
   /** Set by Hello. */
-  provider: DemandProvider | undefined;
+  worker: DemandWorker | undefined;
   /** The `contractTagOf` the contract in Hello. 0 before Hello. */
   contractTag: number;
   /**
@@ -45,27 +45,27 @@ export interface DemandChannel {
   outbox: Delivery[];
   /** The index in the round-robin ring, or -1. */
   ringIndex: number;
-  /** It gets only first attempts that no other channel has credit for (failing-providers.ts). */
+  /** It gets only first attempts that no other channel has credit for (failing-workers.ts). */
   isRestricted: boolean;
-  /** Until then its provider counts as taking jobs, even without a lease or credit. */
+  /** Until then its worker counts as taking jobs, even without a lease or credit. */
   activeUntilMs: number;
 }
 
 export class DemandChannels {
   readonly #channels = new Map<number, DemandChannel>();
-  readonly #providers = new Map<string, DemandProvider>();
+  readonly #workers = new Map<string, DemandWorker>();
   /** The channels that can get a job now, served round-robin by `#cursor`. */
   readonly #ring: DemandChannel[] = [];
   #cursor = 0;
   /** Channels that would be in the ring if they were not restricted, the next one first. */
   readonly #restricted = new Set<DemandChannel>();
-  /** Channels that have credit, but whose providers have reached `maxUnstartedBytes`. */
+  /** Channels that have credit, but whose workers have reached `maxUnstartedBytes`. */
   readonly #throttled = new Set<DemandChannel>();
   /** Admitted channels without credit that have not been notified of a backlog. */
   readonly #unnotified = new Set<DemandChannel>();
   #admitted = 0;
 
-  /** The number of providers that count towards maxProviders. */
+  /** The number of workers that count towards maxProviders. */
   get admittedCount(): number {
     return this.#admitted;
   }
@@ -82,13 +82,13 @@ export class DemandChannels {
     return this.#channels.values();
   }
 
-  providers(): IterableIterator<DemandProvider> {
-    return this.#providers.values();
+  workers(): IterableIterator<DemandWorker> {
+    return this.#workers.values();
   }
 
-  /** The providers of a node, in any incarnation. Scans all providers. */
-  providersOfNode(nodeId: NodeId): DemandProvider[] {
-    return [...this.#providers.values()].filter((provider) => provider.nodeId === nodeId);
+  /** The workers of a node, in any incarnation. Scans all workers. */
+  workersOfNode(nodeId: NodeId): DemandWorker[] {
+    return [...this.#workers.values()].filter((worker) => worker.nodeId === nodeId);
   }
 
   open(channelId: number, peer: WorkPeer): DemandChannel {
@@ -96,7 +96,7 @@ export class DemandChannels {
       id: channelId,
       peer,
       phase: "opened",
-      provider: undefined,
+      worker: undefined,
       contractTag: 0,
       limit: 0,
       delivered: 0,
@@ -111,12 +111,12 @@ export class DemandChannels {
     return opened;
   }
 
-  /** Finds or creates the provider that sent a Hello. */
-  provider(peer: WorkPeer, capability: string): DemandProvider {
-    const key = providerKey(peer.nodeId, capability);
-    const known = this.#providers.get(key);
+  /** Finds or creates the worker that sent a Hello. */
+  worker(peer: WorkPeer, capability: string): DemandWorker {
+    const key = workerKey(peer.nodeId, capability);
+    const known = this.#workers.get(key);
     if (known !== undefined) return known;
-    const provider: DemandProvider = {
+    const worker: DemandWorker = {
       nodeId: peer.nodeId,
       capability,
       incarnation: peer.incarnation,
@@ -128,31 +128,31 @@ export class DemandChannels {
       slots: 0,
       notReady: undefined,
     };
-    this.#providers.set(key, provider);
-    return provider;
+    this.#workers.set(key, worker);
+    return worker;
   }
 
-  /** Binds a channel to its provider, as a guest. Detach the provider's previous channel first. */
-  attach(channel: DemandChannel, provider: DemandProvider): void {
-    channel.provider = provider;
+  /** Binds a channel to its worker, as a guest. Detach the worker's previous channel first. */
+  attach(channel: DemandChannel, worker: DemandWorker): void {
+    channel.worker = worker;
     channel.phase = "guest";
-    provider.channelId = channel.id;
+    worker.channelId = channel.id;
   }
 
   /** Admits a guest. It starts without credit. */
   admit(channel: DemandChannel): void {
-    if (channel.provider === undefined || channel.phase === "admitted") return;
+    if (channel.worker === undefined || channel.phase === "admitted") return;
     channel.phase = "admitted";
-    channel.provider.admitted = true;
+    channel.worker.admitted = true;
     this.#admitted += 1;
     this.#unnotified.add(channel);
   }
 
-  /** Revokes the admission. The provider can still settle its leases. */
+  /** Revokes the admission. The worker can still settle its leases. */
   demote(channel: DemandChannel): void {
-    if (channel.phase !== "admitted" || channel.provider === undefined) return;
+    if (channel.phase !== "admitted" || channel.worker === undefined) return;
     channel.phase = "guest";
-    channel.provider.admitted = false;
+    channel.worker.admitted = false;
     this.#admitted -= 1;
     this.#leaveRing(channel);
     this.#restricted.delete(channel);
@@ -160,20 +160,20 @@ export class DemandChannels {
     this.#unnotified.delete(channel);
   }
 
-  /** Removes a channel. Its provider is retained while it holds leases. */
-  detach(channel: DemandChannel): DemandProvider | undefined {
+  /** Removes a channel. Its worker is retained while it holds leases. */
+  detach(channel: DemandChannel): DemandWorker | undefined {
     this.demote(channel);
     this.#channels.delete(channel.id);
-    const provider = channel.provider;
-    if (provider?.channelId === channel.id) provider.channelId = undefined;
-    return provider;
+    const worker = channel.worker;
+    if (worker?.channelId === channel.id) worker.channelId = undefined;
+    return worker;
   }
 
-  /** Removes the provider if it has neither a channel nor a lease. */
-  release(provider: DemandProvider): void {
-    if (provider.channelId !== undefined || provider.leased.size > 0) return;
-    const key = providerKey(provider.nodeId, provider.capability);
-    if (this.#providers.get(key) === provider) this.#providers.delete(key);
+  /** Removes the worker if it has neither a channel nor a lease. */
+  release(worker: DemandWorker): void {
+    if (worker.channelId !== undefined || worker.leased.size > 0) return;
+    const key = workerKey(worker.nodeId, worker.capability);
+    if (this.#workers.get(key) === worker) this.#workers.delete(key);
   }
 
   /** Sets the cumulative delivery limit, capped at `maxChannelCredit` above the deliveries made. */
@@ -188,7 +188,7 @@ export class DemandChannels {
     this.#updateRing(channel);
   }
 
-  /** Resumes the throttled channels whose providers have started enough jobs, and returns them. */
+  /** Resumes the throttled channels whose workers have started enough jobs, and returns them. */
   resumeThrottled(): DemandChannel[] {
     if (this.#throttled.size === 0) return [];
     const resumed = [...this.#throttled].filter((channel) => !isThrottled(channel));
@@ -236,7 +236,7 @@ export class DemandChannels {
     return channels;
   }
 
-  /** Records that the provider is being notified that no jobs are waiting. */
+  /** Records that the worker is being notified that no jobs are waiting. */
   clearBacklog(channel: DemandChannel): void {
     channel.backlogNotified = false;
     this.#updateRing(channel);
@@ -279,11 +279,11 @@ export function creditOf(channel: DemandChannel): number {
   return Math.max(0, channel.limit - channel.delivered);
 }
 
-/** Whether the provider must start some of its jobs before it gets more. */
-export function isThrottled({ provider }: DemandChannel): boolean {
-  return provider !== undefined && provider.unstartedBytes >= maxUnstartedBytes;
+/** Whether the worker must start some of its jobs before it gets more. */
+export function isThrottled({ worker }: DemandChannel): boolean {
+  return worker !== undefined && worker.unstartedBytes >= maxUnstartedBytes;
 }
 
-function providerKey(nodeId: NodeId, capability: string): string {
+function workerKey(nodeId: NodeId, capability: string): string {
   return `${nodeId}/${capability}`;
 }

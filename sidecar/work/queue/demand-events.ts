@@ -3,7 +3,7 @@
  */
 import type { Batch, BatchCall, Call, Called } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { FromQueue, ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { ToDemand, ToWorker } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import type { JobCounts } from "../../reports/demand-report.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
@@ -174,7 +174,7 @@ export type DemandInput =
   /** Stops accepting jobs. `drained` follows as soon as nothing is pending. */
   | { readonly type: "drain" }
   /**
-   * Ends the demand now. All pending jobs end with this system code, and providers are dismissed.
+   * Ends the demand now. All pending jobs end with this system code, and workers are dismissed.
    */
   | { readonly type: "close"; readonly code: SystemCode; readonly reason: string };
 
@@ -202,13 +202,13 @@ export type DemandReply =
 
 /** An effect of a DemandQueue. The host must execute effects in the order given. */
 export type DemandEffect =
-  | { readonly type: "send"; readonly channelId: number; readonly message: ToProvider }
+  | { readonly type: "send"; readonly channelId: number; readonly message: ToWorker }
   /** Close the channel. No `channelLost` is expected afterwards, but one is harmless. */
   | { readonly type: "closeChannel"; readonly channelId: number; readonly reason: string }
   | { readonly type: "reply"; readonly call: number; readonly reply: DemandReply }
   /**
    * A run of a job has ended, and `queue.job(sequence)` shows its outcome. This effect precedes
-   * the `send` that confirms the settlement to the provider.
+   * the `send` that confirms the settlement to the worker.
    */
   | {
       readonly type: "outcome";
@@ -217,9 +217,9 @@ export type DemandEffect =
       readonly sequence: number;
       readonly job: JobInfo;
     }
-  /** The provider counts have changed and must be announced again. The queue rate-limits this. */
-  | { readonly type: "providersChanged" }
-  /** A provider was refused because of its contract. Emitted once for each distinct `reason`. */
+  /** The worker counts have changed and must be announced again. The queue rate-limits this. */
+  | { readonly type: "workersChanged" }
+  /** A worker was refused because of its contract. Emitted once for each distinct `reason`. */
   | {
       readonly type: "incompatible";
       readonly nodeId: NodeId;

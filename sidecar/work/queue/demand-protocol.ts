@@ -1,5 +1,5 @@
 /**
- * Handles the messages that providers send to a queue. No message from a peer causes a throw.
+ * Handles the messages that workers send to a queue. No message from a peer causes a throw.
  * demand-queue.ts explains the protocol.
  */
 import type {
@@ -17,20 +17,20 @@ import type {
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import { readNotReadyReason } from "../core/not-ready-reason.ts";
-import { closeMalformed, removeChannel, handleHello } from "./provider-admission.ts";
+import { closeMalformed, removeChannel, handleHello } from "./worker-admission.ts";
 import type { DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import {
   EndedJob,
   type ApplicationErrorInfo,
-  type DemandProvider,
+  type DemandWorker,
   Job,
   type JobLease,
   laneOf,
   type LeaseEnd,
 } from "../core/job.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
-import { maxLeasesPerMessage, toProvider } from "../core/messages.ts";
+import { maxLeasesPerMessage, toWorker } from "../core/messages.ts";
 import { largestPayloadBytes, maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import { fitsReserve } from "./queue-full.ts";
@@ -93,12 +93,11 @@ export function handleMessage(
       handleSave(state, from, kind.value);
       return;
     case "notReady":
-      // A provider that is not ready gets jobs all the same if it gives credit.
-      if (channel.provider !== undefined)
-        channel.provider.notReady = readNotReadyReason(kind.value);
+      // A worker that is not ready gets jobs all the same if it gives credit.
+      if (channel.worker !== undefined) channel.worker.notReady = readNotReadyReason(kind.value);
       return;
     case "leave":
-      state.closeChannel(channel.id, "the provider left");
+      state.closeChannel(channel.id, "the worker left");
       removeChannel(state, channel, true, nowMs);
       return;
     default:
@@ -123,7 +122,7 @@ function handleCredit(state: DemandState, from: Arrival, credit: Credit): void {
   if (!lowered) return;
   state.send(
     channel.id,
-    toProvider({
+    toWorker({
       case: "creditTaken",
       value: {
         $typeName: "spillway.work.v1.CreditTaken",
@@ -178,7 +177,7 @@ function handleRenew(state: DemandState, from: Arrival, renew: Renew): void {
   const { sentAtMs } = renew;
   if (sentAtMs === undefined) return;
   const value = { $typeName: "spillway.work.v1.Renewed", leases: renewed, sentAtMs } as const;
-  state.send(channel.id, toProvider({ case: "renewed", value }));
+  state.send(channel.id, toWorker({ case: "renewed", value }));
 }
 
 /** See ../jobs/checkpoints.ts. */
@@ -209,7 +208,7 @@ function handleSave(state: DemandState, { channel, nowMs }: Arrival, save: Save)
   }
   const { code: refusalCode, detail = "" } = refusal ?? {};
   const value = { $typeName: "spillway.work.v1.Saved", lease: wire, number, detail } as const;
-  state.send(channel.id, toProvider({ case: "saved", value: { ...value, refusalCode } }));
+  state.send(channel.id, toWorker({ case: "saved", value: { ...value, refusalCode } }));
 }
 
 function checkpointRefusal(
@@ -236,7 +235,7 @@ function checkpointRefusal(
   return { code: "QUEUE_FULL", detail: `${advice}, or give the job back and try again later.` };
 }
 
-/** A provider's settlement of one lease. */
+/** A worker's settlement of one lease. */
 interface Settlement {
   readonly lease: Lease | undefined;
   readonly end: LeaseEnd;
@@ -362,7 +361,7 @@ function validateResult(
   return isChecked ? undefined : state.components.results?.check(result);
 }
 
-/** The job, if this is its live lease and the channel's provider holds it. */
+/** The job, if this is its live lease and the channel's worker holds it. */
 function heldJob(
   state: DemandState,
   channel: DemandChannel,
@@ -375,27 +374,26 @@ function heldJob(
   return lease !== undefined && lease.end === undefined ? job : undefined;
 }
 
-/** The job's lease with this delivery number, if it was granted to the channel's provider. */
+/** The job's lease with this delivery number, if it was granted to the channel's worker. */
 function leaseOfChannel({ lease }: Job, channel: DemandChannel, wire: Lease): JobLease | undefined {
   const candidate = lease?.wire.delivery === wire.delivery ? lease : lease?.previous;
-  if (candidate?.wire.delivery !== wire.delivery || channel.provider === undefined)
-    return undefined;
-  return sameProvider(candidate.provider, channel.provider) ? candidate : undefined;
+  if (candidate?.wire.delivery !== wire.delivery || channel.worker === undefined) return undefined;
+  return sameWorker(candidate.worker, channel.worker) ? candidate : undefined;
 }
 
 /** Whether the settlement is a duplicate of the one that ended this delivery of an ended job. */
-function isDuplicate(job: EndedJob, { provider }: DemandChannel, settlement: Settlement): boolean {
+function isDuplicate(job: EndedJob, { worker }: DemandChannel, settlement: Settlement): boolean {
   const past =
     settlement.lease === undefined ? undefined : job.findDelivery(settlement.lease.delivery);
-  if (past === undefined || provider === undefined || past.end !== settlement.end) return false;
-  return sameProvider(past.provider, provider);
+  if (past === undefined || worker === undefined || past.end !== settlement.end) return false;
+  return sameWorker(past.worker, worker);
 }
 
 /**
- * Also compares by value: a provider without a channel or leases is forgotten, and gets a new
+ * Also compares by value: a worker without a channel or leases is forgotten, and gets a new
  * object when it returns.
  */
-function sameProvider(left: DemandProvider, right: DemandProvider): boolean {
+function sameWorker(left: DemandWorker, right: DemandWorker): boolean {
   return (
     left === right ||
     (left.incarnation === right.incarnation &&
@@ -409,7 +407,7 @@ function errorInfoOf(
   retryable: boolean,
 ): ApplicationErrorInfo {
   if (error === undefined) {
-    return { code: "UNKNOWN", message: "the provider named no error", retryable, details: "" };
+    return { code: "UNKNOWN", message: "the worker named no error", retryable, details: "" };
   }
   return {
     code: error.code.slice(0, 64),

@@ -1,26 +1,26 @@
 /**
- * The queue of one Demand, and the protocol of leases and credit between it and its providers. The
- * provider's side is `CapabilityPool`. The messages are in proto/spillway/work/v1/work.proto.
+ * The queue of one Demand, and the protocol of leases and credit between it and its worker pods.
+ * The worker pod's side is `CapabilityPool`. The messages are in proto/spillway/work/v1/work.proto.
  *
  * **Problem.** A job must go to a worker that is free now, and must come back if that worker
- * disappears. The queue cannot tell a dead provider from a slow one, and a provider serves several
- * queues that do not know of each other.
+ * disappears. The queue cannot tell a dead worker pod from a slow one, and a worker pod serves
+ * several queues that do not know of each other.
  *
- * **Credit.** A provider opens a channel and is admitted (placement.ts). It starts without credit.
+ * **Credit.** A worker opens a channel and is admitted (placement.ts). It starts without credit.
  * - Credit{limit, revision} sets the cumulative number of deliveries allowed since Admit. A
- *   provider gives credit only for free slots that its application is pulling for, and for the
- *   short jobs that it will finish in the next 10 ms (../provider/lease-ahead.ts).
+ *   worker gives credit only for free slots that its application is pulling for, and for the
+ *   short jobs that it will finish in the next 10 ms (../worker/lease-ahead.ts).
  * - The queue grants ready jobs round-robin to the channels that have credit, in Deliver messages.
- *   Retries avoid a provider that fails while others do not (failing-providers.ts).
- * - Backlog tells a provider without credit that jobs are waiting, so that it can move credit
+ *   Retries avoid a worker that fails while others do not (failing-workers.ts).
+ * - Backlog tells a worker without credit that jobs are waiting, so that it can move credit
  *   here.
- * - A provider withdraws credit by lowering the limit. Deliveries may be in flight, so it reuses
+ * - A worker withdraws credit by lowering the limit. Deliveries may be in flight, so it reuses
  *   that credit only after the queue has responded with CreditTaken (credit-split.ts).
  *
  * **Leases.** Each delivery is a lease, identified by the job's sequence and a delivery number
  * that grows with each grant. That number is the fencing token. Only durations cross the wire, and
  * the queue's monotonic clock decides when a lease expires. The states of a lease:
- * - Granted: the job is in flight, or parked in the provider's sidecar. Left by Started, which the
+ * - Granted: the job is in flight, or parked in the worker's sidecar. Left by Started, which the
  *   sidecar sends before the application gets the job, or by Release or a lapse. These make the
  *   job ready again without counting an attempt.
  * - Started: Renew extends the lease by `lease.duration`, up to `lease.maxRuntime` in total. Left
@@ -29,28 +29,28 @@
  * - Ended: by a settlement or a lapse, or withdrawn because the job was cancelled or passed its
  *   deadline. The queue sends Settled or Cancel.
  *
- * A provider retains each settlement until Settled confirms it, and sends it again after a
+ * A worker retains each settlement until Settled confirms it, and sends it again after a
  * reconnect. The queue confirms a duplicate again, and responds with STALE_LEASE to any other
  * settlement of an ended lease. The exception is a late Complete, which is accepted if the lease
  * lapsed and the job has not been granted again. job.ts has the states of a job, and
- * held-lease.ts those of a lease at the provider.
+ * held-lease.ts those of a lease at the worker.
  *
  * **Invariants.**
  * - A job has at most one live lease, and each run of a job has exactly one outcome.
  * - An outcome is recorded before the settlement is confirmed.
- * - The queue never delivers beyond a channel's limit, and a provider's outstanding credit over all
- *   channels never exceeds its free slots and what it leases ahead.
+ * - The queue never delivers beyond a channel's limit, and a worker pod's outstanding credit over
+ * all   channels never exceeds its free slots and what it leases ahead.
  * - An application gets a job only when it has a free slot.
  *
  * **Failures.**
  * - The worker process dies: its sidecar fails its leases when the presence stream closes. Without
  *   a presence, heartbeats stop and the leases lapse.
- * - The connection is lost: the leases stay valid until they expire. The provider reconnects and
+ * - The connection is lost: the leases stay valid until they expire. The worker reconnects and
  *   lists them in Hello, which renews them. Leases that it does not list lapse at once.
- * - The provider's sidecar dies: a timer ends its leases, or the Hello of its next incarnation
+ * - The worker's sidecar dies: a timer ends its leases, or the Hello of its next incarnation
  *   does.
  * - The queue's sidecar ends: the backup of a replicated queue continues the leases. Otherwise
- *   providers see a new incarnation, and end them with QUEUE_LOST (../replication/queue-pod.ts).
+ *   workers see a new incarnation, and end them with QUEUE_LOST (../replication/queue-pod.ts).
  * - A peer violates the protocol: its channel is closed, and its leases are left to expire.
  *
  * So delivery is at least once: a worker may still be running a job whose lease has lapsed.
@@ -67,7 +67,7 @@ import {
   revokeForContract,
   reviewAdmissions,
   sendChangedSettings,
-} from "./provider-admission.ts";
+} from "./worker-admission.ts";
 import { addContinuation, renewLeases, restoreRecords } from "./restore.ts";
 import type { RestoredRecord } from "../jobs/state-records.ts";
 import type { Age } from "../jobs/age-index.ts";
@@ -99,7 +99,7 @@ import { Paging } from "./paging.ts";
 import { toRecord } from "./job-record.ts";
 import { jobInfoOf } from "../jobs/job-snapshot.ts";
 import { type Charge, type PodMemory, sharesToEvict } from "../core/memory-charge.ts";
-import { providersOf, toProvider } from "../core/messages.ts";
+import { workersOf, toWorker } from "../core/messages.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { ScheduleStatus } from "../jobs/schedules.ts";
@@ -125,7 +125,7 @@ const pausedByManifest: WorkRefusal = {
 /** The charge never evicts ended jobs up to this size, so that a new outcome can be read. */
 const guaranteedEndedBytes = 256 * 1_024;
 
-/** The minimum interval between announcements of changed provider counts. */
+/** The minimum interval between announcements of changed worker counts. */
 const announcePeriodMs = 200;
 
 /**
@@ -215,8 +215,8 @@ export class DemandQueue {
         return;
       }
       case "rtt":
-        for (const provider of state.channels.providersOfNode(input.nodeId)) {
-          provider.rttMs = input.rttMs;
+        for (const worker of state.channels.workersOfNode(input.nodeId)) {
+          worker.rttMs = input.rttMs;
         }
         return;
       case "memory":
@@ -253,7 +253,7 @@ export class DemandQueue {
     state.flushSettled();
     if (state.removed) reviewAdmissions(state);
     grantReady(state, nowMs);
-    if (state.providersChanged && nowMs >= this.#announcedAtMs + announcePeriodMs) {
+    if (state.workersChanged && nowMs >= this.#announcedAtMs + announcePeriodMs) {
       this.#announce(nowMs);
     }
     if (state.draining && !this.#drainedEmitted && this.openJobs === 0) {
@@ -265,7 +265,7 @@ export class DemandQueue {
 
   /** @returns when `advance` must be called next, or Infinity when idle. */
   nextDeadlineMs(): number {
-    const announceMs = this.#state.providersChanged
+    const announceMs = this.#state.workersChanged
       ? this.#announcedAtMs + announcePeriodMs
       : Infinity;
     const { store, options, schedules, failing, isEnding } = this.#state;
@@ -525,9 +525,9 @@ export class DemandQueue {
     return this.#state.removedUntilMs;
   }
 
-  /** The provider counts for announcements. */
-  providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
-    return this.#state.providers();
+  /** The worker counts for announcements. */
+  workers(): { readonly desired: number; readonly max: number; readonly connected: number } {
+    return this.#state.workers();
   }
 
   /** Explains why a job is in its current state. Undefined if the job is unknown. */
@@ -587,7 +587,7 @@ export class DemandQueue {
       before.desiredProviders !== options.desiredProviders ||
       before.maxProviders !== options.maxProviders
     ) {
-      state.providersChanged = true;
+      state.workersChanged = true;
     }
   }
 
@@ -637,18 +637,18 @@ export class DemandQueue {
       settler.lapse(job, reason, { options, nowMs });
       this.#state.notifyLapsed(job);
     }
-    if (lease !== undefined) channels.release(lease.provider);
+    if (lease !== undefined) channels.release(lease.worker);
   }
 
   #announce(nowMs: number): void {
     const state = this.#state;
-    state.providersChanged = false;
+    state.workersChanged = false;
     this.#announcedAtMs = nowMs;
-    state.emit({ type: "providersChanged" });
-    const value = providersOf(state.providers());
+    state.emit({ type: "workersChanged" });
+    const value = workersOf(state.workers());
     for (const channel of state.channels.all()) {
       if (channel.phase === "admitted")
-        state.send(channel.id, toProvider({ case: "providers", value }));
+        state.send(channel.id, toWorker({ case: "workers", value }));
     }
   }
 }

@@ -1,16 +1,16 @@
-import type { Lease, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Lease, ToWorker } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandEffect, DemandReply } from "./demand-events.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";
 import { type DemandChannel, DemandChannels } from "./demand-channels.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
-import { FailingProviders } from "./failing-providers.ts";
+import { FailingWorkers } from "./failing-workers.ts";
 import type { Job } from "../core/job.ts";
 import { jobInfoOf } from "../jobs/job-snapshot.ts";
 import { JobStore } from "../jobs/job-store.ts";
 import { ContractCache } from "../core/contract-cache.ts";
-import { maxLeasesPerMessage, settled, toProvider } from "../core/messages.ts";
+import { maxLeasesPerMessage, settled, toWorker } from "../core/messages.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "../core/ports.ts";
@@ -47,8 +47,8 @@ export class DemandState {
   readonly components: DemandComponents;
   readonly store: JobStore;
   readonly channels = new DemandChannels();
-  readonly failing = new FailingProviders(this.channels);
-  /** The providers that were refused because of their contract. Only used in explanations. */
+  readonly failing = new FailingWorkers(this.channels);
+  /** The workers that were refused because of their contract. Only used in explanations. */
   readonly mismatches = new Mismatches();
   readonly contractCache: ContractCache;
   readonly settler: Settler;
@@ -87,8 +87,8 @@ export class DemandState {
   memoryAdvice: string | undefined;
   /** The pods that the queue must fit in: this one, and those that its changes go to. */
   memories: readonly PodMemory[] = [];
-  /** Whether the provider counts have changed since the last announcement. */
-  providersChanged = false;
+  /** Whether the worker counts have changed since the last announcement. */
+  workersChanged = false;
   /** The channels whose credit was set in this tick. */
   credited: DemandChannel[] = [];
   /** The Settled messages being collected in this tick, by channel. */
@@ -131,9 +131,9 @@ export class DemandState {
         this.counters.failed += 1;
         if (lapsed) this.counters.lapsed += 1;
       },
-      providerEnded: (provider, hasFailed, nowMs) => {
-        if (hasFailed) this.failing.countFailure(provider, nowMs);
-        else this.failing.countResult(provider, nowMs);
+      workerEnded: (worker, hasFailed, nowMs) => {
+        if (hasFailed) this.failing.countFailure(worker, nowMs);
+        else this.failing.countResult(worker, nowMs);
       },
     });
   }
@@ -191,7 +191,7 @@ export class DemandState {
     return this.refuse(refusal);
   }
 
-  send(channelId: number, message: ToProvider): void {
+  send(channelId: number, message: ToWorker): void {
     this.#effects.push({ type: "send", channelId, message });
   }
 
@@ -213,33 +213,33 @@ export class DemandState {
     return effects;
   }
 
-  /** Reports the status of a lease to its provider, at the end of the tick. */
+  /** Reports the status of a lease to its worker, at the end of the tick. */
   notifySettled(channelId: number, lease: Lease, status: SettledStatus, state: string): void {
     if (status === SettledStatus.STALE_LEASE) this.counters.staleSettlements += 1;
     this.#batchSettled(channelId, lease, status, state);
   }
 
-  /** Notifies the provider that the job's latest lease has lapsed, if it is connected. */
+  /** Notifies the worker that the job's latest lease has lapsed, if it is connected. */
   notifyLapsed(job: Job): void {
     const lease = job.lease;
-    if (lease?.provider.channelId === undefined) return;
-    this.#batchSettled(lease.provider.channelId, lease.wire, SettledStatus.LEASE_LOST, job.state);
+    if (lease?.worker.channelId === undefined) return;
+    this.#batchSettled(lease.worker.channelId, lease.wire, SettledStatus.LEASE_LOST, job.state);
   }
 
-  /** Tells the provider of the job's latest lease to stop working, if it is connected. */
+  /** Tells the worker of the job's latest lease to stop working, if it is connected. */
   notifyCancelled(job: Job, reason: string): void {
     const lease = job.lease;
-    if (lease?.provider.channelId === undefined) return;
+    if (lease?.worker.channelId === undefined) return;
     this.send(
-      lease.provider.channelId,
-      toProvider({
+      lease.worker.channelId,
+      toWorker({
         case: "cancel",
         value: { $typeName: "spillway.work.v1.Cancel", lease: lease.wire, reason },
       }),
     );
   }
 
-  providers(): { readonly desired: number; readonly max: number; readonly connected: number } {
+  workers(): { readonly desired: number; readonly max: number; readonly connected: number } {
     return {
       desired: this.options.desiredProviders,
       max: this.options.maxProviders,

@@ -3,7 +3,7 @@ import { type DemandReport, withoutEmptyLists } from "../../reports/demand-repor
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { creditOf } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import type { DemandProvider } from "../core/job.ts";
+import type { DemandWorker } from "../core/job.ts";
 import { failureOf } from "../jobs/job-attempts.ts";
 import type { JobStore } from "../jobs/job-store.ts";
 import { oneLine } from "../core/one-line.ts";
@@ -15,7 +15,7 @@ import type { DemandSnapshot } from "../core/snapshot.ts";
 /** Status shows at most this many characters of an application's error code. */
 const maxCodeLength = 64;
 
-/** Scans all providers and their leased jobs. The host adds what the queue does not know. */
+/** Scans all workers and their leased jobs. The host adds what the queue does not know. */
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options, runnableSinceMs } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
@@ -30,9 +30,9 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
     desiredProviders: options.desiredProviders,
     maxProviders: options.maxProviders,
     deficit: Math.max(0, options.desiredProviders - state.channels.admittedCount),
-    providers: [...state.channels.providers()]
-      .filter((provider) => provider.admitted)
-      .map((provider) => providerReport(state, provider)),
+    workers: [...state.channels.workers()]
+      .filter((worker) => worker.admitted)
+      .map((worker) => workerReport(state, worker)),
     progress: longestProgress(state, nowMs),
     fullRefusals: formatFullRefusals(state, nowMs),
     ...(failing && { failing }),
@@ -72,7 +72,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
   };
 }
 
-function providerReport(state: DemandState, { nodeId, channelId, leased, rttMs }: DemandProvider) {
+function workerReport(state: DemandState, { nodeId, channelId, leased, rttMs }: DemandWorker) {
   const channel = channelId === undefined ? undefined : state.channels.get(channelId);
   return { id: nodeId, leased: leased.size, credit: channel ? creditOf(channel) : 0, rttMs };
 }
@@ -84,7 +84,7 @@ function scheduleReport({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus)
 
 function longestProgress(state: DemandState, nowMs: number): DemandReport["progress"] {
   let longest: DemandReport["progress"];
-  for (const { leased } of state.channels.providers()) {
+  for (const { leased } of state.channels.workers()) {
     for (const { ticket, lease } of leased.values()) {
       if (lease?.startedAtMs === undefined || lease.progress === undefined) continue;
       const runningSeconds = (nowMs - lease.startedAtMs) / 1_000;

@@ -4,11 +4,11 @@
  */
 import { creditOf, type DemandChannel } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type KnownJob, type DemandProvider, Job, type JobState } from "../core/job.ts";
+import { type KnownJob, type DemandWorker, Job, type JobState } from "../core/job.ts";
 import { type LimitReason, limitReasons } from "./limit-reasons.ts";
 import { type ProgressAge, progressAge } from "../core/progress.ts";
 
-/** The maximum number of reasons of one kind. Each is about one provider. */
+/** The maximum number of reasons of one kind. Each is about one worker. */
 const maxReasonsPerKind = 10;
 
 /** One thing that blocks a job, or that is happening to it. */
@@ -38,10 +38,10 @@ export type Reason =
   | { readonly code: "SLEEPING"; readonly remainingMs: number }
   /** A worker has lately given back a job of this kind, because it lacks the code. */
   | { readonly code: "KIND_UNKNOWN"; readonly kind: string }
-  /** No new provider is admitted. Connected providers continue. */
+  /** No new worker pod is admitted. Connected worker pods continue. */
   | { readonly code: "DRAINING" }
-  | { readonly code: "NO_PROVIDER" }
-  /** Providers are connected and report no problem, but none gives credit. */
+  | { readonly code: "NO_WORKER" }
+  /** Worker pods are connected and report no problem, but none gives credit. */
   | {
       readonly code: "NO_CREDIT";
       readonly connected: number;
@@ -50,34 +50,34 @@ export type Reason =
       /** The number of this demand's jobs that they hold. */
       readonly leased: number;
     }
-  /** The job is a retry, and this provider has credit, but gets only first attempts for now. */
-  | { readonly code: "PROVIDER_FAILING"; readonly provider: string; readonly failedInARow: number }
-  /** The application of a connected provider cannot accept jobs. */
+  /** The job is a retry, and this worker pod has credit, but gets only first attempts for now. */
+  | { readonly code: "WORKER_FAILING"; readonly worker: string; readonly failedInARow: number }
+  /** The application of a connected worker cannot accept jobs. */
   | {
       readonly code: "APPLICATION_NOT_LISTENING" | "APPLICATION_NOT_READY";
-      readonly provider: string;
+      readonly worker: string;
       readonly capability: string;
       readonly port: number;
       readonly detail: string;
     }
-  /** A provider was refused because its contract is incompatible. */
+  /** A worker was refused because its contract is incompatible. */
   | {
       readonly code: "TYPE_MISMATCH";
       readonly peer: string;
       readonly capability: string;
       readonly detail: string;
     }
-  /** A provider holds the job. */
+  /** A worker holds the job. */
   | {
       readonly code: "LEASED";
-      readonly provider: string;
+      readonly worker: string;
       /** The time since the application started on the job. Undefined if it has not started. */
       readonly runningMs: number | undefined;
       /** Undefined if the application has not reported any progress. */
       readonly progress: ProgressAge | undefined;
     }
-  /** The provider that holds the job is disconnected. Its lease stays valid until it expires. */
-  | { readonly code: "PROVIDER_LOST"; readonly provider: string; readonly remainingMs: number }
+  /** The worker that holds the job is disconnected. Its lease stays valid until it expires. */
+  | { readonly code: "WORKER_LOST"; readonly worker: string; readonly remainingMs: number }
   /** The job has ended. */
   | {
       readonly code: "ENDED";
@@ -95,7 +95,7 @@ export interface Explanation {
   readonly reasons: readonly Reason[];
 }
 
-/** The job's state and the reasons for it. For a ready job, this scans all providers. */
+/** The job's state and the reasons for it. For a ready job, this scans all workers. */
 export function explainJob(state: DemandState, job: KnownJob, nowMs: number): Explanation {
   const reasons = reasonsOf(state, job, nowMs);
   const isOpen = job instanceof Job && job.outcome === undefined;
@@ -136,8 +136,8 @@ function readyReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
     const { ticket } = head;
     return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...queueWide];
   }
-  // A removed demand dismisses its providers itself, so their absence is not a reason.
-  return state.removed ? queueWide : [...queueWide, ...providerReasons(state, job, nowMs)];
+  // A removed demand dismisses its workers itself, so their absence is not a reason.
+  return state.removed ? queueWide : [...queueWide, ...workerReasons(state, job, nowMs)];
 }
 
 /** The reasons that apply to every job of the queue. */
@@ -151,16 +151,16 @@ function queueWideReasons(state: DemandState, nowMs: number): Reason[] {
   ];
 }
 
-/** Empty if a provider has credit for the job, because then providers are not what blocks it. */
-function providerReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
+/** Empty if a worker has credit for the job, because then workers are not what blocks it. */
+function workerReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
   const admitted = [...state.channels.all()].filter(({ phase }) => phase === "admitted");
   const free = admitted.filter((channel) => creditOf(channel) > 0);
   const isRetry = job.lane?.retries?.has(job) === true;
   if (free.some(({ isRestricted }) => !isRetry || !isRestricted)) return [];
   const failing = free.slice(0, maxReasonsPerKind).map(
     (channel): Reason => ({
-      code: "PROVIDER_FAILING",
-      provider: channel.peer.nodeId,
+      code: "WORKER_FAILING",
+      worker: channel.peer.nodeId,
       failedInARow: state.failing.outlier(channel)?.failed ?? 0,
     }),
   );
@@ -175,9 +175,9 @@ function providerReasons(state: DemandState, job: Job, nowMs: number): Reason[] 
         detail: reason,
       }),
     );
-  if (admitted.length === 0) return [{ code: "NO_PROVIDER" }, ...mismatches];
-  const notReadyReasons = admitted.flatMap(({ provider }) => notReadyReason(provider));
-  const ready = admitted.filter((it) => it.provider?.notReady === undefined && creditOf(it) === 0);
+  if (admitted.length === 0) return [{ code: "NO_WORKER" }, ...mismatches];
+  const notReadyReasons = admitted.flatMap(({ worker }) => notReadyReason(worker));
+  const ready = admitted.filter((it) => it.worker?.notReady === undefined && creditOf(it) === 0);
   return [
     ...failing,
     ...(ready.length === 0 ? [] : [noCredit(ready)]),
@@ -187,11 +187,8 @@ function providerReasons(state: DemandState, job: Job, nowMs: number): Reason[] 
 }
 
 function noCredit(channels: readonly DemandChannel[]): Reason {
-  const sum = (of: (provider: DemandProvider) => number): number =>
-    channels.reduce(
-      (total, { provider }) => total + (provider === undefined ? 0 : of(provider)),
-      0,
-    );
+  const sum = (of: (worker: DemandWorker) => number): number =>
+    channels.reduce((total, { worker }) => total + (worker === undefined ? 0 : of(worker)), 0);
   return {
     code: "NO_CREDIT",
     connected: channels.length,
@@ -200,26 +197,26 @@ function noCredit(channels: readonly DemandChannel[]): Reason {
   };
 }
 
-function notReadyReason(provider: DemandProvider | undefined): Reason[] {
-  if (provider?.notReady === undefined) return [];
-  const { kind, port, detail } = provider.notReady;
+function notReadyReason(worker: DemandWorker | undefined): Reason[] {
+  if (worker?.notReady === undefined) return [];
+  const { kind, port, detail } = worker.notReady;
   const code = kind === "notListening" ? "APPLICATION_NOT_LISTENING" : "APPLICATION_NOT_READY";
-  return [{ code, provider: provider.nodeId, capability: provider.capability, port, detail }];
+  return [{ code, worker: worker.nodeId, capability: worker.capability, port, detail }];
 }
 
 function leasedReasons(job: Job, nowMs: number): Reason[] {
   const { lease } = job;
   if (lease === undefined) return [];
-  const provider = lease.provider.nodeId;
-  if (lease.provider.channelId !== undefined) {
+  const worker = lease.worker.nodeId;
+  if (lease.worker.channelId !== undefined) {
     const { startedAtMs, progress } = lease;
     const runningMs = startedAtMs === undefined ? undefined : nowMs - startedAtMs;
     return [
-      { code: "LEASED", provider, runningMs, progress: progress && progressAge(progress, nowMs) },
+      { code: "LEASED", worker, runningMs, progress: progress && progressAge(progress, nowMs) },
     ];
   }
   const remainingMs = Math.max(0, lease.untilMs - nowMs);
-  return [{ code: "PROVIDER_LOST", provider, remainingMs }];
+  return [{ code: "WORKER_LOST", worker, remainingMs }];
 }
 
 function endedReason({ state, failed, acquired, outcome }: KnownJob): Reason {

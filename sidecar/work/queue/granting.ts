@@ -1,11 +1,11 @@
-/** Grants ready jobs to channels with credit, and notifies providers of the backlog. */
+/** Grants ready jobs to channels with credit, and notifies workers of the backlog. */
 import type { Delivery } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { creditOf, type DemandChannel, isThrottled } from "./demand-channels.ts";
 import type { DemandState } from "./demand-state.ts";
 import { attemptsLeft } from "./settlement.ts";
 import { allFailures } from "../jobs/checkpoints.ts";
 import { checkpointBytes, type Job, laneOf } from "../core/job.ts";
-import { deliver, leaseOf, toProvider } from "../core/messages.ts";
+import { deliver, leaseOf, toWorker } from "../core/messages.ts";
 import { wrapNumber } from "../core/job-counters.ts";
 
 /** The limits of one Deliver message. A single larger request gets a message of its own. */
@@ -40,7 +40,7 @@ export function grantReady(state: DemandState, nowMs: number): void {
   const isRunnable = state.isGranting && store.ready.grantable > 0 && store.limiter.allowsGrant;
   state.runnableSinceMs = isRunnable ? (state.runnableSinceMs ?? nowMs) : undefined;
   if (isRunnable) {
-    // A provider would move its credit back and forth for retries that it does not get.
+    // A worker would move its credit back and forth for retries that it does not get.
     const hasBacklog = ({ isRestricted }: DemandChannel): boolean =>
       !isRestricted || store.ready.nextFirstAttempt() !== undefined;
     for (const channel of channels.takeUnnotified(hasBacklog))
@@ -54,7 +54,7 @@ interface Grant {
   readonly nowMs: number;
 }
 
-/** Chooses a job and its channel, which the caller must grant. See failing-providers.ts. */
+/** Chooses a job and its channel, which the caller must grant. See failing-workers.ts. */
 function nextGrant({ store, channels, failing }: DemandState, nowMs: number): Grant | undefined {
   const channel = channels.nextWithCredit() ?? channels.nextRestricted();
   if (channel === undefined) return undefined;
@@ -66,8 +66,8 @@ function nextGrant({ store, channels, failing }: DemandState, nowMs: number): Gr
 }
 
 function grant(state: DemandState, { job, channel, nowMs }: Grant): Delivery {
-  const provider = channel.provider;
-  if (provider === undefined) throw new Error("a channel with credit must have a provider");
+  const worker = channel.worker;
+  if (worker === undefined) throw new Error("a channel with credit must have a worker");
   state.store.recordWait(job, nowMs);
   const { calendar } = state.components;
   job.createdEpochMs ??= calendar && Math.round(calendar.nowEpochMs() - nowMs + job.createdAtMs);
@@ -75,7 +75,7 @@ function grant(state: DemandState, { job, channel, nowMs }: Grant): Delivery {
   const wire = leaseOf(job.sequence, job.delivery);
   state.store.lease(job, {
     wire,
-    provider,
+    worker,
     channelId: channel.id,
     startedAtMs: undefined,
     untilMs: nowMs + state.options.lease.durationMs,
@@ -135,7 +135,7 @@ function flush(state: DemandState, channel: DemandChannel): void {
 }
 
 /**
- * Reports an empty backlog to providers that gave credit for jobs that are no longer waiting, so
+ * Reports an empty backlog to workers that gave credit for jobs that are no longer waiting, so
  * that they can use the credit elsewhere.
  */
 function notifyEmptyBacklog(state: DemandState): void {
@@ -153,6 +153,6 @@ function notifyEmptyBacklog(state: DemandState): void {
 function sendBacklog(state: DemandState, channel: DemandChannel, ready: number): void {
   state.send(
     channel.id,
-    toProvider({ case: "backlog", value: { $typeName: "spillway.work.v1.Backlog", ready } }),
+    toWorker({ case: "backlog", value: { $typeName: "spillway.work.v1.Backlog", ready } }),
   );
 }

@@ -192,7 +192,7 @@ function cancel(state: DemandState, job: Job, nowMs: number): void {
   state.settler.withdraw(job, "cancelled", system, nowMs);
   if (lease === undefined) return;
   state.notifyCancelled(job, system.message);
-  state.channels.release(lease.provider);
+  state.channels.release(lease.worker);
 }
 
 /** The job continues its run. Its record still has the delay, and so must be written again. */

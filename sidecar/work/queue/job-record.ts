@@ -256,7 +256,7 @@ export function jobMessageOf(ticket: string, job: JobInfo | undefined, nowMs: nu
     fairnessKey: job?.fairnessKey,
     failure: job?.failure && { $typeName: "spillway.queues.v1.SystemError", ...job.failure },
     outcome: job?.outcome && outcomeToRecord(job.outcome),
-    provider: job?.provider,
+    worker: job?.worker,
     priority: job?.priority ?? 0,
     acquired: job?.acquired ?? 0,
     failed: job?.failed ?? 0,
@@ -302,7 +302,7 @@ export function jobOfMessage(
     priority: message.priority,
     createdAtMs: nowMs - message.createdMsAgo,
     createdEpochMs: message.createdEpochMs,
-    provider: message.provider,
+    worker: message.worker,
     progress: progress && { text: progress.text, reportedAtMs: nowMs - progress.reportedMsAgo },
     outcome: outcomeFromRecord(message.outcome),
   };

@@ -1,12 +1,12 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 
-/** Beyond this many providers, the one with the oldest Hello is evicted. */
+/** Beyond this many workers, the one with the oldest Hello is evicted. */
 const maxMismatches = 100;
 
-/** A provider is no longer reported after three of its retry intervals without a Hello. */
+/** A worker is no longer reported after three of its retry intervals without a Hello. */
 const reportedForMs = 90_000;
 
-/** A provider with an incompatible contract. */
+/** A worker with an incompatible contract. */
 export interface Mismatch {
   readonly nodeId: NodeId;
   readonly capability: string;
@@ -15,8 +15,8 @@ export interface Mismatch {
 }
 
 /**
- * The providers that were refused because of their contract, ordered by their last Hello. Such a
- * provider disconnects at once and retries every 30 s, so explanations could not mention it without
+ * The workers that were refused because of their contract, ordered by their last Hello. Such a
+ * worker disconnects at once and retries every 30 s, so explanations could not mention it without
  * this list.
  */
 export class Mismatches {
@@ -27,7 +27,7 @@ export class Mismatches {
 
   /**
    * Records a refusal.
-   * @returns false if the provider's previous refusal had the same reason.
+   * @returns false if the worker's previous refusal had the same reason.
    */
   record(mismatch: Mismatch, nowMs: number): boolean {
     const key = keyOf(mismatch);
@@ -39,9 +39,9 @@ export class Mismatches {
     return mismatch.reason !== before;
   }
 
-  /** Called when the provider returns with a compatible contract. */
-  forget(provider: Pick<Mismatch, "nodeId" | "capability">): void {
-    this.#entries.delete(keyOf(provider));
+  /** Called when the worker returns with a compatible contract. */
+  forget(worker: Pick<Mismatch, "nodeId" | "capability">): void {
+    this.#entries.delete(keyOf(worker));
   }
 
   /** Called when the demand's own contract changes. */
@@ -49,7 +49,7 @@ export class Mismatches {
     this.#entries.clear();
   }
 
-  /** The providers that were refused recently. */
+  /** The workers that were refused recently. */
   recent(nowMs: number): Mismatch[] {
     return [...this.#entries.values()]
       .filter(({ refusedAtMs }) => nowMs - refusedAtMs < reportedForMs)

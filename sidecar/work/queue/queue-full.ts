@@ -75,15 +75,14 @@ export function limitRefusal(state: DemandState): WorkRefusal {
     pendingJobs >= maxJobs
       ? (["maxJobs", maxJobs, pendingJobs] as const)
       : (["maxBytes", maxBytes, pendingBytes] as const);
-  const advice = `Try again later, add providers, or raise queue.${field}`;
+  const advice = `Try again later, add workers, or raise queue.${field}`;
   return fullRefusal(state, { advice, bound, value });
 }
 
 /** The refusal of an add for which `hasMemory` is false. @returns it, and its advice for status. */
 export function memoryRefusal(state: DemandState, growth: Growth): [WorkRefusal, string] {
   const self = state.components.self.nodeId;
-  const raise =
-    "Start more providers, or raise the annotation spillway.dev/memory-limit of that pod";
+  const raise = "Start more workers, or raise the annotation spillway.dev/memory-limit of that pod";
   const pod = fullPod(state, growth);
   const charge = chargeAfter(state, growth);
   const part = pod && exceededPart(charge, pod);
@@ -133,7 +132,7 @@ export function formatFullRefusals(state: DemandState, nowMs: number): string | 
   return (
     `the last job was refused ${formatSeconds(nowMs - refusedFullAtMs)} ago, and the queue ${formatUsage(state)}. ` +
     (state.memoryAdvice ??
-      "Start more providers, or raise queue.maxJobs and queue.maxBytes of the Demand")
+      "Start more workers, or raise queue.maxJobs and queue.maxBytes of the Demand")
   );
 }
 

@@ -5,7 +5,7 @@ import type {
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandState } from "./demand-state.ts";
-import { type DemandProvider, Job, type JobLease, type KnownJob, leaseEnds } from "../core/job.ts";
+import { type DemandWorker, Job, type JobLease, type KnownJob, leaseEnds } from "../core/job.ts";
 import { jobFromRecord, outcomeFromRecord, readySinceOf } from "./job-record.ts";
 import type { EndState } from "../jobs/job-store.ts";
 import { maxDelayMs } from "../core/limits.ts";
@@ -107,14 +107,14 @@ export function addContinuation(record: JobRecord, job: KnownJob, nowMs: number)
   const isOpen = job instanceof Job;
   if (!isOpen) record.endedMsAgo = nowMs - job.atMs;
   const lease = isOpen ? job.lease : job;
-  if (lease?.provider === undefined) return;
-  const { provider, end, startedAtMs } = lease;
+  if (lease?.worker === undefined) return;
+  const { worker, end, startedAtMs } = lease;
   record.delivery = job.delivery;
   record.lease = {
     $typeName: "spillway.queues.v1.RunningLease",
-    nodeId: provider.nodeId,
-    incarnation: BigInt(provider.incarnation),
-    capability: provider.capability,
+    nodeId: worker.nodeId,
+    incarnation: BigInt(worker.incarnation),
+    capability: worker.capability,
     runningMs: end === undefined && startedAtMs !== undefined ? nowMs - startedAtMs : undefined,
     end: end ?? "",
   };
@@ -135,10 +135,10 @@ function continueJob(state: DemandState, job: Job, from: RestoredRecord, nowMs: 
     resumeLease(state, job, { ...last, runningMs }, nowMs);
   } else if (last !== undefined) {
     const peer = { nodeId: last.nodeId, incarnation: Number(last.incarnation) };
-    const provider = channels.provider(peer, last.capability);
-    job.lease = newLease(state, job, { ...provider, ...peer }, nowMs);
+    const worker = channels.worker(peer, last.capability);
+    job.lease = newLease(state, job, { ...worker, ...peer }, nowMs);
     job.lease.end = leaseEnds.find((it) => it === last.end) ?? "withdrawn";
-    channels.release(provider);
+    channels.release(worker);
     // The lease shows that attempt, and the store has counted its memory.
     if (job.attempts.at(-1)?.end === "done") store.retractFailure(job);
     if (record.worker !== "") job.lease.startedAtMs = recordedAtMs - record.startedMsAgo;
@@ -153,14 +153,14 @@ function continueJob(state: DemandState, job: Job, from: RestoredRecord, nowMs: 
   store.end(job, end, outcome, recordedAtMs - (record.endedMsAgo ?? 0));
 }
 
-/** The provider has one lease duration to renew the lease, as after a disconnect. */
+/** The worker has one lease duration to renew the lease, as after a disconnect. */
 function resumeLease(state: DemandState, job: Job, running: RunningLease, nowMs: number): void {
   const { nodeId, capability, runningMs } = running;
   const incarnation = Number(running.incarnation);
-  const provider = state.channels.provider({ nodeId, incarnation }, capability);
-  if (provider.incarnation !== incarnation) return;
+  const worker = state.channels.worker({ nodeId, incarnation }, capability);
+  if (worker.incarnation !== incarnation) return;
   const { maxRuntimeMs, progressTimeoutMs = Infinity } = state.options.lease;
-  const lease = newLease(state, job, provider, nowMs);
+  const lease = newLease(state, job, worker, nowMs);
   state.store.lease(job, lease);
   if (runningMs === undefined) return;
   state.store.start(job, lease, nowMs - runningMs);
@@ -170,10 +170,10 @@ function resumeLease(state: DemandState, job: Job, running: RunningLease, nowMs:
   state.store.reschedule(job);
 }
 
-function newLease(state: DemandState, job: Job, provider: DemandProvider, nowMs: number): JobLease {
+function newLease(state: DemandState, job: Job, worker: DemandWorker, nowMs: number): JobLease {
   return {
     wire: leaseOf(job.sequence, job.delivery),
-    provider,
+    worker,
     startedAtMs: undefined,
     channelId: undefined,
     untilMs: nowMs + state.options.lease.durationMs,

@@ -7,7 +7,7 @@ import { unknownKindBackoff } from "../jobs/kinds.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import {
   type ApplicationErrorInfo,
-  type DemandProvider,
+  type DemandWorker,
   type Job,
   type JobLease,
   laneOf,
@@ -23,10 +23,10 @@ const causeSeparator = "; caused by ";
 export interface SettlerListener {
   /** An outcome was recorded. */
   ended(job: Job): void;
-  /** An attempt has failed. `lapsed` means that its lease expired or its provider was lost. */
+  /** An attempt has failed. `lapsed` means that its lease expired or its worker was lost. */
   attemptFailed(job: Job, lapsed: boolean): void;
-  /** A provider has delivered a result, or failed in a way that another attempt could mend. */
-  providerEnded(provider: DemandProvider, hasFailed: boolean, nowMs: number): void;
+  /** A worker has delivered a result, or failed in a way that another attempt could mend. */
+  workerEnded(worker: DemandWorker, hasFailed: boolean, nowMs: number): void;
 }
 
 export interface FailedAttempt {
@@ -56,12 +56,12 @@ export class Settler {
     this.#listener = listener;
   }
 
-  /** Records the result. The lease may have lapsed, as long as no other provider holds the job. */
+  /** Records the result. The lease may have lapsed, as long as no other worker holds the job. */
   complete(job: Job, lease: JobLease, result: Uint8Array, nowMs: number): void {
     const hasFailed = lease.startedAtMs !== undefined && lease.isInterrupted !== true;
     if (lease.end === "lapsed" && hasFailed) this.#store.retractFailure(job);
     lease.end = "complete";
-    this.#listener.providerEnded(lease.provider, false, nowMs);
+    this.#listener.workerEnded(lease.worker, false, nowMs);
     // The result is retained for an hour, and must not pin other payloads that arrived with it.
     const retained = this.#results.retain(result, 0, result.length);
     this.#end(job, "done", { run: job.run, kind: "result", result: retained }, nowMs);
@@ -134,7 +134,7 @@ export class Settler {
     const { retry } = at.options;
     const isRetryable = attempt.error?.retryable !== false;
     if (isRetryable && job.lease !== undefined)
-      this.#listener.providerEnded(job.lease.provider, true, at.nowMs);
+      this.#listener.workerEnded(job.lease.worker, true, at.nowMs);
     if (isRetryable && attemptsLeft(job, retry) > 0) {
       this.#store.retries.countFailure(job, at.nowMs);
       const waitMs = attempt.delayMs ?? backoffMs(retry.backoff, job.failed, this.#random);
@@ -153,7 +153,7 @@ export class Settler {
   }
 
   /**
-   * The lease expired or its provider was lost. This counts as an attempt only after the start, and
+   * The lease expired or its worker was lost. This counts as an attempt only after the start, and
    * not if the queue itself may have been the cause.
    */
   lapse(

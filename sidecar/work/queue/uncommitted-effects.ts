@@ -23,7 +23,7 @@ export class UncommittedEffects<Effect extends HeldEffect = DemandEffect> {
   #ticks: HeldTick<Effect>[] = [];
   #bytes = 0;
 
-  /** The size of the held results and messages to providers, without requests. */
+  /** The size of the held results and messages to workers, without requests. */
   get bytes(): number {
     return this.#bytes;
   }

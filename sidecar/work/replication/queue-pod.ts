@@ -16,7 +16,7 @@
  * batched and pipelined (backup-stream.ts), and applied in whole ticks (replica.ts). Grants are
  * records, so the next primary continues the same queue, with the same numbers and leases. Workers
  * follow the term, and count a lease from its last acknowledged renewal
- * (provider/lease-renewal.ts).
+ * (worker/lease-renewal.ts).
  *
  * **A new backup** is filled first, and then proposed. From then on it confirms everything until
  * the term changes, and it may take over, because the authority may have agreed unheard. A

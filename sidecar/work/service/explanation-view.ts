@@ -53,11 +53,11 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       const message = `the Demand was removed: the job will be deleted at ${until}, unless the manifest is back before`;
       return { code: reason.code, message, facts: { until } };
     }
-    case "PROVIDER_LOST": {
-      const { code, provider, remainingMs } = reason;
+    case "WORKER_LOST": {
+      const { code, worker, remainingMs } = reason;
       const until = dateAfter(remainingMs, nowEpochMs);
-      const message = `provider ${provider} has it, but is not connected. Its lease ends at ${until}`;
-      return { code, message, facts: { provider, until } };
+      const message = `worker ${worker} has it, but is not connected. Its lease ends at ${until}`;
+      return { code, message, facts: { worker, until } };
     }
     case "KEY_HELD": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);
@@ -84,13 +84,13 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
 }
 
 function leasedView(reason: Extract<Reason, { readonly code: "LEASED" }>): ReasonView {
-  const { code, provider, runningMs, progress } = reason;
+  const { code, worker, runningMs, progress } = reason;
   if (runningMs === undefined) {
-    const message = `provider ${provider} is about to start it`;
-    return { code, message, facts: { provider, started: false } };
+    const message = `worker ${worker} is about to start it`;
+    return { code, message, facts: { worker, started: false } };
   }
-  const working = `provider ${provider} has been working on it for ${formatSeconds(runningMs)}`;
-  const facts = { provider, started: true, runningSeconds: runningMs / 1_000 };
+  const working = `worker ${worker} has been working on it for ${formatSeconds(runningMs)}`;
+  const facts = { worker, started: true, runningSeconds: runningMs / 1_000 };
   if (progress === undefined) return { code, message: working, facts };
   const { text, ageMs } = progress;
   return {
@@ -108,7 +108,7 @@ function messageOf(
         | "DELAYED"
         | "SLEEPING"
         | "DEMAND_REMOVED"
-        | "PROVIDER_LOST"
+        | "WORKER_LOST"
         | "LEASED"
         | "KEY_HELD"
         | "RATE_LIMITED";
@@ -135,20 +135,20 @@ function messageOf(
     case "KIND_UNKNOWN":
       return `workers give it back, because they have no code for ${reason.kind === "" ? "jobs without a kind" : `the kind ${reason.kind}`}`;
     case "DRAINING":
-      return "the sidecar is shutting down and accepts no new providers";
-    case "NO_PROVIDER":
-      return "no provider is connected";
+      return "the sidecar is shutting down and accepts no new workers";
+    case "NO_WORKER":
+      return "no worker is connected";
     case "NO_CREDIT": {
       const { connected, slots, leased } = reason;
-      const providers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
-      return `all providers are busy, or do not ask for jobs: ${providers}, working on ${formatCount(leased, "job")} of this Demand`;
+      const workers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
+      return `all workers are busy, or do not ask for jobs: ${workers}, working on ${formatCount(leased, "job")} of this Demand`;
     }
-    case "PROVIDER_FAILING":
-      return `it waits for another provider: ${reason.provider} is free, but has failed ${formatCount(reason.failedInARow, "attempt")} in a row`;
+    case "WORKER_FAILING":
+      return `it waits for another worker: ${reason.worker} is free, but has failed ${formatCount(reason.failedInARow, "attempt")} in a row`;
     case "APPLICATION_NOT_LISTENING":
-      return `application not listening on port ${String(reason.port)} at provider ${reason.provider}`;
+      return `application not listening on port ${String(reason.port)} at worker ${reason.worker}`;
     case "APPLICATION_NOT_READY":
-      return `application not ready at provider ${reason.provider}: ${reason.detail}`;
+      return `application not ready at worker ${reason.worker}: ${reason.detail}`;
     case "TYPE_MISMATCH":
       return `the contract of ${reason.peer} is different: ${reason.detail}`;
     case "ENDED": {

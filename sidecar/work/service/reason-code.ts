@@ -27,26 +27,26 @@ export const reasonCodes = [
   "SCHEDULED",
   /** The Demand was removed, or no longer selects the program. Its jobs are deleted later. */
   "DEMAND_REMOVED",
-  /** The manifest or a call has paused the Demand, so providers get no jobs. */
+  /** The manifest or a call has paused the Demand, so workers get no jobs. */
   "PAUSED",
-  /** The sidecar is shutting down. It accepts no new providers. Connected ones continue. */
+  /** The sidecar is shutting down. It accepts no new workers. Connected ones continue. */
   "DRAINING",
-  /** No provider is connected to the queue. */
-  "NO_PROVIDER",
-  /** Providers are connected, but all are busy, or their programs do not ask for jobs. */
+  /** No worker is connected to the queue. */
+  "NO_WORKER",
+  /** Workers are connected, but all are busy, or their programs do not ask for jobs. */
   "NO_CREDIT",
-  /** The job is a retry. A provider is free, but it fails while others do not. */
-  "PROVIDER_FAILING",
-  /** The application of a provider does not listen on its port. */
+  /** The job is a retry. A worker is free, but it fails while others do not. */
+  "WORKER_FAILING",
+  /** The application of a worker does not listen on its port. */
   "APPLICATION_NOT_LISTENING",
-  /** The application of a provider listens, but is not ready yet. */
+  /** The application of a worker listens, but is not ready yet. */
   "APPLICATION_NOT_READY",
-  /** A provider was refused, because its contract is different. */
+  /** A worker was refused, because its contract is different. */
   "TYPE_MISMATCH",
-  /** A provider is working on the job. */
+  /** A worker is working on the job. */
   "LEASED",
-  /** The provider that has the job cannot be reached. Its lease has not ended yet. */
-  "PROVIDER_LOST",
+  /** The worker that has the job cannot be reached. Its lease has not ended yet. */
+  "WORKER_LOST",
   /** The job has ended and has an outcome. */
   "ENDED",
 ] as const;

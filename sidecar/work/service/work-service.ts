@@ -4,7 +4,7 @@
  */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { ResolvedContract } from "../../contract/contract.ts";
-import type { PulledJob, Settlement } from "../provider/capability-events.ts";
+import type { PulledJob, Settlement } from "../worker/capability-events.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import type { AddOptions } from "../core/add-options.ts";
 import type { AddCaller, BulkSlice } from "../queue/demand-events.ts";
@@ -15,7 +15,7 @@ import type { Result } from "../../refusals/refusal.ts";
 import type { Call, CallResult } from "./calls.ts";
 
 export type { ExplanationView } from "./calls.ts";
-export type { PulledJob, Settlement } from "../provider/capability-events.ts";
+export type { PulledJob, Settlement } from "../worker/capability-events.ts";
 export type { JobFilter } from "../jobs/job-filter.ts";
 export type { AddOptions } from "../core/add-options.ts";
 export type { Bulk } from "../queue/demand-events.ts";
@@ -157,8 +157,8 @@ export interface ProducerService {
   countReader(job: JobInfo, change: 1 | -1): void;
 }
 
-/** The provider's side of the API. */
-export interface ProviderService {
+/** The worker pod's side of the API. */
+export interface WorkerService {
   capabilities(): readonly CapabilityView[];
   capability(name: string): Result<CapabilityView>;
   /**
@@ -217,7 +217,7 @@ export interface ProviderService {
 export type LeaseListener = (reason: string, isWithdrawn: boolean) => void;
 
 /** The Demands and Capabilities of this node, and their jobs. */
-export interface WorkService extends ProducerService, ProviderService {
+export interface WorkService extends ProducerService, WorkerService {
   /** The resolved contract of a configured Demand or Capability. */
   contractOf(kind: "demand" | "capability", name: string): ResolvedContract | undefined;
 }

@@ -1,9 +1,9 @@
 /**
- * Encodes and decodes the messages between a Demand and its providers. The limits on what a peer
+ * Encodes and decodes the messages between a Demand and its workers. The limits on what a peer
  * sends are enforced here, so that the engines can rely on them.
  */
-import { toDemandCodec, toProviderCodec } from "../../../proto/gen/codecs/work-work.ts";
-import type { ToDemand, ToProvider } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { toDemandCodec, toWorkerCodec } from "../../../proto/gen/codecs/work-work.ts";
+import type { ToDemand, ToWorker } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import type { Codec } from "../../../runtime/protobuf/codec.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
@@ -35,8 +35,8 @@ export function encodeToDemand(message: ToDemand): Uint8Array {
 }
 
 /** @returns bytes that the caller owns. */
-export function encodeToProvider(message: ToProvider): Uint8Array {
-  return toProviderCodec.encode(message);
+export function encodeToWorker(message: ToWorker): Uint8Array {
+  return toWorkerCodec.encode(message);
 }
 
 /**
@@ -54,11 +54,11 @@ export function decodeToDemand(
  * @param bytes may be a view that is only valid in this tick. Payloads are copied.
  * @param slabs the pool's allocator for these copies.
  */
-export function decodeToProvider(
+export function decodeToWorker(
   bytes: Uint8Array,
   slabs: SlabAllocator = new SlabAllocator(),
-): WorkDecodeResult<ToProvider> {
-  return decode(toProviderCodec, bytes, slabs, validateToProvider);
+): WorkDecodeResult<ToWorker> {
+  return decode(toWorkerCodec, bytes, slabs, validateToWorker);
 }
 
 function decode<M>(
@@ -120,7 +120,7 @@ function validateToDemand(message: ToDemand): string | undefined {
   }
 }
 
-function validateToProvider(message: ToProvider): string | undefined {
+function validateToWorker(message: ToWorker): string | undefined {
   const kind = message.kind;
   switch (kind.case) {
     case "deliver":

@@ -31,7 +31,7 @@ export async function measureJobs(
       graceSeconds: 2,
     }),
     programPod(does.name, {
-      run: ["provider.ts"],
+      run: ["worker.ts"],
       labels: ends.does,
       graceSeconds: 2,
       node: places === "one node" ? first : second,
@@ -39,8 +39,8 @@ export async function measureJobs(
   ]);
   for (const pod of [asks, does]) await inPhase(pod, "Running");
   const isProvided = (): boolean =>
-    demandOf(asks)?.providers.some(({ credit }) => credit > 0) === true;
-  await eventually(isProvided, { intervalMs: 500, what: "a provider" });
+    demandOf(asks)?.workers.some(({ credit }) => credit > 0) === true;
+  await eventually(isProvided, { intervalMs: 500, what: "a worker" });
   const run = ["node", "/programs/producer.ts", "asks", String(count)];
   const told = kubectl(["-n", namespace, "exec", asks.name, "-c", "app-0", "--", ...run]);
   kubectl(["-n", namespace, "delete", "pod", asks.name, does.name, "--wait"]);

@@ -18,7 +18,7 @@ const requestBytes = 1_024;
 const rounds = 15;
 const jobsOfRound = 1_000;
 
-/** A queue with so many jobs, and a provider. */
+/** A queue with so many jobs, and a worker. */
 function filled(depth: number) {
   const rig = new DemandRig({ queue: { maxJobs: 200_000 } });
   const add = (): void => {
@@ -26,10 +26,10 @@ function filled(depth: number) {
     rig.effects.length = 0;
   };
   for (let count = 0; count < depth; count += 1) add();
-  const provider = rig.provider("worker");
+  const worker = rig.worker("worker");
   const finish = (): void => {
-    provider.credit(1);
-    provider.complete();
+    worker.credit(1);
+    worker.complete();
     rig.effects.length = 0;
   };
   return { add, finish };

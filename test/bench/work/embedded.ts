@@ -39,7 +39,7 @@ type Durability = "Memory" | "Disk";
 
 /**
  * Two nodes as two sidecars have them: mutual TLS, queue, leases, credit, results checked against
- * their contract and recorded before the provider is told. The application's side calls the node's
+ * their contract and recorded before the worker is told. The application's side calls the node's
  * service directly, so this is the cost of the engine alone, without the SDK or a socket.
  */
 export const embeddedSystem = (durability: Durability): WorkSystem => ({
@@ -47,7 +47,7 @@ export const embeddedSystem = (durability: Durability): WorkSystem => ({
   async prepare() {
     const cluster = await createTestCluster();
     const nodes: Record<string, { certificate: string; privateKey: string }> = {};
-    for (const nodeId of ["producer", "provider"]) {
+    for (const nodeId of ["producer", "worker"]) {
       const leaf = await cluster.leaf(nodeId);
       nodes[nodeId] = { certificate: leaf.certificatePem, privateKey: leaf.privateKeyPem };
     }
@@ -80,10 +80,10 @@ export const embeddedSystem = (durability: Durability): WorkSystem => ({
   },
   async provide(setup, _address, result) {
     const settings = settingsOf(capabilitySettings, { concurrency });
-    const provider = await start("provider", setup, {
+    const worker = await start("worker", setup, {
       capabilities: [{ name, contract: contractOf(setup), settings }],
     });
-    void answer(provider.service.work, result);
+    void answer(worker.service.work, result);
   },
 });
 
@@ -155,7 +155,7 @@ function detailOf({ detail = "" }: Setup): Detail {
 }
 
 async function provided(work: WorkService): Promise<void> {
-  while (valueOf(work.demand(name)).providers.length === 0) await delay(10);
+  while (valueOf(work.demand(name)).workers.length === 0) await delay(10);
 }
 
 function valueOf<T>(result: Result<T>): T {

@@ -56,8 +56,8 @@ export const natsSystem = (storage: "Memory" | "File"): WorkSystem => ({
     const connection = await open({ port: Number(setup.detail ?? setup.port) });
     const manager = await jetstreamManager(connection);
     const ack = { ack_policy: AckPolicy.Explicit, max_ack_pending: 4 * concurrency };
-    await manager.consumers.add(stream, { durable_name: "provider", ...ack });
-    const consumer = await jetstream(connection).consumers.get(stream, "provider");
+    await manager.consumers.add(stream, { durable_name: "worker", ...ack });
+    const consumer = await jetstream(connection).consumers.get(stream, "worker");
     await consumer.consume({
       max_messages: concurrency,
       callback: (job) => {

@@ -23,13 +23,13 @@ export interface Prepared {
 
 /** The side that adds jobs and gets results. */
 export interface Producer {
-  /** Given to the provider's process. */
+  /** Given to the worker's process. */
   readonly address: Setup;
   /** Adds one job; it counts once its result is at `onResult`. */
   add(request: Uint8Array): void;
   /** Sets the one receiver of results. @param listener gets the size of each. */
   onResult(listener: (sizeBytes: number) => void): void;
-  /** Resolves when a provider is there. */
+  /** Resolves when a worker is there. */
   ready(): Promise<void>;
 }
 
@@ -42,7 +42,7 @@ export interface WorkSystem {
   /** Runs in the producer's process. */
   produce(setup: Setup): Promise<Producer>;
   /**
-   * Runs in the provider's process: answers each job with `result` as long as the process lives.
+   * Runs in the worker's process: answers each job with `result` as long as the process lives.
    */
   provide(setup: Setup, address: Setup, result: Uint8Array): Promise<void>;
 }
@@ -59,7 +59,7 @@ export interface BacklogSystem extends WorkSystem {
   ) => { close(): Promise<unknown> };
 }
 
-/** A system whose producer and provider are not written in TypeScript. */
+/** A system whose producer and worker are not written in TypeScript. */
 export interface ForeignSystem extends Pick<WorkSystem, "missing" | "prepare"> {
   /** @returns a program that takes the arguments and messages of process.ts. */
   command(): readonly string[];
@@ -68,5 +68,5 @@ export interface ForeignSystem extends Pick<WorkSystem, "missing" | "prepare"> {
 /** Bytes of a request and of a result. */
 export const payloadBytes = 128;
 
-/** Jobs that a provider works on at once, in every system. */
+/** Jobs that a worker works on at once, in every system. */
 export const concurrency = 256;

@@ -3,7 +3,7 @@ rule_files:
   - ../../../helm/spillway/files/alerts.yaml
 evaluation_interval: 1m
 tests:
-  - name: SpillwayNoProviders fires when jobs wait and no queue has a provider
+  - name: SpillwayNoWorkers fires when jobs wait and no queue has a worker
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
@@ -12,68 +12,68 @@ tests:
         values: 5x30
       - series: spillway_demand_jobs{namespace="shop",pod="web-1",demand="thumbnails",state="ready"}
         values: 0x30
-      - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x30
-      - series: spillway_demand_providers{namespace="shop",pod="web-1",demand="thumbnails"}
+      - series: spillway_demand_workers{namespace="shop",pod="web-1",demand="thumbnails"}
         values: 0x30
-      - series: spillway_demand_provider_deficit{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_worker_deficit{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 3x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 25m
         exp_samples:
           - labels: >-
-              ALERTS{alertname="SpillwayNoProviders",alertstate="firing",severity="critical",
+              ALERTS{alertname="SpillwayNoWorkers",alertstate="firing",severity="critical",
               namespace="shop",demand="thumbnails"}
             value: 1
-  - name: SpillwayNoProviders is silent where nothing waits, and where the Demand is paused
+  - name: SpillwayNoWorkers is silent where nothing waits, and where the Demand is paused
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
       - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="idle",state="ready"}
         values: 0x30
-      - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="idle"}
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="idle"}
         values: 0x30
       - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="held",state="ready"}
         values: 5x30
       - series: spillway_demand_paused{namespace="shop",pod="web-0",demand="held"}
         values: 1x30
-      - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="held"}
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="held"}
         values: 0x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 25m
 
-  - name: SpillwayProviderDeficit fires when jobs wait and one provider of three is there
+  - name: SpillwayWorkerDeficit fires when jobs wait and one worker of three is there
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
       - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
         values: 5x30
-      - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 1x30
-      - series: spillway_demand_provider_deficit{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_worker_deficit{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 2x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 20m
         exp_samples:
           - labels: >-
-              ALERTS{alertname="SpillwayProviderDeficit",alertstate="firing",severity="warning",
+              ALERTS{alertname="SpillwayWorkerDeficit",alertstate="firing",severity="warning",
               namespace="shop",demand="thumbnails"}
             value: 1
-  - name: SpillwayProviderDeficit is silent at rest, as when a Capability has scaled to nothing
+  - name: SpillwayWorkerDeficit is silent at rest, as when a Capability has scaled to nothing
     interval: 1m
     input_series:
       - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
         values: 1x30
       - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="thumbnails",state="ready"}
         values: 0x30
-      - series: spillway_demand_providers{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 0x30
-      - series: spillway_demand_provider_deficit{namespace="shop",pod="web-0",demand="thumbnails"}
+      - series: spillway_demand_worker_deficit{namespace="shop",pod="web-0",demand="thumbnails"}
         values: 3x30
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}

@@ -58,13 +58,13 @@ async function rig(roles: readonly string[] = ["discovery-agent"]): Promise<Rig>
   return { operator, agent, adminUrl, place };
 }
 
-/** A producer and a provider that know of nobody. */
+/** A producer and a worker that know of nobody. */
 async function pair({ operator, place }: Rig): Promise<readonly [ControlledPod, ControlledPod]> {
   operator.setConfig("producer", echoConfig({ demand: true }));
-  operator.setConfig("provider", echoConfig({ capability: true }));
+  operator.setConfig("worker", echoConfig({ capability: true }));
   const pods = [
     new ControlledPod("producer", operator),
-    new ControlledPod("provider", operator),
+    new ControlledPod("worker", operator),
   ] as const;
   await Promise.all(pods.map((pod) => pod.start({ discoveryAgent: place })));
   await Promise.all(pods.map((pod) => pod.sidecar.ready()));
@@ -79,24 +79,24 @@ async function peersOf(pod: ControlledPod): Promise<readonly object[]> {
 
 describe("sidecars that discover each other only through the agent", () => {
   it("exchange work, and report `agent` as the discovery source", async () => {
-    const [producer, provider] = await pair(await rig());
+    const [producer, worker] = await pair(await rig());
     const ticket = await producer.add(4);
-    await provider.work();
+    await worker.work();
     await expect(producer.result(ticket)).resolves.toMatchObject({ size: 8 });
-    const [peer] = await peersOf(provider);
+    const [peer] = await peersOf(worker);
     expect(peer).toMatchObject({ id: "producer", sources: ["session", "agent"], connected: true });
   });
 
   it("discover no peers through an agent that has no role from the operator", async () => {
     const made = await rig([]);
-    const [, provider] = await pair(made);
+    const [, worker] = await pair(made);
     const refused = 'spillway_agent_connections_total{result="lost"}';
-    const { port = 0 } = provider.sidecar.addresses.admin ?? {};
+    const { port = 0 } = worker.sidecar.addresses.admin ?? {};
     await eventually(async () => {
       const metrics = await (await fetch(`http://${host}:${String(port)}/metrics`)).text();
       return metrics.split("\n").some((line) => line.startsWith(refused));
     });
-    expect(await peersOf(provider)).toEqual([]);
+    expect(await peersOf(worker)).toEqual([]);
   });
 });
 

@@ -10,22 +10,22 @@ import { FakeOperator, type FakeOperatorOptions } from "../../support/fake-opera
 interface Pair {
   readonly operator: FakeOperator;
   readonly producer: ControlledPod;
-  readonly provider: ControlledPod;
+  readonly worker: ControlledPod;
 }
 
-/** A producer, and a provider that is told where it is. */
+/** A producer, and a worker that is told where it is. */
 async function pair(options?: FakeOperatorOptions): Promise<Pair> {
   const operator = await FakeOperator.start(options);
   onTestFinished(() => operator.stop());
   operator.setConfig("producer", echoConfig({ demand: true }));
-  operator.setConfig("provider", echoConfig({ capability: true }));
+  operator.setConfig("worker", echoConfig({ capability: true }));
   const producer = new ControlledPod("producer", operator);
-  const provider = new ControlledPod("provider", operator);
-  await Promise.all([producer.start(), provider.start()]);
-  await Promise.all([producer.sidecar.ready(), provider.sidecar.ready()]);
-  operator.setPeers("provider", [await peerOf(operator, "producer")]);
-  await works({ operator, producer, provider });
-  return { operator, producer, provider };
+  const worker = new ControlledPod("worker", operator);
+  await Promise.all([producer.start(), worker.start()]);
+  await Promise.all([producer.sidecar.ready(), worker.sidecar.ready()]);
+  operator.setPeers("worker", [await peerOf(operator, "producer")]);
+  await works({ operator, producer, worker });
+  return { operator, producer, worker };
 }
 
 /** What the real operator makes of a sidecar's words. */
@@ -42,9 +42,9 @@ async function peerOf(operator: FakeOperator, nodeId: string): Promise<Peer> {
   return create(PeerSchema, { nodeId, address, incarnation, demands: [demand] });
 }
 
-async function works({ producer, provider }: Pair): Promise<void> {
+async function works({ producer, worker }: Pair): Promise<void> {
   const ticket = await producer.add(4);
-  await provider.work();
+  await worker.work();
   await expect(producer.result(ticket)).resolves.toMatchObject({ size: 8 });
 }
 
@@ -54,7 +54,7 @@ async function works({ producer, provider }: Pair): Promise<void> {
  */
 async function carried(pods: Pair): Promise<number> {
   for (let job = 0; job < 5; job++) await works(pods);
-  return sentBytes(pods.provider);
+  return sentBytes(pods.worker);
 }
 
 async function sentBytes(pod: ControlledPod): Promise<number> {
@@ -66,14 +66,14 @@ async function sentBytes(pod: ControlledPod): Promise<number> {
 
 describe("sidecars that discover each other only through the operator", () => {
   it("exchange work, and report `control` as the discovery source", async () => {
-    const { operator, provider } = await pair();
-    const { host, port } = provider.sidecar.addresses.ops ?? { host: "", port: 0 };
+    const { operator, worker } = await pair();
+    const { host, port } = worker.sidecar.addresses.ops ?? { host: "", port: 0 };
     const answer = await fetch(`http://${host}:${String(port)}/v1/peers`);
     expect(await answer.json()).toMatchObject({
       peers: [{ id: "producer", sources: ["session", "control"], connected: true }],
     });
     const stream = await eventually(() => operator.stream("producer"));
-    await eventually(() => stream.report?.demands[0]?.connectedProviders[0] === "provider");
+    await eventually(() => stream.report?.demands[0]?.connectedWorkers[0] === "worker");
   });
 
   it("renew their certificates without losing their connection", async () => {
@@ -82,39 +82,39 @@ describe("sidecars that discover each other only through the operator", () => {
     const { issued } = pods.operator;
     await eventually(() => pods.operator.issued > issued + 4, { what: "renewals" });
     await works(pods);
-    expect(await sentBytes(pods.provider)).toBeGreaterThan(before);
+    expect(await sentBytes(pods.worker)).toBeGreaterThan(before);
   });
 
   it("keep their connection through a CA rotation", async () => {
     const pods = await pair();
-    const { operator, producer, provider } = pods;
+    const { operator, producer, worker } = pods;
     const before = await carried(pods);
     await operator.rotateCa();
     await eventually(() => operator.issued === 4, { what: "certificates of the new authority" });
     operator.dropOldCa();
     await eventually(() => acknowledgedLast(operator), { what: "the bundle of the new one" });
     await works(pods);
-    expect(await sentBytes(provider)).toBeGreaterThan(before);
+    expect(await sentBytes(worker)).toBeGreaterThan(before);
     // A new handshake is proven and checked by the new authority alone.
     await producer.stop();
     await producer.start();
     await producer.sidecar.ready();
-    operator.setPeers("provider", [await peerOf(operator, "producer")]);
+    operator.setPeers("worker", [await peerOf(operator, "producer")]);
     await works(pods);
   });
 
   it("find each other again after a restart while the operator is down", async () => {
     const pods = await pair();
     await pods.operator.stop();
-    await pods.provider.stop();
-    await pods.provider.start();
-    await pods.provider.sidecar.ready();
+    await pods.worker.stop();
+    await pods.worker.start();
+    await pods.worker.sidecar.ready();
     await works(pods);
   });
 
   it("stop taking jobs on a quiesce request, confirm it, and resume afterwards", async () => {
     const pods = await pair();
-    const stream = await eventually(() => pods.operator.stream("provider"));
+    const stream = await eventually(() => pods.operator.stream("worker"));
     const quiesce = (sequence: bigint, capabilityUids: string[]) => {
       const ttl = { seconds: 60n, nanos: 0 };
       stream.send({ case: "quiesce", value: { sequence, capabilityUids, ttl } });
@@ -127,7 +127,7 @@ describe("sidecars that discover each other only through the operator", () => {
     expect(confirmation.sequence).toBe(1n);
     await eventually(() => stream.report?.capabilities[0]?.quiesced);
     const ticket = await pods.producer.add(5);
-    const pulled = await pods.provider.call({
+    const pulled = await pods.worker.call({
       method: "POST",
       path: "/v1/capabilities/echo/pull",
       headers: { "content-type": "application/json" },
@@ -135,14 +135,14 @@ describe("sidecars that discover each other only through the operator", () => {
     });
     expect(JSON.parse(pulled.text)).toMatchObject({ jobs: [] });
     quiesce(2n, []);
-    await pods.provider.work();
+    await pods.worker.work();
     await expect(pods.producer.result(ticket)).resolves.toMatchObject({ size: 10 });
   });
 });
 
 /** Both have acknowledged the configuration that they were told last. */
 function acknowledgedLast(operator: FakeOperator): boolean {
-  return ["producer", "provider"].every((nodeId) => {
+  return ["producer", "worker"].every((nodeId) => {
     const stream = operator.stream(nodeId);
     const last = stream?.all("acknowledgement").at(-1)?.configVersion?.number;
     return last !== undefined && last === operator.sentVersions.get(nodeId);

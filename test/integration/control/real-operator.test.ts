@@ -138,9 +138,9 @@ async function startPod(
   return controlled;
 }
 
-async function works(producer: ControlledPod, provider: ControlledPod): Promise<void> {
+async function works(producer: ControlledPod, worker: ControlledPod): Promise<void> {
   const ticket = await producer.add(4);
-  await provider.work();
+  await worker.work();
   await expect(producer.result(ticket)).resolves.toMatchObject({ size: 8 });
 }
 
@@ -148,8 +148,8 @@ describe("sidecars of a real operator", () => {
   it("receive their resources and peers, exchange jobs and report them", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
-    const provider = await startPod(operator, { capability: true });
-    await works(producer, provider);
+    const worker = await startPod(operator, { capability: true });
+    await works(producer, worker);
     const state = await eventually(
       () => {
         const known = operator.plane.sidecar(producer.nodeId);
@@ -158,7 +158,7 @@ describe("sidecars of a real operator", () => {
       { what: "a report of the job" },
     );
     expect(state.acknowledged?.get("demand-uid")?.applied).toBe(Applied.ACTIVE);
-    expect(state.report?.demands[0]?.connectedProviders).toEqual([provider.nodeId]);
+    expect(state.report?.demands[0]?.connectedWorkers).toEqual([worker.nodeId]);
   });
 
   it("keep a new pod unready while it is held, but not once it was ready or has restarted", async () => {
@@ -228,14 +228,14 @@ describe("sidecars of a real operator", () => {
   it("confirm a QUIESCE, and take jobs again when it is over", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
-    const provider = await startPod(operator, { capability: true });
-    await works(producer, provider);
-    operator.plane.quiesce(provider.nodeId, ["capability-uid"], 1_000);
+    const worker = await startPod(operator, { capability: true });
+    await works(producer, worker);
+    operator.plane.quiesce(worker.nodeId, ["capability-uid"], 1_000);
     await eventually(
-      () => operator.plane.sidecar(provider.nodeId)?.quiesced.get("capability-uid")?.idle,
+      () => operator.plane.sidecar(worker.nodeId)?.quiesced.get("capability-uid")?.idle,
       { what: "the confirmation" },
     );
-    await works(producer, provider);
+    await works(producer, worker);
   });
 
   it("export their certificate's expiry time, and the operator exports the CA's", async () => {
@@ -256,9 +256,9 @@ describe("sidecars of a real operator", () => {
   it("keep their connection through a CA rotation", async () => {
     const operator = await startOperator();
     const producer = await startPod(operator, { demand: true });
-    const provider = await startPod(operator, { capability: true });
-    for (let job = 0; job < 5; job++) await works(producer, provider);
-    const before = await sentBytes(provider);
+    const worker = await startPod(operator, { capability: true });
+    for (let job = 0; job < 5; job++) await works(producer, worker);
+    const before = await sentBytes(worker);
     const { signerPem } = operator.authority;
     await operator.plane.rotate();
     await eventually(
@@ -268,27 +268,27 @@ describe("sidecars of a real operator", () => {
       },
       { what: "the end of the old authority", intervalMs: 100 },
     );
-    await works(producer, provider);
-    expect(await sentBytes(provider)).toBeGreaterThan(before);
+    await works(producer, worker);
+    expect(await sentBytes(worker)).toBeGreaterThan(before);
     // A new handshake is proven and checked by the new authority alone.
     await producer.stop();
     await producer.start();
     await producer.sidecar.ready();
-    await works(producer, provider);
+    await works(producer, worker);
   });
 
   it("adopt a CA that a user wrote into the Secret, even if they start later", async () => {
     const secrets = new MemorySecret();
     const operator = await startOperator({}, secrets);
     const producer = await startPod(operator, { demand: true });
-    const provider = await startPod(operator, { capability: true });
-    await works(producer, provider);
+    const worker = await startPod(operator, { capability: true });
+    await works(producer, worker);
     const { signerPem } = operator.authority;
     await secrets.write(await anotherAuthority(), secrets.stored?.version);
     await operator.plane.maintainCa();
     expect(operator.authority.bundlePem).not.toContain(signerPem);
-    await works(producer, provider);
-    await provider.stop();
+    await works(producer, worker);
+    await worker.stop();
     // Its pod was given the authority of before.
     const later = await startPod(operator, { capability: true });
     await works(producer, later);

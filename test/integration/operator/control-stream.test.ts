@@ -170,11 +170,11 @@ describe("a control stream", () => {
     expect(attached.ended).toBe(false);
   });
 
-  test("sends providers the addresses of their route's queues", async () => {
-    const [producer, provider] = [testPod("web-0"), testPod("worker-0")];
+  test("sends workers the addresses of their route's queues", async () => {
+    const [producer, worker] = [testPod("web-0"), testPod("worker-0")];
     assigned(producer, { demands: [testDemand()] });
-    assigned(provider, { capabilities: [testCapability()] });
-    const working = sidecar().attach(tokenOf(provider, inAnHourMs));
+    assigned(worker, { capabilities: [testCapability()] });
+    const working = sidecar().attach(tokenOf(worker, inAnHourMs));
     sidecar().attach(tokenOf(producer, inAnHourMs), {
       incarnation: 7n,
       peerAddress: { addresses: ["127.0.0.1"], port: 17_077 },

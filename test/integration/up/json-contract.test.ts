@@ -142,13 +142,13 @@ test("nothing is sent or received as protobuf", async () => {
 
 test("workers are matched by contract name, and never to a protobuf contract", async () => {
   await post("web", "demands/unserved/jobs", "{}");
-  const providersOf = async (demand: string): Promise<number> =>
-    JSON.parse((await read(`demands/${demand}`)).text).providers.length;
-  await eventually(async () => (await providersOf("pulled")) > 0);
-  const all = await Promise.all(["echo", "pulled", "unserved"].map(providersOf));
+  const workersOf = async (demand: string): Promise<number> =>
+    JSON.parse((await read(`demands/${demand}`)).text).workers.length;
+  await eventually(async () => (await workersOf("pulled")) > 0);
+  const all = await Promise.all(["echo", "pulled", "unserved"].map(workersOf));
   expect(all).toEqual([1, 1, 0]);
   expect(running.status().problems).toEqual(
-    expect.arrayContaining([expect.stringMatching(/unserved.*no provider/)]),
+    expect.arrayContaining([expect.stringMatching(/unserved.*no worker/)]),
   );
 });
 

@@ -95,7 +95,7 @@ describe("spillway up", () => {
       // Each fake sidecar reports a queue of its own.
       counts: { ready: 2, leased: 4, delayed: 0, done: 6, dead: 0 },
       desiredProviders: 1,
-      providers: [{ id: "worker-0", rttMs: 0.5, leased: 4, credit: 2 }],
+      workers: [{ id: "worker-0", rttMs: 0.5, leased: 4, credit: 2 }],
     });
     expect(status.capabilities).toEqual([
       { name: "thumbnailer", running: 2, slots: 2, demands: ["thumbnails"] },
@@ -124,7 +124,7 @@ describe("spillway up", () => {
     const explained = spillway(["explain", up.folder, "t-1"], up.runtimeFolder);
     expect(explained).toMatchObject({ code: 0, stderr: "" });
     expect(explained.stdout).toMatch(
-      /^t-1 is ready, in the queue of \S+\n {2}no provider is connected\n/,
+      /^t-1 is ready, in the queue of \S+\n {2}no worker is connected\n/,
     );
     const unknown = spillway(["send", up.folder, "thumbs", "{}"], up.runtimeFolder);
     expect([unknown.code, unknown.stderr]).toEqual([

@@ -194,8 +194,8 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "slow-worker-keeps-its-jobs",
-    checker: "test/unit/sidecar/work/provider/lease-ahead.test.ts",
-    file: "sidecar/work/provider/lease-ahead.ts",
+    checker: "test/unit/sidecar/work/worker/lease-ahead.test.ts",
+    file: "sidecar/work/worker/lease-ahead.ts",
     from: "aheadParkMs = 50;",
     to: "aheadParkMs = 200;",
   },

@@ -38,7 +38,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     const page = await shop.open();
     await link(page, /waiting in invoices/).click();
     await link(rows(page, "Jobs"), /^…/).click();
-    await expectText(page.locator(".explanation"), /^Waiting[^]*provider/);
+    await expectText(page.locator(".explanation"), /^Waiting[^]*worker/);
   });
 
   test("the search box finds a ticket, a key and an error code", async () => {

@@ -116,12 +116,12 @@ const program = `
   process.exit();`;
 
 const prismaSchema = `generator client {
-  provider = "prisma-client"
+  worker = "prisma-client"
   output = "generated"
   importFileExtension = "ts"
 }
 datasource db {
-  provider = "postgresql"
+  worker = "postgresql"
 }
 model Order {
   email String @id

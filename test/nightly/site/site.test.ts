@@ -134,8 +134,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     const page = await open("");
     await screenshot(page, "home");
     await page.getByRole("link", { name: "All alerts" }).click();
-    await page.locator("aside").getByRole("link", { name: "SpillwayNoProviders" }).click();
-    await page.getByRole("heading", { name: "SpillwayNoProviders" }).waitFor();
+    await page.locator("aside").getByRole("link", { name: "SpillwayNoWorkers" }).click();
+    await page.getByRole("heading", { name: "SpillwayNoWorkers" }).waitFor();
     expect((await page.reload())?.status(), "a plain server knows the address").toBe(200);
   });
 

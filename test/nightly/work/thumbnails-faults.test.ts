@@ -82,7 +82,7 @@ describe("thumbnails under faults", () => {
     const file = join(folder, "capability.yaml");
     const manifest = readFileSync(file, "utf8");
     writeFileSync(file, manifest.replace("thumbnails-worker", "nobody"));
-    await eventually(() => running.status().demands[0]?.providers.length === 0);
+    await eventually(() => running.status().demands[0]?.workers.length === 0);
     writeFileSync(file, manifest);
     expect(await uploadOne(port)).toBe(128);
   });

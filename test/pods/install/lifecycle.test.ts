@@ -10,7 +10,7 @@ import { installChart, optedInNamespace } from "../installed.ts";
 import { kubectl, kubectlAside, openedRig, spillway } from "../pod-cluster.ts";
 import { containerOf, inPhase, readPod } from "../pod-object.ts";
 import { apply, applyPrograms, programPod } from "../program-pods.ts";
-import type { ProviderLine } from "../programs/provider.ts";
+import type { WorkerLine } from "../programs/worker.ts";
 import { applyRoute, demandOf, ends, send } from "../route.ts";
 
 const namespace = "lifecycle";
@@ -20,28 +20,28 @@ const tokenFile = "/run/spillway/token";
 
 const waiting = { timeoutMs: 60_000, intervalMs: 300 } as const;
 
-function provider(name: string): object {
+function worker(name: string): object {
   const env = { CAPABILITY: "does", WORK_MS: "3000", END_MS: String(endMs) };
-  return programPod(name, { run: ["provider.ts"], labels: ends.does, env });
+  return programPod(name, { run: ["worker.ts"], labels: ends.does, env });
 }
 
-const providerLog = ["-n", namespace, "logs", "does-0", "-c", "app-0"];
+const workerLog = ["-n", namespace, "logs", "does-0", "-c", "app-0"];
 
-/** What a provider told in its log. */
-function linesOf(text: string): readonly ProviderLine[] {
+/** What a worker told in its log. */
+function linesOf(text: string): readonly WorkerLine[] {
   const lines = text.split("\n").filter((it) => it.startsWith("{"));
-  return lines.map((it) => JSON.parse(it) as ProviderLine);
+  return lines.map((it) => JSON.parse(it) as WorkerLine);
 }
 
-/** Waits until `asks-0` has a provider that would take a job. */
+/** Waits until `asks-0` has a worker that would take a job. */
 async function provided(): Promise<void> {
   await eventually(
     () => {
-      const credit = demandOf(asks)?.providers.map((it) => it.credit) ?? [];
+      const credit = demandOf(asks)?.workers.map((it) => it.credit) ?? [];
       expect(Math.max(...credit)).toBeGreaterThan(0);
       return true;
     },
-    { ...waiting, what: "a provider with credit" },
+    { ...waiting, what: "a worker with credit" },
   );
 }
 
@@ -58,7 +58,7 @@ beforeAll(async () => {
     annotations,
     graceSeconds: 5,
   });
-  apply(namespace, [asking, provider("does-0")]);
+  apply(namespace, [asking, worker("does-0")]);
   await inPhase(asks, "Running");
   await provided();
 });
@@ -69,10 +69,10 @@ afterAll(() => {
 
 test("the drain begins when the pod is deleted, long before its application exits", async () => {
   // The log goes with the pod.
-  const wholeLog = kubectlAside([...providerLog, "--follow"]);
+  const wholeLog = kubectlAside([...workerLog, "--follow"]);
   const held = send(namespace);
-  const begun = (): ProviderLine => {
-    const line = linesOf(kubectl(providerLog)).find(({ what }) => what === "taken");
+  const begun = (): WorkerLine => {
+    const line = linesOf(kubectl(workerLog)).find(({ what }) => what === "taken");
     if (line === undefined) throw new Error("nothing is taken yet");
     return line;
   };
@@ -82,7 +82,7 @@ test("the drain begins when the pod is deleted, long before its application exit
   kubectl(["-n", namespace, "delete", "pod", "does-0", "--wait=false"]);
   await eventually(
     () => {
-      const credit = demandOf(asks)?.providers.map((it) => it.credit) ?? [];
+      const credit = demandOf(asks)?.workers.map((it) => it.credit) ?? [];
       expect(credit.filter((it) => it > 0)).toEqual([]);
       return true;
     },
@@ -92,7 +92,7 @@ test("the drain begins when the pod is deleted, long before its application exit
   const later = [send(namespace), send(namespace)];
 
   const lines = linesOf(await wholeLog);
-  const when = (what: ProviderLine["what"]): number =>
+  const when = (what: WorkerLine["what"]): number =>
     lines.find((it) => it.what === what)?.atMs ?? Number.NaN;
   expect(seenAtMs, "before the application had ended").toBeLessThan(when("ended"));
   // A timer can come a millisecond early by the wall clock.
@@ -100,7 +100,7 @@ test("the drain begins when the pod is deleted, long before its application exit
   expect(lines.filter(({ what }) => what === "taken").map(({ ticket }) => ticket)).toEqual([held]);
   expect(lines.find(({ what }) => what === "done")).toMatchObject({ ticket: held, status: 200 });
 
-  apply(namespace, [provider("does-1")]);
+  apply(namespace, [worker("does-1")]);
   for (const ticket of [held, ...later]) {
     await eventually(
       () => {

@@ -27,7 +27,7 @@ beforeAll(async () => {
     applyPrograms(namespace);
   }
   kubectl(["label", "namespace", plain, late, "spillway.dev/inject-"]);
-  apply(late, [programPod("early", { run: ["provider.ts"], graceSeconds: 1 })]);
+  apply(late, [programPod("early", { run: ["worker.ts"], graceSeconds: 1 })]);
   await inPhase({ namespace: late, name: "early" }, "Running");
   kubectl(["label", "namespace", late, "spillway.dev/inject=true"]);
 });
@@ -98,7 +98,7 @@ test("without its ConfigMap, injection refuses opted-in pods and admits the othe
     },
     { intervalMs: 200 },
   );
-  apply(plain, [programPod("elsewhere", { run: ["provider.ts"], graceSeconds: 1 })]);
+  apply(plain, [programPod("elsewhere", { run: ["worker.ts"], graceSeconds: 1 })]);
   await inPhase({ namespace: plain, name: "elsewhere" }, "Running");
   // The operator writes its own part again, and the rest is still missing.
   const [, , onlyOperators] = badSettings;

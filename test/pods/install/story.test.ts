@@ -160,14 +160,14 @@ test("a job waits without workers, explain reports why, and it finishes when the
   await eventually(
     () => {
       const shown = kubectl(["-n", namespace, "get", "demand", "thumbnails"]);
-      expect(shown).toMatch(/False +NoProviders/);
+      expect(shown).toMatch(/False +NoWorkers/);
       return true;
     },
     { intervalMs: 500 },
   );
   const request = JSON.stringify({ image: "", width: 64 });
   const ticket = JSON.parse(spillway(["send", "-n", namespace, "thumbnails", request])).ticket;
-  expect(spillway(["explain", "-n", namespace, ticket])).toContain("no provider is connected");
+  expect(spillway(["explain", "-n", namespace, ticket])).toContain("no worker is connected");
   kubectl(["-n", namespace, "scale", "deployment/worker", "--replicas=3"]);
   await eventually(
     () => {

@@ -39,7 +39,7 @@ async function runPods(wanted: readonly (typeof names)[number][]): Promise<void>
   kubectl(["-n", namespace, "delete", "pods", "--all", "--wait", "--timeout=60s"]);
   const pods = wanted.map((name) => {
     const [end = "asks", index] = name.split("-") as [End, string];
-    const run = end === "asks" ? ["facts.ts", "stay"] : ["provider.ts"];
+    const run = end === "asks" ? ["facts.ts", "stay"] : ["worker.ts"];
     const node = nodes[Number(index)] ?? "";
     return programPod(name, { run, labels: ends[end], node, graceSeconds: 3 });
   });
@@ -146,7 +146,7 @@ describe("discovery with multicast", () => {
 
   test(`across nodes ${crosses ? "all arrives" : "none arrives"}, as the Capability reports`, async () => {
     const measured = "2 sidecars measured it:";
-    // Who provides is told of who asks; of each other providers know by being heard only.
+    // Who provides is told of who asks; of each other workers know by being heard only.
     await (crosses
       ? told("True", "MulticastHeard", `${measured} they hear 6 of 6`)
       : told("False", "MulticastSameNode", `${measured} they hear 2 of 4`));

@@ -57,7 +57,7 @@ export interface Pod {
   readonly isStopping: boolean;
 }
 
-/** A line of JSON from `programs/steady-producer.ts` or `programs/provider.ts`. */
+/** A line of JSON from `programs/steady-producer.ts` or `programs/worker.ts`. */
 export interface ProgramLine {
   readonly pod: string;
   readonly what: string;

@@ -71,6 +71,6 @@ export function producers(options: Options): Deployment {
 
 /** By default each worker finishes one job a second, so the backlog stays. */
 export function workers(replicas = 1, workMs = 1_000): Deployment {
-  const program = { run: ["provider.ts"], env: { WORK_MS: String(workMs) }, cpuRequest: "20m" };
+  const program = { run: ["worker.ts"], env: { WORK_MS: String(workMs) }, cpuRequest: "20m" };
   return deployment("does", { ...program, replicas, node: openedRig().controlNode });
 }

@@ -26,7 +26,7 @@ const workers = {
     replicas: 2,
     selector: { matchLabels: ends.does },
     template: podTemplate({
-      run: ["provider.ts"],
+      run: ["worker.ts"],
       labels: ends.does,
       graceSeconds: 30,
       env: { CAPABILITY: "does", WORK_MS: "20", END_MS: "1000" },

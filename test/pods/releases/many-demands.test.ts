@@ -62,7 +62,7 @@ test("three releases with 30 Demands that fill 90 % of a sidecar lose nothing an
     producers({ replicas: 4, placement: spreadOverNodes, cpuRequest: "100m" }),
     deployment("does", {
       replicas: 2,
-      run: ["wide-provider.ts", ...waiting],
+      run: ["wide-worker.ts", ...waiting],
       // A worker that abandoned its job would keep its sidecar waiting for the lease.
       env: { WORK_MS: "1000", END_MS: "5000" },
       cpuRequest: "100m",

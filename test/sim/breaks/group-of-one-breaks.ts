@@ -104,7 +104,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "leases-outlive-the-process",
     checker: "own-result",
     firstSeed: 2_800,
-    file: "sidecar/work/provider/capability-state.ts",
+    file: "sidecar/work/worker/capability-state.ts",
     from: 'if (lease.phase !== "running") return;\n    this.leases.setPhase(lease, "ended");',
     to: `if (lease.phase !== "running") return;
       if (end.reason.endsWith("_LOST") && nowMs < lease.dueMs) return;
@@ -194,7 +194,7 @@ export const groupOfOneBreaks: readonly SourceBreak[] = [
     name: "draining-queue-admits-nobody",
     checker: "liveness",
     firstSeed: 800,
-    file: "sidecar/work/queue/provider-admission.ts",
+    file: "sidecar/work/queue/worker-admission.ts",
     from: "} else if (state.closed) {",
     to: "} else if (state.draining) {",
   },

@@ -15,7 +15,7 @@ import type {
   CapabilityReply,
   PulledJob,
   Settlement,
-} from "../../../sidecar/work/provider/capability-events.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { JobWorker } from "../replication/dependencies.ts";

@@ -1,6 +1,6 @@
 /** The plans of parents and their children, and the checkers. They see only what workers see. */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { PulledJob } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { Promises } from "../replication/checkers.ts";
 import { Violation } from "../work/observed.ts";

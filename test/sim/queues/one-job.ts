@@ -3,7 +3,7 @@
  * and those of one connection reach the queue in order. It judges from outside the queue, by what
  * producers and workers see. Every request names its add.
  */
-import type { PulledJob } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import { requestOf } from "../work/job-behaviour.ts";
 import { Violation } from "../work/observed.ts";

@@ -1,5 +1,5 @@
 /** The checkers. They see only what programs and workers see. */
-import type { PulledJob } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import type { JobInfo } from "../../../sidecar/work/core/job.ts";

@@ -2,8 +2,8 @@
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import {
   type ToDemand,
-  type ToProvider,
-  ToProviderSchema,
+  type ToWorker,
+  ToWorkerSchema,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Member } from "../../../sidecar/terms/queue-term.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
@@ -15,7 +15,7 @@ import { SimProcess } from "./partitioned-network.ts";
 
 /** The worker's end of a channel. */
 export interface ChannelEnd extends SimProcess {
-  receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void;
+  receive(channelId: number, message: ToWorker | undefined, sentAtMs: number): void;
 }
 
 /** A schedule on a wall clock that is wrong by up to 2 s. Its request names the due time. */
@@ -117,7 +117,7 @@ export abstract class ConnectedPod extends SimProcess {
       if (channel === undefined) return;
       const message =
         effect.type === "send"
-          ? carried(this.#dependencies, ToProviderSchema, effect.message)
+          ? carried(this.#dependencies, ToWorkerSchema, effect.message)
           : undefined;
       if (message === undefined) this.#channels.delete(effect.channelId);
       const grants = message?.kind.case === "deliver" ? message.kind.value.jobs : [];

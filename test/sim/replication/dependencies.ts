@@ -5,8 +5,8 @@ import type {
   CapabilityReply,
   PulledJob,
   Settlement,
-} from "../../../sidecar/work/provider/capability-events.ts";
-import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/worker/capability-options.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import type { CutNetwork, SimProcess } from "./partitioned-network.ts";

@@ -5,7 +5,7 @@
  */
 import { capabilitySettings, demandSettings } from "../../../resources/settings/index.ts";
 import { demandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
-import { capabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
+import { capabilityOptions } from "../../../sidecar/work/worker/capability-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { extremeSettings } from "../work/extreme-settings.ts";
 import { Violation } from "../work/observed.ts";

@@ -2,7 +2,7 @@
 import {
   type ToDemand,
   ToDemandSchema,
-  type ToProvider,
+  type ToWorker,
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import type {
@@ -11,8 +11,8 @@ import type {
   CapabilityReply,
   Settlement,
   PulledJob,
-} from "../../../sidecar/work/provider/capability-events.ts";
-import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
+import { CapabilityPool } from "../../../sidecar/work/worker/capability-pool.ts";
 import { poolOptions } from "../../support/engine-options.ts";
 import { Violation } from "../work/observed.ts";
 import { SimProcess } from "./partitioned-network.ts";
@@ -82,7 +82,7 @@ export class SimWorker extends SimProcess implements ChannelEnd {
     this.#ticker.handle({ type: "candidates", candidates: [candidate] });
   }
 
-  receive(channelId: number, message: ToProvider | undefined, sentAtMs: number): void {
+  receive(channelId: number, message: ToWorker | undefined, sentAtMs: number): void {
     if (!this.#channels.has(channelId)) return;
     const grants = message?.kind.case === "deliver" ? message.kind.value.jobs.length : 0;
     for (let count = 0; count < grants; count++) this.#dependencies.promises.granted(sentAtMs);

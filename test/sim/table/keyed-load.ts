@@ -1,6 +1,6 @@
 /** Adds with unique keys, and the program that runs their jobs. They fail, sleep and die. */
 import { ReleaseCause } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { PulledJob, Settlement } from "../../../sidecar/work/provider/capability-events.ts";
+import type { PulledJob, Settlement } from "../../../sidecar/work/worker/capability-events.ts";
 import { rowIdOf } from "../../../sidecar/work/window/index.ts";
 import {
   brokenKeyPromises,

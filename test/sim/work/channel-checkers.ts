@@ -11,7 +11,7 @@ import {
   type Watcher,
 } from "./observed.ts";
 
-/** An outcome is recorded before the provider is told that its verb took effect. */
+/** An outcome is recorded before the worker is told that its verb took effect. */
 export class RecordedFirst implements Watcher {
   readonly name = "recorded-first";
   readonly #ledger: LeaseLedger;

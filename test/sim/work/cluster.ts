@@ -6,7 +6,7 @@ import type {
   Candidate,
   CapabilityEffect,
   CapabilityReply,
-} from "../../../sidecar/work/provider/capability-events.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import { type NetworkWeather, SimSession } from "../network.ts";
@@ -165,7 +165,7 @@ export class Cluster {
     }
   }
 
-  /** Stops a provider in good order: drain, the end of the grace, then the process is over. */
+  /** Stops a worker pod in good order: drain, the end of the grace, then the process is over. */
   drain(nodeId: string): void {
     const node = this.#living.get(nodeId)?.node;
     if (node === undefined) return;
@@ -264,7 +264,7 @@ export class Cluster {
     if (effect.type === "reply") {
       const producer = this.#living.get(node.self.nodeId)?.producers.get(demand);
       producer?.reply(effect.call, effect.reply);
-    } else if (effect.type === "providersChanged") {
+    } else if (effect.type === "workersChanged") {
       this.#note(node, demand);
     } else if (effect.type === "drained") {
       const { waitsFor, onDrained } = this.#living.get(node.self.nodeId)?.stopping ?? {};
@@ -298,7 +298,7 @@ export class Cluster {
   #note(node: SimNode, demand: string): void {
     const queue = node.demands.get(demand)?.observed.pod.queue;
     if (queue === undefined) return;
-    const candidate: Candidate = { ...node.self, demand, ...queue.providers() };
+    const candidate: Candidate = { ...node.self, demand, ...queue.workers() };
     const untilMs = this.#world.nowMs + announcementTtlMs;
     this.#announced.set(`${node.self.nodeId}/${demand}`, { candidate, untilMs });
   }

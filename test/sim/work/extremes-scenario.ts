@@ -7,7 +7,7 @@
  */
 import { capabilitySettings, demandSettings } from "../../../resources/settings/index.ts";
 import { demandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
-import { capabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
+import { capabilityOptions } from "../../../sidecar/work/worker/capability-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { World } from "../world.ts";
@@ -18,7 +18,7 @@ import { scheduleFaults, workCheckers } from "./scenario.ts";
 
 const busyMs = 6_000;
 
-/** A provider that fails alone gets no retry for up to a minute. */
+/** A worker that fails alone gets no retry for up to a minute. */
 const maxStallSeconds = 62;
 
 /** Runs one seed. */
@@ -71,8 +71,8 @@ function stallsOf(cluster: Cluster, nowMs: number): string[] {
   });
   const demands = cluster.nodes().flatMap((node) => [...node.demands.values()]);
   return demands.flatMap(({ observed: { id, queue } }) => {
-    const { counts, blockedJobs, providers, totals } = queue.snapshot(nowMs);
-    return providers
+    const { counts, blockedJobs, workers, totals } = queue.snapshot(nowMs);
+    return workers
       .filter((it) => counts.ready > blockedJobs && free.includes(it.id))
       .map((it) => `after ${totals.granted} grants, ${id} gives nothing to the free ${it.id}`);
   });

@@ -90,7 +90,7 @@ export class OneOutcome implements Watcher {
 }
 
 /**
- * A job is never with two providers, nor delivered after its end; delivery numbers grow by one.
+ * A job is never with two workers, nor delivered after its end; delivery numbers grow by one.
  */
 export class OneLease implements Watcher {
   readonly name = "one-lease";

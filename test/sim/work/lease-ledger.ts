@@ -226,7 +226,7 @@ export class LeaseLedger implements Watcher {
     }
   }
 
-  /** A provider has one link, a node one start; leases that Hello does not name are over. */
+  /** A worker has one link, a node one start; leases that Hello does not name are over. */
   #takeHello(open: OpenTurn, link: BookLink, hello: Hello): void {
     const { book, demand, nowMs } = open;
     const { nodeId, incarnation } = link.peer;

@@ -1,9 +1,6 @@
-/** Promises about numbers: providers, credit, slots, queues. */
-import type {
-  CapabilityInput,
-  PulledJob,
-} from "../../../sidecar/work/provider/capability-events.ts";
-import { maxJobsAhead } from "../../../sidecar/work/provider/lease-ahead.ts";
+/** Promises about numbers: workers, credit, slots, queues. */
+import type { CapabilityInput, PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
+import { maxJobsAhead } from "../../../sidecar/work/worker/lease-ahead.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";
 import {
   type CapabilityTurn,
@@ -16,8 +13,8 @@ import {
 import type { SimNode } from "./sim-node.ts";
 
 /** maxProviders is exact: never more links admitted, whatever arrives when. */
-export class ProviderBound implements Watcher {
-  readonly name = "max-providers";
+export class WorkerBound implements Watcher {
+  readonly name = "max-workers";
   readonly #admitted = new Map<string, Set<number>>();
 
   afterDemand(demand: ObservedDemand, turn: DemandTurn): void {
@@ -46,7 +43,7 @@ export class ProviderBound implements Watcher {
     if (effect.message.kind.case === "admit") admitted.add(effect.channelId);
     if (admitted.size > demand.options.maxProviders) {
       const count = `${String(admitted.size)} of ${String(demand.options.maxProviders)}`;
-      throw new Violation(this.name, `${demand.id} admitted ${count} providers`);
+      throw new Violation(this.name, `${demand.id} admitted ${count} workers`);
     }
   }
 }

@@ -2,9 +2,9 @@
 import type {
   CapabilityEffect,
   CapabilityInput,
-} from "../../../sidecar/work/provider/capability-events.ts";
-import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
-import type { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/worker/capability-options.ts";
+import type { CapabilityPool } from "../../../sidecar/work/worker/capability-pool.ts";
 import type { DemandEffect, WorkPeer } from "../../../sidecar/work/queue/demand-events.ts";
 import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import type { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";

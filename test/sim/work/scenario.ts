@@ -4,7 +4,7 @@ import { poolOptions, queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { World } from "../world.ts";
-import { Bounds, CreditBound, ProviderBound, SlotBound, WorkBound } from "./limit-checkers.ts";
+import { Bounds, CreditBound, WorkerBound, SlotBound, WorkBound } from "./limit-checkers.ts";
 import { Cluster, type Place } from "./cluster.ts";
 import { OneLease, OneOutcome, RightAttempts, StaleLease } from "./job-checkers.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
@@ -49,7 +49,7 @@ export function workCheckers() {
     new RecordedFirst(ledger),
     new ClosedLast(),
     new OneAnswer(ledger),
-    new ProviderBound(),
+    new WorkerBound(),
     new CreditBound(),
     new SlotBound(),
     new Bounds(),
@@ -163,10 +163,10 @@ export function scheduleFaults(plan: FaultPlan): void {
   world.after(1_000, strike);
 }
 
-/** A provider drains, ends and comes back, as in a rolling update. */
+/** A worker drains, ends and comes back, as in a rolling update. */
 function stopInOrder(plan: FaultPlan): void {
-  const providers = plan.places.filter(({ spec }) => spec.capability !== undefined);
-  const place = plan.random.pick(providers);
+  const workers = plan.places.filter(({ spec }) => spec.capability !== undefined);
+  const place = plan.random.pick(workers);
   plan.cluster.drain(place.nodeId);
   startAgain(plan, place, plan.random.integer(3_200, 6_000));
 }
@@ -206,7 +206,7 @@ class TurnCount implements Watcher {
 function makePlaces(random: SeededRandom): Place[] {
   const places: Place[] = [];
   const producerCount = random.integer(1, 3);
-  const providerCount = random.integer(1, 4);
+  const workerCount = random.integer(1, 4);
   for (let index = 0; index < producerCount; index++) {
     const names = random.chance(0.3) ? ["thumbs", "previews"] : ["thumbs"];
     places.push({
@@ -218,7 +218,7 @@ function makePlaces(random: SeededRandom): Place[] {
       workers: [],
     });
   }
-  for (let index = 0; index < providerCount; index++) {
+  for (let index = 0; index < workerCount; index++) {
     const options = poolOptions({
       concurrency: random.integer(1, 4),
       maxDemands: random.integer(producerCount * 2, 8),

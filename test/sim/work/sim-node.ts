@@ -5,18 +5,18 @@
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import {
   decodeToDemand,
-  decodeToProvider,
+  decodeToWorker,
   encodeToDemand,
-  encodeToProvider,
+  encodeToWorker,
   type WorkDecodeResult,
 } from "../../../sidecar/work/wire/work-messages.ts";
 import type {
   CapabilityEffect,
   CapabilityInput,
   CapabilityReply,
-} from "../../../sidecar/work/provider/capability-events.ts";
-import type { CapabilityOptions } from "../../../sidecar/work/provider/capability-options.ts";
-import { CapabilityPool } from "../../../sidecar/work/provider/capability-pool.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
+import type { CapabilityOptions } from "../../../sidecar/work/worker/capability-options.ts";
+import { CapabilityPool } from "../../../sidecar/work/worker/capability-pool.ts";
 import type {
   DemandInput,
   DemandEffect,
@@ -231,7 +231,7 @@ export class SimNode {
       onMessage: (channel, bytes) => {
         const channelId = this.#poolLinks.get(this.#key(session(), channel));
         if (!this.alive || channelId === undefined) return;
-        const message = accepted(decodeToProvider(bytes, slabs));
+        const message = accepted(decodeToWorker(bytes, slabs));
         this.#world.note(
           () =>
             `${this.self.nodeId} ← ${peer.nodeId} link ${String(channelId)}: ${brief(message.kind)}`,
@@ -423,7 +423,7 @@ export class SimNode {
       case "send": {
         const channel = this.#demandChannels.get(effect.channelId);
         if (channel === undefined) return;
-        const bytes = encodeToProvider(effect.message);
+        const bytes = encodeToWorker(effect.message);
         channel.session.send("dialler", channel.channel, bytes);
         return;
       }

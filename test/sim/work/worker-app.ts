@@ -6,7 +6,7 @@ import type {
   CapabilityReply,
   PulledJob,
   Settlement,
-} from "../../../sidecar/work/provider/capability-events.ts";
+} from "../../../sidecar/work/worker/capability-events.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
 import { behaviourOf } from "./job-behaviour.ts";

@@ -8,9 +8,9 @@ const applications: readonly Situation[] = [
     name: "unserved",
     what: "Jobs wait, but no worker is connected.",
     says: {
-      condition: "Ready=False NoProviders",
-      status: ["NO_PROVIDER", "has no provider"],
-      alert: "SpillwayNoProviders",
+      condition: "Ready=False NoWorkers",
+      status: ["NO_WORKER", "has no worker"],
+      alert: "SpillwayNoWorkers",
     },
     next: `Start pods that a Capability ${sameMessages} selects.`,
     reproducedBy: "pods",
@@ -20,8 +20,8 @@ const applications: readonly Situation[] = [
     what: "Jobs wait, and fewer workers are connected than `desiredProviders`.",
     says: {
       condition: "Degraded=True BelowDesired",
-      status: ["PROVIDERS_MISSING", "has 1 of 3 desired providers"],
-      alert: "SpillwayProviderDeficit",
+      status: ["WORKERS_MISSING", "has 1 of 3 desired workers"],
+      alert: "SpillwayWorkerDeficit",
     },
     next: "Start more workers, let `scale` of the Capability start them, or lower `desiredProviders`.",
     reproducedBy: "pods",
@@ -331,7 +331,7 @@ const resources: readonly Situation[] = [
     name: "unlike",
     what: "The Demand and the Capability have the same messages, but their contracts differ.",
     says: {
-      condition: "Ready=False NoProviders",
+      condition: "Ready=False NoWorkers",
       status: ["INCOMPATIBLE", "does not match the Demand"],
     },
     next: "Give the field that the message names its old type, or a new field number.",
@@ -395,7 +395,7 @@ const resources: readonly Situation[] = [
     next: "Look at the pods that the message names, and at the network between them and the operator.",
     reproducedBy: {
       file: "test/cluster/story.test.ts",
-      test: "Ready becomes False when the last provider or the last queue sidecar is killed",
+      test: "Ready becomes False when the last worker or the last queue sidecar is killed",
     },
   },
 ];

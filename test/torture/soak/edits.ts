@@ -30,8 +30,8 @@ const agedCounters = [
   aged("sidecar/work/jobs/job-store.ts", "#lastOrder = 0", "#lastOutcome = 0"),
   aged("sidecar/work/pods/queue-client.ts", "#lastNumber = 0"),
   aged("sidecar/work/postgres/adds.ts", "#lastNumber = 0"),
-  aged("sidecar/work/provider/capability-channels.ts", "limit: 0", "received: 0", "revision: 0"),
-  aged("sidecar/work/provider/capability-state.ts", "#lastChannel = 0"),
+  aged("sidecar/work/worker/capability-channels.ts", "limit: 0", "received: 0", "revision: 0"),
+  aged("sidecar/work/worker/capability-state.ts", "#lastChannel = 0"),
   aged("sidecar/work/queue/demand-channels.ts", "limit: 0", "delivered: 0"),
   aged("sidecar/work/replication/forwarder.ts", "#lastNumber = 0", "#confirmedThrough = 0"),
   aged("sidecar/work/replication/primary.ts", "#tick = 0"),
@@ -56,7 +56,7 @@ const loweredLimits = [
   lowered("sidecar/work/host/capability-host.ts", "maxEndedLeases = 1_000", 20),
   lowered("sidecar/work/jobs/batches.ts", "saved: 3_600_000", 120_000),
   lowered("sidecar/work/jobs/receipts.ts", "lifetimeMs: 600_000", 120_000),
-  lowered("sidecar/work/provider/held-lease.ts", "generationSize = 1_024", 32),
+  lowered("sidecar/work/worker/held-lease.ts", "generationSize = 1_024", 32),
 ];
 
 /** `spillway up` passes Node's options on to its sidecars, so that they load the probe too. */

@@ -38,7 +38,7 @@ describe("a resource as it is sent to a sidecar", () => {
     ["Demand", { queue: { durability: "Disk" }, desiredProviders: 20 }, "Disk", 20],
     ["standaloneDemand", { queue: null }, "Disk", 10],
     ["standaloneDemand", { queue: { maxJobs: 1 }, maxRunning: { demand: 1 } }, "Disk", 10],
-  ] as const)("of a %s with %j has %s and %d providers", (schema, more, durability, max) => {
+  ] as const)("of a %s with %j has %s and %d workers", (schema, more, durability, max) => {
     const demand = demandManifest((it) => Object.assign(it.spec, more));
     const spec = specOf(sidecarResource(checked(schemas[schema], demand), origin));
     expect(spec).toMatchObject({ queue: { durability }, maxProviders: max });

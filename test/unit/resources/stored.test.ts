@@ -50,10 +50,10 @@ test("a stored status is read without the conditions that this version does not 
     conditions: [ready],
   });
   const capability = stored(capabilityManifest(), (it) => {
-    it.status = { providers: 2, multicast: { reachable: 1 }, conditions: [] };
+    it.status = { workers: 2, multicast: { reachable: 1 }, conditions: [] };
   });
   expect(storedKinds.Capability.read(capability).resource.status).toEqual({
-    providers: 2,
+    workers: 2,
     multicast: { reachable: 1 },
     conditions: [],
   });

@@ -18,13 +18,13 @@ class Outcome(Generic[Result]):
     Attributes:
         ticket: The id of the job.
         run: 1, and one more each time that a dead job was tried again.
-        provider: The pod or program that did the work, if it is known.
+        worker: The pod or program that did the work, if it is known.
         error: Why there is no result. It is a `WorkerError` if it comes from the worker.
     """
 
     ticket: str
     run: int
-    provider: str | None
+    worker: str | None
     error: SpillwayError | None
     _value: Result | None = field(default=None, repr=False)
 
@@ -222,4 +222,4 @@ def read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome
             error = SpillwayError(sent.system.code, sent.system.message)
     if error is not None:
         error.may_be_added = True
-    return Outcome(sent.ticket, sent.run, sent.provider or None, error, value)
+    return Outcome(sent.ticket, sent.run, sent.worker or None, error, value)

@@ -333,20 +333,20 @@ spec:
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
-                providers:
+                workers:
                   description: Selected pods whose sidecar uses this generation of the spec.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
                 connections:
-                  description: Connections from providers to queues, in all.
+                  description: Connections from worker pods to queues, in all.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
                 running:
-                  description: Jobs that the providers are working on.
+                  description: Jobs that the worker pods are working on.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
@@ -481,9 +481,9 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
           description: Why it works or does not work.
-        - name: Providers
+        - name: Workers
           type: integer
-          jsonPath: .status.providers
+          jsonPath: .status.workers
           description: Pods that do this work.
         - name: Connections
           type: integer

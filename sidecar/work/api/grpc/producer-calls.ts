@@ -138,7 +138,7 @@ export function outcomeOf(number: bigint, ticket: string, found: Result<JobInfo>
     number,
     ticket,
     run: job?.outcome?.run ?? 1,
-    provider: job?.provider ?? "",
+    worker: job?.worker ?? "",
     kind: kindOf(found),
   };
 }

@@ -40,7 +40,7 @@ import {
 import { closedObject, nameSchema, pageQuerySchema } from "../../../http/bodies/schemas.ts";
 import { deliveryFields, deliveryHeaders } from "../../service/delivery-fields.ts";
 
-const tag = { tags: ["Work, provider side"] } as const;
+const tag = { tags: ["Work, worker side"] } as const;
 const number = { type: "number" } as const;
 const text = { type: "string" } as const;
 

@@ -38,7 +38,7 @@ function contractRoute(
     method: "GET",
     url: `/v1/${isDemand ? "demands" : "capabilities"}/:${owner}/contract`,
     schema: {
-      tags: [isDemand ? "Work, producer side" : "Work, provider side"],
+      tags: [isDemand ? "Work, producer side" : "Work, worker side"],
       operationId: isDemand ? "getDemandContract" : "getCapabilityContract",
       summary: `The message types of a ${isDemand ? "Demand" : "Capability"}. Compare your generated code with them.`,
       params: closedObject({ [owner]: nameSchema }, [owner]),

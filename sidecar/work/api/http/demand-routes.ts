@@ -68,7 +68,7 @@ const demandSchema = {
     desiredProviders: number,
     maxProviders: number,
     deficit: number,
-    providers: {
+    workers: {
       type: "array",
       items: {
         type: "object",
@@ -265,7 +265,7 @@ function getDemandRoute(app: FastifyInstance, context: WorkContext): void {
     schema: {
       ...tag,
       operationId: "getDemand",
-      summary: "Shows a Demand: its contract, the number of jobs in each state, and its providers.",
+      summary: "Shows a Demand: its contract, the number of jobs in each state, and its workers.",
       params: demandParams,
       response: {
         200: jsonResponse("The Demand.", demandSchema),

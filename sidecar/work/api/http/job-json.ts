@@ -32,7 +32,7 @@ export interface JobJson {
   readonly priority: number;
   /** RFC 3339. */
   readonly createdAt: string;
-  readonly provider?: string;
+  readonly worker?: string;
   /** The progress of the running attempt, if it has reported any. */
   readonly progress?: { readonly text: string; readonly ageSeconds: number };
   readonly outcome?: OutcomeJson;
@@ -110,7 +110,7 @@ export function payloadBytesOf({ outcome, request }: JobInfo): number {
 
 /** Expensive, because it decodes the result, or the request. */
 function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): JobJson {
-  const { ticket, demand, state, acquired, failed, priority, provider, progress, outcome } = job;
+  const { ticket, demand, state, acquired, failed, priority, worker, progress, outcome } = job;
   const { kind, batch, fairnessKey, failure, request, lastAttempts } = job;
   return {
     ticket,
@@ -126,7 +126,7 @@ function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): Job
       job.createdEpochMs === undefined
         ? dateOf(job.createdAtMs, clocks)
         : new Date(job.createdEpochMs).toISOString(),
-    provider,
+    worker,
     progress: progress && {
       text: progress.text,
       ageSeconds: (clocks.nowMs - progress.reportedAtMs) / 1_000,

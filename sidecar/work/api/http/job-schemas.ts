@@ -87,7 +87,7 @@ const attemptSchema = {
   type: "object",
   required: ["worker", "startedAt", "durationMs", "end"],
   properties: {
-    worker: { type: "string", description: "The node id of the provider." },
+    worker: { type: "string", description: "The node id of the worker." },
     startedAt: { type: "string", format: "date-time" },
     durationMs: { ...count, description: "So far, if it is running." },
     end: { type: "string", enum: ["running", "done", "failed"] },
@@ -129,7 +129,7 @@ export const jobSchema = {
     },
     priority: { type: "integer", minimum: 0, maximum: 9 },
     createdAt: { type: "string", format: "date-time" },
-    provider: { type: "string" },
+    worker: { type: "string" },
     progress: progressSchema,
     outcome: outcomeSchema,
     redrive: {

@@ -29,7 +29,7 @@ import {
 } from "./settlements.ts";
 import type { WorkContext } from "./work-context.ts";
 
-const tag = { tags: ["Work, provider side"] } as const;
+const tag = { tags: ["Work, worker side"] } as const;
 
 const leaseParams = closedObject({ lease: leaseSchema }, ["lease"]);
 

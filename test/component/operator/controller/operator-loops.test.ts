@@ -132,13 +132,13 @@ describe("a Demand whose contract cannot be fetched", () => {
   );
 });
 
-describe("a Demand whose only provider takes no jobs", () => {
+describe("a Demand whose only worker takes no jobs", () => {
   test("is not ready, and names the pod and the reason", async () => {
     const { web, report } = putQueue(rig);
     const capability = shopCapability("thumbnailer");
     const { uid = "" } = rig.server.put(shopPaths.capabilities, capability).metadata;
     const worker = rig.server.put(pods, shopPod("worker-0", { app: "worker" })).metadata.uid ?? "";
-    report({ connectedProviders: [worker] });
+    report({ connectedWorkers: [worker] });
     const pool = { resource: { uid }, joinedNodes: [web], notDelivering: "not listening" };
     rig.sidecars.reports(worker, uid, create(ReportSchema, { capabilities: [pool] }));
     await rig.lead();

@@ -163,7 +163,7 @@ describe("the ops listener", () => {
     expect((await call("/v1/jobs/t1/explain")).json()).toEqual({
       state: "ready",
       nodeId: "web-0",
-      reasons: [{ code: "NO_PROVIDER", message: "no provider", facts: {} }],
+      reasons: [{ code: "NO_WORKER", message: "no worker", facts: {} }],
     });
     const wrong = await call("/v1/demands/pictures/jobs", {}, "POST", { url: 1 });
     expect(wrong.json()).toMatchObject({ code: "INVALID_PAYLOAD" });

@@ -35,24 +35,24 @@ test.each([
     for (const name of names) {
       for (let n = 0; n < jobs; n++) await cluster.add(producer, name, { request: body });
     }
-    const provider = await cluster.start("provider", { capabilities, peers: ["producer"] });
-    await cluster.time.until(() => sessionOf(provider) !== undefined, 5_000, "a session");
-    const before = sessionOf(provider);
+    const worker = await cluster.start("worker", { capabilities, peers: ["producer"] });
+    await cluster.time.until(() => sessionOf(worker) !== undefined, 5_000, "a session");
+    const before = sessionOf(worker);
     const leases: string[] = [];
     while (leases.length < all) {
       const options = { max: all - leases.length, waitMs: 5_000 };
-      const pulled = await cluster.after(provider.node.capabilities.pull("echo", options), 5_100);
+      const pulled = await cluster.after(worker.node.capabilities.pull("echo", options), 5_100);
       const got = pulled.ok ? pulled.value : [];
       expect(got.length).toBeGreaterThan(0);
       leases.push(...got.map(({ lease }) => lease));
     }
-    expect(sessionOf(provider)).toBe(before);
+    expect(sessionOf(worker)).toBe(before);
     const settled = leases.map((lease) =>
-      provider.node.capabilities.settle(lease, { kind: "complete", result: body }),
+      worker.node.capabilities.settle(lease, { kind: "complete", result: body }),
     );
     for (const each of settled) {
       expect(await cluster.after(each, 5_000)).toMatchObject({ value: { state: "done" } });
     }
-    expect(sessionOf(provider)).toBe(before);
+    expect(sessionOf(worker)).toBe(before);
   },
 );

@@ -15,11 +15,11 @@ const counts = { ready: 3, leased: 1, delayed: 0, done: 0, dead: 0, cancelled: 0
 const route = { request: "A", response: "B" };
 const queue = {
   ...{ name: "d", ...route, counts, oldestReadySeconds: 5, desiredProviders: 1, maxProviders: 2 },
-  providers: [{ id: "id-w1", leased: 1, credit: 0, rttMs: 1 }],
+  workers: [{ id: "id-w1", leased: 1, credit: 0, rttMs: 1 }],
 };
 const demand: SourceDemand = {
   ...queue,
-  ...{ connectedProviders: 1, numbers: "live", pods: ["a", "b"], isPaused: false },
+  ...{ connectedWorkers: 1, numbers: "live", pods: ["a", "b"], isPaused: false },
 };
 
 function pod(name: string, report: object): ObservedSidecar {

@@ -5,7 +5,7 @@ import { withFacts } from "../../../support/message-facts.ts";
 
 const reasons = [
   { code: "TYPE_MISMATCH", message: "type mismatch with uid-b: other", facts: { peer: "uid-b" } },
-  { code: "NO_PROVIDER", message: "no provider is connected", facts: {} },
+  { code: "NO_WORKER", message: "no worker is connected", facts: {} },
 ];
 
 function problem(status: number, code: string): OpsResult {
@@ -43,7 +43,7 @@ describe("explain", () => {
     const answer = await explainJob(places({ a: explained, b: gone }), "t-1");
     expect(answer).toMatchObject({ good: true, body: { state: "ready", reasons } });
     expect(answer.text).toBe(
-      "t-1 is ready, in the queue of a\n  type mismatch with b: other\n  no provider is connected\n",
+      "t-1 is ready, in the queue of a\n  type mismatch with b: other\n  no worker is connected\n",
     );
   });
 
@@ -78,7 +78,7 @@ describe("explain", () => {
     };
     expect(await explainJob(places({ a: explained }, [], "t-1", forbidden), "t-1")).toMatchObject({
       good: true,
-      text: expect.stringMatching(/no provider is connected\n.*attempts cannot .*pods\/exec/),
+      text: expect.stringMatching(/no worker is connected\n.*attempts cannot .*pods\/exec/),
     });
   });
 

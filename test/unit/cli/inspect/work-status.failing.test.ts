@@ -5,7 +5,7 @@ import { withFacts } from "../../../support/message-facts.ts";
 
 function sidecar(name: string, code: string, retrying: number) {
   const rig = new DemandRig({ desiredProviders: 1 });
-  rig.provider("worker");
+  rig.worker("worker");
   const failing = { code, retrying, failed: 10, done: 1 };
   const demands = [{ ...rig.queue.report(0), failing }];
   const report = { ok: true, demands, capabilities: [], tiers: [], peers: [] } as const;

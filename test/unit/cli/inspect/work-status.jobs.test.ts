@@ -8,7 +8,7 @@ import { withFacts } from "../../../support/message-facts.ts";
 /** The problems of a Demand with one queue for each argument. */
 function problemsOf(...queues: readonly Partial<DemandReport>[]) {
   const rig = new DemandRig({ desiredProviders: 1 });
-  rig.provider("worker");
+  rig.worker("worker");
   const sidecars = queues.map((queue, index) => {
     const demands = [{ ...rig.queue.report(0), ...queue }];
     const report = { ok: true, demands, capabilities: [], tiers: [], peers: [] } as const;

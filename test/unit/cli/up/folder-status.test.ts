@@ -56,20 +56,20 @@ function demand(over: object = {}): object {
     paused: false,
     desiredProviders: 1,
     maxProviders: 5,
-    providers: [{ id: "p", leased: 0, credit: 1 }],
+    workers: [{ id: "p", leased: 0, credit: 1 }],
     ...over,
   };
 }
 
 test("the queues of a Demand are summed, with the oldest job and the slowest round trip", () => {
   const counts = { ready: 1, leased: 2, delayed: 3, done: 4, dead: 0 };
-  const providers = (rttMs: number) => [{ id: "p", rttMs, leased: 1, credit: 2 }];
+  const workers = (rttMs: number) => [{ id: "p", rttMs, leased: 1, credit: 2 }];
   const status = folderStatus(record, [
     observed("a", {
-      demands: [demand({ counts, oldestReadySeconds: 7, providers: providers(1) })],
+      demands: [demand({ counts, oldestReadySeconds: 7, workers: workers(1) })],
     }),
     observed("b", {
-      demands: [demand({ counts, oldestReadySeconds: 3, providers: providers(5) })],
+      demands: [demand({ counts, oldestReadySeconds: 3, workers: workers(5) })],
     }),
   ]);
   expect(status.demands).toEqual([
@@ -79,8 +79,8 @@ test("the queues of a Demand are summed, with the oldest job and the slowest rou
       oldestReadySeconds: 7,
       desiredProviders: 1,
       maxProviders: 5,
-      connectedProviders: 1,
-      providers: [{ id: "p", rttMs: 5, leased: 2, credit: 4 }],
+      connectedWorkers: 1,
+      workers: [{ id: "p", rttMs: 5, leased: 2, credit: 4 }],
     },
   ]);
   expect(status.problems).toEqual([]);
@@ -163,14 +163,14 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [withFacts("sidecar of a-0", "connect ECONNREFUSED")],
   ],
   [
-    "no provider",
-    [observed("a", { demands: [demand({ providers: [], counts: { ...none, ready: 3 } })] })],
-    [withFacts("Demand thumbs", "no provider", "3")],
+    "no worker",
+    [observed("a", { demands: [demand({ workers: [], counts: { ...none, ready: 3 } })] })],
+    [withFacts("Demand thumbs", "no worker", "3")],
   ],
   [
-    "too few providers",
+    "too few workers",
     [observed("a", { demands: [demand({ desiredProviders: 3 })] })],
-    [withFacts("Demand thumbs", "1 of 3", "providers")],
+    [withFacts("Demand thumbs", "1 of 3", "workers")],
   ],
   [
     "a queue of several that refuses jobs",
@@ -214,13 +214,13 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [withFacts("Demand thumbs", "deleted", "2s ago")],
   ],
   [
-    "a removed demand with unfinished jobs, and not that it has no provider, or dead jobs",
+    "a removed demand with unfinished jobs, and not that it has no worker, or dead jobs",
     [
       observed("a", {
         demands: [
           demand({
             droppedInSeconds: 500,
-            providers: [],
+            workers: [],
             lastDead: { ticket: "t", code: "E", ageSeconds: 1 },
             counts: { ready: 1, leased: 2, delayed: 3, done: 10, dead: 4 },
           }),
@@ -231,7 +231,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
   ],
   [
     "nothing of a removed demand whose jobs have finished",
-    [observed("a", { demands: [demand({ droppedInSeconds: 500, providers: [] })] })],
+    [observed("a", { demands: [demand({ droppedInSeconds: 500, workers: [] })] })],
     [],
   ],
   [
@@ -298,7 +298,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
   [
     "contracts that differ, once",
     [
-      observed("b", { demands: [demand({ providers: [] })] }),
+      observed("b", { demands: [demand({ workers: [] })] }),
       observed("a", {
         capabilities: [
           {
@@ -312,24 +312,24 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
     [withFacts("Capability thumber", "a-0", "Demand thumbs", "b", "field 2")],
   ],
   [
-    "a provider that a queue lacks and cannot reach",
+    "a worker that a queue lacks and cannot reach",
     [
       observed("a", {
-        demands: [demand({ providers: [] })],
+        demands: [demand({ workers: [] })],
         peers: [{ id: "b-0.abc", connected: false, notConnected: "its certificate is refused" }],
       }),
       observed("b", { capabilities: [capability] }),
     ],
     [
-      withFacts("Demand thumbs", "no provider"),
+      withFacts("Demand thumbs", "no worker"),
       withFacts("a-0", "not connected", "b-0.abc", "its certificate is refused"),
     ],
   ],
   [
-    "why a provider cannot reach a queue that has never dialled it",
+    "why a worker cannot reach a queue that has never dialled it",
     [
       observed("a", {
-        demands: [demand({ providers: [] })],
+        demands: [demand({ workers: [] })],
         peers: [{ id: "b-0.abc", connected: false }],
       }),
       observed("b", {
@@ -337,7 +337,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
         peers: [{ id: "a-0.abc", connected: false, notConnected: "ECONNREFUSED" }],
       }),
     ],
-    [withFacts("Demand thumbs", "no provider"), withFacts("a-0", "b-0.abc", "ECONNREFUSED")],
+    [withFacts("Demand thumbs", "no worker"), withFacts("a-0", "b-0.abc", "ECONNREFUSED")],
   ],
   [
     "not two nodes that need no connection",
@@ -375,7 +375,7 @@ test("a shared table shows its entries as copies, and its evictions are not a pr
 
 test("the text output shows each section and the problems", () => {
   const status = folderStatus(record, [
-    observed("web", { demands: [demand({ providers: [] })] }),
+    observed("web", { demands: [demand({ workers: [] })] }),
     observed(
       "worker",
       { capabilities: [capability], tiers: [{ ...table, hits: { front: 5 } }] },
@@ -387,14 +387,14 @@ test("the text output shows each section and the problems", () => {
       web-0     pid 10       -  sidecar 20  /run/web-0.sock
       worker-0  not running  -  sidecar 20  /run/worker-0.sock
     demands
-      thumbs  0 ready  0 leased  0 delayed  0 done  0 dead  0 of 1 providers
+      thumbs  0 ready  0 leased  0 delayed  0 done  0 dead  0 of 1 workers
     capabilities
       thumber  0 of 1 slots in use  not connected
     tiers
       carts  3 of 10 sessions  5 hit  1 missed  2 evicted
     problems
       worker-0 is not running. spillway up starts it again.
-      The Demand thumbs has no provider.
+      The Demand thumbs has no worker.
     "
   `);
 });
@@ -428,43 +428,43 @@ test("a finished program is a problem only if it failed", () => {
   ]);
 });
 
-test("a worker that has exited does not count as a provider, and is reported as a problem", () => {
+test("a worker that has exited does not count as a worker, and is reported as a problem", () => {
   const worker = observed("worker", {
     capabilities: [{ ...capability, notDelivering: "the application does not pull" }],
   });
-  const providers = [{ id: worker.recorded.nodeId, leased: 0, credit: 0 }];
-  const web = observed("web", { demands: [demand({ providers })] });
+  const workers = [{ id: worker.recorded.nodeId, leased: 0, credit: 0 }];
+  const web = observed("web", { demands: [demand({ workers })] });
   const lastEnd = "exit code 0";
   const recorded = { ...worker.recorded, isFinished: true, lastEnd };
   const status = folderStatus(record, [web, { ...worker, programAlive: false, recorded }]);
-  expect(status.demands[0]?.connectedProviders).toBe(0);
+  expect(status.demands[0]?.connectedWorkers).toBe(0);
   expect(status.problems).toEqual([
     expect.stringMatching(/^worker-0 ended with exit code 0 and is not .* `restart: always`/),
-    withFacts("Demand thumbs", "no provider"),
+    withFacts("Demand thumbs", "no worker"),
   ]);
 });
 
-test("more providers than desired are shown as `2 providers, 1 desired`, not `2 of 1`", () => {
-  const providers = ["p", "q"].map((id) => ({ id, leased: 0, credit: 1 }));
+test("more workers than desired are shown as `2 workers, 1 desired`, not `2 of 1`", () => {
+  const workers = ["p", "q"].map((id) => ({ id, leased: 0, credit: 1 }));
   const textOf = (desiredProviders: number): string => {
-    const web = observed("web", { demands: [demand({ providers, desiredProviders })] });
+    const web = observed("web", { demands: [demand({ workers, desiredProviders })] });
     return formatStatus(folderSections(folderStatus(record, [web])));
   };
-  expect(textOf(1)).toContain("2 providers, 1 desired");
-  expect(textOf(2)).toContain("2 of 2 providers");
+  expect(textOf(1)).toContain("2 workers, 1 desired");
+  expect(textOf(2)).toContain("2 of 2 workers");
 });
 
-/** The pods a, b and c of a replicated queue. Only a primary has providers. */
+/** The pods a, b and c of a replicated queue. Only a primary has workers. */
 function replicated(...views: [replication: object, more?: object][]) {
   const pods = views.map(([replication, more], index) =>
-    observed("abc"[index] ?? "", { demands: [demand({ providers: [], replication, ...more })] }),
+    observed("abc"[index] ?? "", { demands: [demand({ workers: [], replication, ...more })] }),
   );
   const status = folderStatus(record, pods);
   return { ...status, text: formatStatus(folderSections(status)) };
 }
 
 const pair = { term: 2, primary: "a-0.abc", backup: "b-0.abc" };
-const served = { counts: { ...none, ready: 7 }, providers: [{ id: "p", leased: 0, credit: 1 }] };
+const served = { counts: { ...none, ready: 7 }, workers: [{ id: "p", leased: 0, credit: 1 }] };
 
 test("a replicated queue shows its primary's numbers, and forwarders are not a problem", () => {
   const limited = { jobs: 5, by: ["rateLimit.demand"] };
@@ -481,7 +481,7 @@ test("a replicated queue shows its primary's numbers, and forwarders are not a p
   );
   expect(problems).toEqual([]);
   expect(text).toMatch(
-    /7 ready .* 1 of 1 providers {2}primary a-0, backup b-0 {2}5 held back by rateLimit.demand\n/,
+    /7 ready .* 1 of 1 workers {2}primary a-0, backup b-0 {2}5 held back by rateLimit.demand\n/,
   );
   expect(text).toContain(
     "thumbs/nightly  @daily UTC  next 2027-01-02T00:00:00Z  last -  3 added  1 skipped",

@@ -26,8 +26,8 @@ function facts(over: Partial<StatusInputs> = {}): StatusInputs {
 async function pair() {
   const cluster = new NodeCluster();
   const producer = await cluster.start("producer", { demands: [{ ...echo, maxProviders: 3 }] });
-  const provider = await cluster.start("provider", { capabilities: [echo], peers: ["producer"] });
-  return { cluster, producer, provider };
+  const worker = await cluster.start("worker", { capabilities: [echo], peers: ["producer"] });
+  return { cluster, producer, worker };
 }
 
 const path = { interfaceName: "net0", family: 4, localAddress: "", interfaceAddress: "" } as const;
@@ -44,17 +44,17 @@ function findingsOf({ node }: ClusterNode, setup: MulticastSetup) {
 }
 
 describe("the status of a node", () => {
-  it("lists its queues with counts, bytes and providers", async () => {
-    const { cluster, producer, provider } = await pair();
+  it("lists its queues with counts, bytes and workers", async () => {
+    const { cluster, producer, worker } = await pair();
     await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
-    await cluster.pull(provider, "echo");
+    await cluster.pull(worker, "echo");
     await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
     const [demand] = nodeStatus(producer.node, facts()).demands;
     expect(demand).toMatchObject({
       name: "echo",
       counts: { ready: 1, leased: 1 },
       pendingBytes: 4,
-      providers: [{ id: "provider" }],
+      workers: [{ id: "worker" }],
     });
   });
 
@@ -68,20 +68,20 @@ describe("the status of a node", () => {
   });
 
   it("lists its capabilities with running jobs, credit, joined nodes and idle time", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     await cluster.add(producer, "echo");
-    await cluster.pull(provider, "echo");
-    const busy = nodeStatus(provider.node, facts()).capabilities[0];
+    await cluster.pull(worker, "echo");
+    const busy = nodeStatus(worker.node, facts()).capabilities[0];
     expect(busy).toMatchObject({ running: 1, slots: 1, joinedNodes: ["producer"], idleMs: 0 });
-    provider.node.capabilities.quiesce(new Set(["echo"]));
+    worker.node.capabilities.quiesce(new Set(["echo"]));
     await cluster.time.elapse(100);
-    expect(nodeStatus(provider.node, facts()).capabilities[0]).toMatchObject({ credit: 0 });
+    expect(nodeStatus(worker.node, facts()).capabilities[0]).toMatchObject({ credit: 0 });
   });
 
   it("counts its connections and their round-trip times", async () => {
-    const { cluster, provider } = await pair();
+    const { cluster, worker } = await pair();
     await cluster.time.elapse(10_000);
-    const status = nodeStatus(provider.node, facts());
+    const status = nodeStatus(worker.node, facts());
     expect(status.openConnections).toBe(1);
     expect(status.roundTrip.count).toBe(1);
     expect(status.roundTrip.p99Us).toBeGreaterThan(0);
@@ -112,10 +112,10 @@ describe("the multicast status of a node", () => {
   });
 
   it("is unreachable without an interface, and when the group can't be bound", async () => {
-    const { provider } = await pair();
+    const { worker } = await pair();
     const finding = MulticastFinding.NO_INTERFACE;
-    expect(findingsOf(provider, on([]))(0)).toMatchObject({ reachability: UNREACHABLE, finding });
-    const failed = findingsOf(provider, { type: "failed", reason: "the port is taken" })(0);
+    expect(findingsOf(worker, on([]))(0)).toMatchObject({ reachability: UNREACHABLE, finding });
+    const failed = findingsOf(worker, { type: "failed", reason: "the port is taken" })(0);
     expect(failed).toMatchObject({ finding, message: "the port is taken" });
   });
 
@@ -126,19 +126,19 @@ describe("the multicast status of a node", () => {
   });
 
   it("is unknown until others had time to announce themselves, then unreachable", async () => {
-    const { provider } = await pair();
-    const find = findingsOf(provider, on());
+    const { worker } = await pair();
+    const find = findingsOf(worker, on());
     expect(find(0)).toMatchObject({ reachability: UNKNOWN });
     expect(find(14_999)).toMatchObject({ reachability: UNKNOWN });
     expect(find(15_000)).toMatchObject({ reachability: UNREACHABLE, heard: 0, known: 1 });
   });
 
   it("is reachable once every known node has been heard by multicast", async () => {
-    const { provider } = await pair();
-    const find = findingsOf(provider, on());
+    const { worker } = await pair();
+    const find = findingsOf(worker, on());
     find(0);
     const sighting = { nodeId: "producer", endpoints: [], ttlMs: 60_000 };
-    provider.node.notify({ type: "sighted", source: "multicast", sighting });
+    worker.node.notify({ type: "sighted", source: "multicast", sighting });
     expect(find(1)).toMatchObject({ reachability: REACHABLE, heard: 1, known: 1 });
   });
 });

@@ -9,35 +9,35 @@ result.set([0x0a, 0x80, 0x80, 0xc0, 0x07]);
 const small = { name: "small", concurrency: 400 };
 const large = { name: "large", concurrency: 4 };
 
-/** A producer, and a provider that holds so many jobs of each queue. */
+/** A producer, and a worker that holds so many jobs of each queue. */
 async function rig(delayMs: number, held: { readonly small: number; readonly large: number }) {
   const cluster = new NodeCluster();
   cluster.delayMs = delayMs;
   const producer = await cluster.start("producer", { demands: [small, large] });
   const capabilities = [small, large];
-  const provider = await cluster.start("provider", { capabilities, peers: ["producer"] });
+  const worker = await cluster.start("worker", { capabilities, peers: ["producer"] });
   const take = async (name: "small" | "large"): Promise<readonly string[]> => {
-    const opened = provider.node.capabilities.openPresence(name);
+    const opened = worker.node.capabilities.openPresence(name);
     if (!opened.ok) throw new Error(opened.refusal.detail);
     const presence = opened.value.id;
     for (let count = 0; count < held[name]; count++) await cluster.add(producer, name);
     const leases: string[] = [];
     while (leases.length < held[name]) {
       const options = { max: held[name] - leases.length, waitMs: 5_000, presence };
-      const pulled = provider.node.capabilities.pull(name, options);
+      const pulled = worker.node.capabilities.pull(name, options);
       const jobs = await cluster.after(pulled, 6_000);
       if (jobs.ok) leases.push(...jobs.value.map(({ lease }) => lease));
     }
     return leases;
   };
-  return { cluster, producer, provider, leases: [await take("small"), await take("large")] };
+  return { cluster, producer, worker, leases: [await take("small"), await take("large")] };
 }
 
 test("hundreds of leases are renewed while large results of another worker wait", {
   tags: "slow",
 }, async () => {
-  const { cluster, provider, leases } = await rig(50, { small: 400, large: 2 });
-  const { capabilities } = provider.node;
+  const { cluster, worker, leases } = await rig(50, { small: 400, large: 2 });
+  const { capabilities } = worker.node;
   const ended: string[] = [];
   for (const lease of leases[0] ?? []) {
     capabilities.onLeaseEnded(lease, (reason) => ended.push(reason));
@@ -54,17 +54,17 @@ test("hundreds of leases are renewed while large results of another worker wait"
 test("removing a worker while its results are queued does not close the connection", {
   tags: "slow",
 }, async () => {
-  const { cluster, producer, provider, leases } = await rig(1, { small: 0, large: 4 });
-  const [session] = provider.node.neighbourhood.connections();
+  const { cluster, producer, worker, leases } = await rig(1, { small: 0, large: 4 });
+  const [session] = worker.node.neighbourhood.connections();
   for (const lease of leases[1] ?? []) {
-    void provider.node.capabilities.settle(lease, { kind: "complete", result });
+    void worker.node.capabilities.settle(lease, { kind: "complete", result });
   }
   const done = (): number => {
     const demand = producer.node.demands.demand("large");
     return demand.ok ? demand.value.counts.done : 0;
   };
   await cluster.time.until(() => done() === 1, 5_000, "the first result");
-  provider.configure({ capabilities: [small], peers: ["producer"] });
+  worker.configure({ capabilities: [small], peers: ["producer"] });
   await cluster.time.until(() => done() === 4, 5_000, "the other results");
-  expect(provider.node.neighbourhood.connections()).toEqual([session]);
+  expect(worker.node.neighbourhood.connections()).toEqual([session]);
 });

@@ -48,7 +48,7 @@ test("the largest valid announcement is accepted", () => {
     routeHash: 2n ** 64n - 1n,
     desiredProviders: most,
     maxProviders: most,
-    connectedProviders: most,
+    connectedWorkers: most,
   };
   const names = { clusterId: "c".repeat(253), namespace: "n".repeat(63), nodeId: "i".repeat(253) };
   const from = { ...self, ...names };

@@ -12,11 +12,11 @@ test("a flood of changed announcements is processed at most 50 times a second", 
   onTestFinished(() => {
     told.mockRestore();
   });
-  for (let connectedProviders = 0; connectedProviders < 10_000; connectedProviders += 1) {
-    const demands = [create(DemandSummarySchema, { name: "echo", connectedProviders })];
+  for (let connectedWorkers = 0; connectedWorkers < 10_000; connectedWorkers += 1) {
+    const demands = [create(DemandSummarySchema, { name: "echo", connectedWorkers })];
     const sighting = { nodeId: "restless", incarnation: 1, endpoints: [], demands, ttlMs: 60_000 };
     node.notify({ type: "sighted", source: "session", sighting });
-    if (connectedProviders % 1_000 === 999) await cluster.time.elapse(10);
+    if (connectedWorkers % 1_000 === 999) await cluster.time.elapse(10);
   }
   await cluster.time.elapse(20);
   const looks = told.mock.calls.filter(([input]) => input.type === "candidates");

@@ -10,17 +10,17 @@ const capabilityOf = (index: number) => ({ name: `c${String(index)}` });
 function placesOf({ node }: ClusterNode): number {
   const demand = node.demands.demand("echo");
   if (!demand.ok) throw new Error(demand.refusal.detail);
-  return demand.value.providers.length;
+  return demand.value.workers.length;
 }
 
-test("a removed capability no longer counts as a provider of the queue", async () => {
+test("a removed capability no longer counts as a worker of the queue", async () => {
   const cluster = new NodeCluster();
   const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
   const spec = (index: number) => ({ capabilities: [capabilityOf(index)], peers: ["producer"] });
-  const provider = await cluster.start("provider", spec(0));
+  const worker = await cluster.start("worker", spec(0));
   for (let index = 1; index <= 3; index++) {
     await cluster.time.elapse(1_000);
-    provider.configure(spec(index));
+    worker.configure(spec(index));
   }
   await cluster.time.elapse(1_000);
   expect(placesOf(producer)).toBe(1);

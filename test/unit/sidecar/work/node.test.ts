@@ -17,15 +17,15 @@ const summary = create(DemandSummarySchema, {
 async function pair() {
   const cluster = new NodeCluster();
   const producer = await cluster.start("producer", { demands: [demand] });
-  const provider = await cluster.start("provider", {
+  const worker = await cluster.start("worker", {
     capabilities: [capability],
     peers: ["producer"],
   });
-  return { cluster, producer, provider };
+  return { cluster, producer, worker };
 }
 
-function providersOf({ node }: ClusterNode): string[] {
-  return node.demands.demands().flatMap(({ providers }) => providers.map(({ id }) => id));
+function workersOf({ node }: ClusterNode): string[] {
+  return node.demands.demands().flatMap(({ workers }) => workers.map(({ id }) => id));
 }
 
 function sourcesOf({ node }: ClusterNode): (readonly string[])[] {
@@ -36,19 +36,19 @@ const result = new Uint8Array([0x10, 0x05]);
 
 describe("a node", () => {
   it("delivers a job to a statically configured peer, and gets its result", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const ticket = await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
-    const job = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(worker, "echo");
     expect(job.ticket).toBe(ticket);
     expect([...job.request]).toEqual([0x10, 0x07]);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
+      worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
     expect(settled).toEqual({ ok: true, value: { state: "done", cancelled: false } });
     const view = producer.node.demands.job(ticket);
     expect(view.ok && view.value.outcome).toEqual({ run: 1, kind: "result", result });
-    expect(view.ok && view.value.provider).toBe("provider");
+    expect(view.ok && view.value.worker).toBe("worker");
   });
 
   it("delivers a job to a peer known only from the operator, with or without its demands", async () => {
@@ -56,52 +56,52 @@ describe("a node", () => {
     for (const told of [{}, { demands, incarnation: 1 }]) {
       const cluster = new NodeCluster();
       const producer = await cluster.start("producer", { demands: [demand] });
-      const provider = await cluster.start("provider", { capabilities: [capability] });
-      provider.node.configureControlPeers([{ ...address, ...told }]);
+      const worker = await cluster.start("worker", { capabilities: [capability] });
+      worker.node.configureControlPeers([{ ...address, ...told }]);
       const ticket = await cluster.add(producer, "echo");
-      const job = await cluster.pull(provider, "echo");
+      const job = await cluster.pull(worker, "echo");
       expect(job.ticket).toBe(ticket);
-      expect(sourcesOf(provider)[0]).toContain("control");
+      expect(sourcesOf(worker)[0]).toContain("control");
     }
   });
 
   it("does not dial a peer of the operator whose demands it cannot serve", async () => {
     const cluster = new NodeCluster();
     await cluster.start("producer", { demands: [demand] });
-    const provider = await cluster.start("provider", { capabilities: [capability] });
+    const worker = await cluster.start("worker", { capabilities: [capability] });
     const other = create(DemandSummarySchema, { ...summary, routeHash: 1n });
-    provider.node.configureControlPeers([{ ...address, demands: [other], incarnation: 1 }]);
+    worker.node.configureControlPeers([{ ...address, demands: [other], incarnation: 1 }]);
     await cluster.time.elapse(5_000);
-    expect(provider.node.neighbourhood.connections()).toEqual([]);
+    expect(worker.node.neighbourhood.connections()).toEqual([]);
   });
 
   it("retains a peer that one source drops while another still lists it", async () => {
-    const { cluster, provider } = await pair();
-    provider.node.configureControlPeers([address]);
+    const { cluster, worker } = await pair();
+    worker.node.configureControlPeers([address]);
     await cluster.time.elapse(100);
-    expect(sourcesOf(provider)).toEqual([["session", "control", "static"]]);
-    provider.configure({ capabilities: [capability], peers: [] });
-    expect(sourcesOf(provider)).toEqual([["session", "control"]]);
-    provider.node.configureControlPeers([]);
-    expect(sourcesOf(provider)).toEqual([["session"]]);
+    expect(sourcesOf(worker)).toEqual([["session", "control", "static"]]);
+    worker.configure({ capabilities: [capability], peers: [] });
+    expect(sourcesOf(worker)).toEqual([["session", "control"]]);
+    worker.node.configureControlPeers([]);
+    expect(sourcesOf(worker)).toEqual([["session"]]);
   });
 
   it("serves a demand whose messages have an extra field, also during its rollout", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const spec = { capabilities: [{ ...capability, concurrency: 2 }], peers: ["producer"] };
-    provider.configure(spec);
+    worker.configure(spec);
     await cluster.add(producer, "echo");
-    const held = await cluster.pull(provider, "echo");
+    const held = await cluster.pull(worker, "echo");
     producer.configure({ demands: [{ ...demand, version: 3 }] });
     await cluster.add(producer, "echo");
-    const next = await cluster.pull(provider, "echo");
+    const next = await cluster.pull(worker, "echo");
     for (const { lease } of [held, next]) {
-      const settled = provider.node.capabilities.settle(lease, { kind: "complete", result });
+      const settled = worker.node.capabilities.settle(lease, { kind: "complete", result });
       expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
     }
-    provider.configure({ ...spec, capabilities: [{ ...capability, version: 3 }] });
+    worker.configure({ ...spec, capabilities: [{ ...capability, version: 3 }] });
     await cluster.add(producer, "echo");
-    await cluster.pull(provider, "echo");
+    await cluster.pull(worker, "echo");
     expect(producer.node.demands.demands()[0]?.counts).toMatchObject({ done: 2, leased: 1 });
   });
 
@@ -109,13 +109,13 @@ describe("a node", () => {
     const cluster = new NodeCluster();
     await cluster.start("producer", { demands: [demand] });
     const capabilities = [{ ...capability, version: 2 as const }];
-    await cluster.start("provider", { capabilities, peers: ["producer"] });
+    await cluster.start("worker", { capabilities, peers: ["producer"] });
     await cluster.time.elapse(100_000);
     const both = { demand: "echo", capability: "echo" };
     const reason = expect.stringMatching(/size \(2\) is uint32 in the demand, uint64 in the cap/);
     expect(cluster.incompatible).toEqual([
-      { nodeId: "producer", own: "demand", ...both, peer: "provider", reason },
-      { nodeId: "provider", own: "capability", ...both, peer: "producer", reason },
+      { nodeId: "producer", own: "demand", ...both, peer: "worker", reason },
+      { nodeId: "worker", own: "capability", ...both, peer: "producer", reason },
     ]);
   });
 
@@ -140,7 +140,7 @@ describe("a node", () => {
       const producer = await cluster.start("producer", {
         demands: [{ ...demand, retainedJobs: kept }],
       });
-      const provider = await cluster.start("provider", {
+      const worker = await cluster.start("worker", {
         capabilities: [{ ...capability, concurrency: 100 }],
         peers: ["producer"],
         // All results in one chunk, taken by the queue in turns of 32.
@@ -151,9 +151,9 @@ describe("a node", () => {
       while (tickets.length < count) tickets.push(await cluster.add(producer, "echo"));
       const waits = tickets.map((ticket) => producer.node.demands.waitForJob(ticket, 60_000));
       const leases: string[] = [];
-      while (leases.length < count) leases.push((await cluster.pull(provider, "echo")).lease);
+      while (leases.length < count) leases.push((await cluster.pull(worker, "echo")).lease);
       const verb = { kind: "complete", result } as const;
-      const settled = leases.map((lease) => provider.node.capabilities.settle(lease, verb));
+      const settled = leases.map((lease) => worker.node.capabilities.settle(lease, verb));
       await cluster.after(Promise.all(settled), 1_000);
       for (const view of await Promise.all(waits)) {
         expect(view).toMatchObject({ ok: true, value: { state: "done" } });
@@ -162,16 +162,16 @@ describe("a node", () => {
   );
 
   it("retains a lease across a reconnect of the same incarnation", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const presence = provider.node.capabilities.openPresence("echo");
+    const presence = worker.node.capabilities.openPresence("echo");
     if (!presence.ok) throw new Error("no presence");
-    const job = await cluster.pull(provider, "echo", presence.value.id);
-    cluster.network.cut("producer", "provider");
+    const job = await cluster.pull(worker, "echo", presence.value.id);
+    cluster.network.cut("producer", "worker");
     await cluster.time.elapse(2_000);
-    expect(providersOf(producer)).toEqual(["provider"]);
+    expect(workersOf(producer)).toEqual(["worker"]);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
+      worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       5_000,
     );
     expect(settled.ok).toBe(true);
@@ -179,14 +179,14 @@ describe("a node", () => {
     expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
-  it("redelivers a job at once to a restarted provider, and counts the attempt", async () => {
-    const { cluster, producer, provider } = await pair();
+  it("redelivers a job at once to a restarted worker, and counts the attempt", async () => {
+    const { cluster, producer, worker } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    await cluster.pull(provider, "echo");
+    await cluster.pull(worker, "echo");
     // Until STARTED has arrived the job counts as never started.
     await cluster.time.elapse(5);
-    await provider.kill();
-    const again = await cluster.start("provider", {
+    await worker.kill();
+    const again = await cluster.start("worker", {
       capabilities: [capability],
       peers: ["producer"],
     });
@@ -197,25 +197,25 @@ describe("a node", () => {
   });
 
   it("applies added and removed demands at runtime", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     producer.configure({ demands: [demand, { name: "second" }] });
     const ticket = await cluster.add(producer, "second");
-    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
     producer.configure({ demands: [{ name: "second" }] });
     expect(producer.node.demands.demand("echo").ok).toBe(false);
   });
 
   it("leaves running work alone when a configuration is applied again", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const job = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(worker, "echo");
     const spec = { capabilities: [capability], peers: ["producer"] };
-    provider.configure(spec);
+    worker.configure(spec);
     producer.configure({ demands: [demand] });
-    provider.configure({ ...spec, capabilities: [{ name: "echo", concurrency: 3 }] });
+    worker.configure({ ...spec, capabilities: [{ name: "echo", concurrency: 3 }] });
     await cluster.time.elapse(500);
     const settled = await cluster.after(
-      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
+      worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       2_000,
     );
     expect(settled.ok).toBe(true);
@@ -224,14 +224,14 @@ describe("a node", () => {
   });
 
   it("validates results against the currently applied contract", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const changed = { request: "echo.v1.Ask", response: "echo.v1.Ask" };
     producer.configure({ demands: [{ ...demand, ...changed }] });
-    provider.configure({ capabilities: [{ ...capability, ...changed }], peers: ["producer"] });
+    worker.configure({ capabilities: [{ ...capability, ...changed }], peers: ["producer"] });
     const ticket = await cluster.add(producer, "echo");
-    const job = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(worker, "echo");
     await cluster.after(
-      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
+      worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       2_000,
     );
     const view = producer.node.demands.job(ticket);
@@ -250,41 +250,41 @@ describe("a node", () => {
   });
 
   it("redials when a connection closes in the tick in which it opened", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     await cluster.time.elapse(500);
     for (let round = 0; round < 20; round += 1) {
-      cluster.network.cut("producer", "provider");
+      cluster.network.cut("producer", "worker");
       await cluster.time.elapse(round * 7);
     }
     await cluster.time.elapse(15_000);
-    expect(providersOf(producer)).toEqual(["provider"]);
-    expect(provider.node.neighbourhood.views()[0]?.connected).toBe(true);
+    expect(workersOf(producer)).toEqual(["worker"]);
+    expect(worker.node.neighbourhood.views()[0]?.connected).toBe(true);
   });
 
   it("notifies listeners when a lease is cancelled", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const job = await cluster.pull(provider, "echo");
+    const job = await cluster.pull(worker, "echo");
     const reasons: string[] = [];
-    provider.node.capabilities.onLeaseEnded(job.lease, (reason) => reasons.push(reason));
+    worker.node.capabilities.onLeaseEnded(job.lease, (reason) => reasons.push(reason));
     const cancelled = await cluster.after(producer.work.cancel(ticket), 1_000);
     expect(cancelled.ok && cancelled.value.state).toBe("cancelled");
     await cluster.time.elapse(50);
     expect(reasons).toHaveLength(1);
     const late: string[] = [];
-    provider.node.capabilities.onLeaseEnded(job.lease, (reason) => late.push(reason));
+    worker.node.capabilities.onLeaseEnded(job.lease, (reason) => late.push(reason));
     expect(late).toEqual(reasons);
   });
 
   it("refuses new jobs and finishes held ones while it drains", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     const ticket = await cluster.add(producer, "echo");
-    const job = await cluster.pull(provider, "echo");
-    const drained = Promise.all([producer.node.drain(), provider.node.drain()]);
+    const job = await cluster.pull(worker, "echo");
+    const drained = Promise.all([producer.node.drain(), worker.node.drain()]);
     const refused = await producer.work.add("echo", new Uint8Array(), {});
     expect(!refused.ok && refused.refusal.code).toBe("DRAINING");
     await cluster.after(
-      provider.node.capabilities.settle(job.lease, { kind: "complete", result }),
+      worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
     await cluster.after(drained, 1_000);
@@ -293,18 +293,18 @@ describe("a node", () => {
   });
 
   it("accepts jobs from its own application while the pod terminates", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     await producer.node.capabilities.drain();
     const ticket = await cluster.add(producer, "echo");
-    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
   });
 
   it("leaves no timer behind when it closes", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     await cluster.time.elapse(1_000);
     expect(cluster.time.timerCount).toBeGreaterThan(0);
-    for (const { node } of [provider, producer]) node.close("the test ends");
-    await provider.kill();
+    for (const { node } of [worker, producer]) node.close("the test ends");
+    await worker.kill();
     await producer.kill();
     await cluster.time.elapse(10_000);
     expect(cluster.time.timerCount).toBe(0);

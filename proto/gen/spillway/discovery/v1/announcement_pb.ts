@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/discovery/v1/announcement.proto.
  */
 export const file_spillway_discovery_v1_announcement: GenFile = /*@__PURE__*/
-  fileDesc("CihzcGlsbHdheS9kaXNjb3ZlcnkvdjEvYW5ub3VuY2VtZW50LnByb3RvEhVzcGlsbHdheS5kaXNjb3ZlcnkudjEiSAoSU2lnbmVkQW5ub3VuY2VtZW50Eg8KB3ZlcnNpb24YASABKA0SFAoMYW5ub3VuY2VtZW50GAIgASgMEgsKA21hYxgDIAEoDCLPAgoMQW5ub3VuY2VtZW50EhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSEwoLaW5jYXJuYXRpb24YBCABKAQSEAoIc2VxdWVuY2UYBSABKAQSEgoKc2VudF9hdF9tcxgGIAEoBBIRCglhZGRyZXNzZXMYByADKAkSFAoMc2Vzc2lvbl9wb3J0GAggASgNEh8KF2NlcnRpZmljYXRlX2ZpbmdlcnByaW50GAkgASgMEjUKB2RlbWFuZHMYCiADKAsyJC5zcGlsbHdheS5kaXNjb3ZlcnkudjEuRGVtYW5kU3VtbWFyeRIOCgZ0dGxfbXMYCyABKA0SDwoHZ29vZGJ5ZRgMIAEoCBIUCgxwYWNrZXRfaW5kZXgYDSABKA0SFAoMcGFja2V0X2NvdW50GA4gASgNIsABCg1EZW1hbmRTdW1tYXJ5EhIKCnJvdXRlX2hhc2gYASABKAYSDAoEbmFtZRgCIAEoCRIZChFkZXNpcmVkX3Byb3ZpZGVycxgDIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAQgASgNEhsKE2Nvbm5lY3RlZF9wcm92aWRlcnMYBSABKA0SFQoNaXNfcmVwbGljYXRlZBgGIAEoCBIQCghxdWV1ZV9pZBgHIAEoARIVCg1wcmltYXJ5X3NpbmNlGAggASgBYgZwcm90bzM");
+  fileDesc("CihzcGlsbHdheS9kaXNjb3ZlcnkvdjEvYW5ub3VuY2VtZW50LnByb3RvEhVzcGlsbHdheS5kaXNjb3ZlcnkudjEiSAoSU2lnbmVkQW5ub3VuY2VtZW50Eg8KB3ZlcnNpb24YASABKA0SFAoMYW5ub3VuY2VtZW50GAIgASgMEgsKA21hYxgDIAEoDCLPAgoMQW5ub3VuY2VtZW50EhIKCmNsdXN0ZXJfaWQYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEg8KB25vZGVfaWQYAyABKAkSEwoLaW5jYXJuYXRpb24YBCABKAQSEAoIc2VxdWVuY2UYBSABKAQSEgoKc2VudF9hdF9tcxgGIAEoBBIRCglhZGRyZXNzZXMYByADKAkSFAoMc2Vzc2lvbl9wb3J0GAggASgNEh8KF2NlcnRpZmljYXRlX2ZpbmdlcnByaW50GAkgASgMEjUKB2RlbWFuZHMYCiADKAsyJC5zcGlsbHdheS5kaXNjb3ZlcnkudjEuRGVtYW5kU3VtbWFyeRIOCgZ0dGxfbXMYCyABKA0SDwoHZ29vZGJ5ZRgMIAEoCBIUCgxwYWNrZXRfaW5kZXgYDSABKA0SFAoMcGFja2V0X2NvdW50GA4gASgNIr4BCg1EZW1hbmRTdW1tYXJ5EhIKCnJvdXRlX2hhc2gYASABKAYSDAoEbmFtZRgCIAEoCRIZChFkZXNpcmVkX3Byb3ZpZGVycxgDIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAQgASgNEhkKEWNvbm5lY3RlZF93b3JrZXJzGAUgASgNEhUKDWlzX3JlcGxpY2F0ZWQYBiABKAgSEAoIcXVldWVfaWQYByABKAESFQoNcHJpbWFyeV9zaW5jZRgIIAEoAWIGcHJvdG8z");
 
 /**
  * The packet: an encoded Announcement and its MAC.
@@ -165,7 +165,7 @@ export const AnnouncementSchema: GenMessage<Announcement> = /*@__PURE__*/
   messageDesc(file_spillway_discovery_v1_announcement, 1);
 
 /**
- * What a provider needs to know to choose a demand.
+ * What a worker needs to know to choose a demand.
  *
  * @generated from message spillway.discovery.v1.DemandSummary
  */
@@ -185,25 +185,25 @@ export type DemandSummary = Message<"spillway.discovery.v1.DemandSummary"> & {
   name: string;
 
   /**
-   * The desired number of providers.
+   * The desired number of workers.
    *
    * @generated from field: uint32 desired_providers = 3;
    */
   desiredProviders: number;
 
   /**
-   * The limit on admitted providers.
+   * The limit on admitted worker pods.
    *
    * @generated from field: uint32 max_providers = 4;
    */
   maxProviders: number;
 
   /**
-   * Providers connected now.
+   * Worker pods connected now.
    *
-   * @generated from field: uint32 connected_providers = 5;
+   * @generated from field: uint32 connected_workers = 5;
    */
-  connectedProviders: number;
+  connectedWorkers: number;
 
   /**
    * The Demand has one queue for all its pods. Workers connect only to its primary.

@@ -154,7 +154,7 @@ spec:
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
-                providers:
+                workers:
                   type: integer
                   minimum: 0
                   maximum: 1000000000000

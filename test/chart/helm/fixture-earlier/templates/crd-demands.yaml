@@ -306,12 +306,12 @@ spec:
                   type: string
                   maxLength: 64
                   format: date-time
-                connectedProviders:
+                connectedWorkers:
                   type: integer
                   minimum: 0
                   maximum: 1000000000000
                   format: int64
-                providerDeficit:
+                workerDeficit:
                   type: integer
                   minimum: 0
                   maximum: 1000000000000

@@ -218,7 +218,7 @@ describe("the outcome handler", () => {
     link.sendOutcome(await ticket.id, { case: "error", value: error }, "node-b");
     expect(await ticket.outcome).toEqual({
       run: 1,
-      provider: "node-b",
+      worker: "node-b",
       kind: "error",
       error: { ...error, details: { why: 1 } },
     });

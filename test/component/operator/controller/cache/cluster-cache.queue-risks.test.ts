@@ -152,11 +152,11 @@ test("a port is called blocked only while the operator hears the pod that has it
   const failing = { unreachableNodes: [uids.get("a")] };
   reports("worker", failing, { reportedAtMs: 16_000 });
   primaryReports();
-  await said("Ready=False NoProviders");
+  await said("Ready=False NoWorkers");
   primaryReports({}, { reportedAtMs: 10_000 });
   expect(await said("Degraded=True PeerPortBlocked")).toEqual(withFacts("worker", "17077"));
   await said("Ready=False PeerPortBlocked");
   reports("worker", {}, { reportedAtMs: 17_000 });
   primaryReports({}, { reportedAtMs: 20_000 });
-  await said("Ready=False NoProviders");
+  await said("Ready=False NoWorkers");
 });

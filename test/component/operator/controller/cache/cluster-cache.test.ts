@@ -107,7 +107,7 @@ test("the supply of a route is recomputed when a sidecar's report changes", asyn
   const { web, report } = putQueue(rig);
   const { uid = "" } = rig.server.put(capabilities, shopCapability("thumbnailer")).metadata;
   const worker = rig.server.put(pods, shopPod("worker-0", { app: "worker" })).metadata.uid ?? "";
-  const queue = { connectedProviders: [worker] };
+  const queue = { connectedWorkers: [worker] };
   const say = (notDelivering: string): void => {
     const pool = { resource: { uid }, joinedNodes: [web], notDelivering };
     rig.sidecars.reports(worker, uid, create(ReportSchema, { capabilities: [pool] }));

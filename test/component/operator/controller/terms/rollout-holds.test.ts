@@ -64,7 +64,7 @@ const reaching = { reachesPrimary: true, databaseQueueId: 9n };
 const serving = () => ({
   ...reaching,
   primaryTerm: 7n,
-  connectedProviders: [uidOf("worker-old-1")],
+  connectedWorkers: [uidOf("worker-old-1")],
 });
 
 /** Two producers and a worker serve the queue, under a leader that is no longer new. */
@@ -160,7 +160,7 @@ test("a hold outlasts a failover, but ends if no sibling reaches the queue after
   await serve();
   await start("worker-new-1");
   await rig.time.elapse(40_000);
-  reports("web-old-1", { ...serving(), connectedProviders: [] });
+  reports("web-old-1", { ...serving(), connectedWorkers: [] });
   await start("worker-new-2");
   expect(await stateAfter(20_000, "worker-new-1")).toBe("held");
   expect(holdOf("worker-new-2"), "it has started meanwhile").toBeDefined();

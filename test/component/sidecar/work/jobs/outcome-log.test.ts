@@ -9,7 +9,7 @@ const mebibyte = 1_048_576;
 describe("the outcome log", () => {
   test("frees the memory of results that its limits have dropped", async () => {
     const rig = new DemandRig({ retention: { maxBytes: 4 * mebibyte } });
-    const worker = rig.provider("worker-0", 200);
+    const worker = rig.worker("worker-0", 200);
     // What the rig itself remembers of effects would hold them too.
     const before = process.memoryUsage().arrayBuffers;
     for (let index = 0; index < 200; index += 1) {
@@ -30,7 +30,7 @@ describe("the outcome log", () => {
 describe("a retained result", () => {
   test("does not pin the buffer of the message that carried it", async () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 200);
+    const worker = rig.worker("worker-0", 200);
     const before = process.memoryUsage().arrayBuffers;
     for (let index = 0; index < 64; index += 1) {
       rig.add();
@@ -49,7 +49,7 @@ describe("a retained result", () => {
 describe("a finished job", () => {
   test("frees its request", async () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 200);
+    const worker = rig.worker("worker-0", 200);
     const before = process.memoryUsage().arrayBuffers;
     for (let index = 0; index < 64; index += 1) {
       rig.add({}, new Uint8Array(mebibyte));
@@ -68,7 +68,7 @@ describe("a finished job", () => {
 describe("dead jobs that were redriven", () => {
   test("free their memory in the log, even behind a job that is still dead", async () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 200);
+    const worker = rig.worker("worker-0", 200);
     const before = process.memoryUsage().arrayBuffers;
     for (let index = 0; index < 64; index += 1) {
       const sequence = rig.add({}, new Uint8Array(mebibyte));
@@ -89,15 +89,15 @@ describe("dead jobs that were redriven", () => {
 });
 
 describe("cancelling", () => {
-  test("the last job of a lost provider removes that provider", () => {
+  test("the last job of a lost worker removes that worker", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 50; index += 1) {
-      const worker = rig.provider(`worker-${String(index)}`, 1);
+      const worker = rig.worker(`worker-${String(index)}`, 1);
       const sequence = rig.add();
       worker.started();
       worker.lost();
       rig.cancel(sequence);
     }
-    expect(rig.queue.snapshot(rig.nowMs).providers).toEqual([]);
+    expect(rig.queue.snapshot(rig.nowMs).workers).toEqual([]);
   });
 });

@@ -85,13 +85,13 @@ const liveDemand = {
   oldestReadySeconds: 3,
   desiredProviders: 2,
   maxProviders: 5,
-  providers: [],
+  workers: [],
   paused: false,
 };
 
 const busyDemand = {
   ...liveDemand,
-  providers: ["a", "b"].map((id) => ({ id, leased: 1, credit: 0 })),
+  workers: ["a", "b"].map((id) => ({ id, leased: 1, credit: 0 })),
 };
 
 function report(over: object = {}): ObservedPod["report"] {
@@ -101,8 +101,8 @@ function report(over: object = {}): ObservedPod["report"] {
 test("status sums the sidecars' reports, and adds the resource's conditions", () => {
   const link = { demand: "thumbs", node: "uid-web-0", state: "joined" };
   const part = { name: "thumber", ...route, running: 1, slots: 3, demands: [link] };
-  const provider = { id: "uid-worker-0", leased: 1, credit: 2 };
-  const held = { ...liveDemand, providers: [provider, { ...provider, id: "other" }] };
+  const worker = { id: "uid-worker-0", leased: 1, credit: 2 };
+  const held = { ...liveDemand, workers: [worker, { ...worker, id: "other" }] };
   const status = clusterStatus(
     observed({
       pods: [
@@ -121,7 +121,7 @@ test("status sums the sidecars' reports, and adds the resource's conditions", ()
     sidecarAnswers: true,
   });
   expect(status.demands).toMatchObject([
-    { name: "thumbs", counts: { ready: 4 }, connectedProviders: 2, live: true, conditions: well },
+    { name: "thumbs", counts: { ready: 4 }, connectedWorkers: 2, live: true, conditions: well },
   ]);
   expect(status.capabilities).toMatchObject([
     { name: "thumber", running: 1, slots: 3, demands: ["thumbs"], connections: 1, live: true },
@@ -239,11 +239,11 @@ test("status shows the operator's last numbers, and why, if it may not query sid
           conditions: well,
           jobs,
           queues: 2,
-          connectedProviders: 3,
+          connectedWorkers: 3,
           oldestReadySince: "2026-11-21T11:59:30Z",
         }),
       ],
-      capabilities: [capability({ conditions: well, providers: 2, running: 1, connections: 4 })],
+      capabilities: [capability({ conditions: well, workers: 2, running: 1, connections: 4 })],
       queryError,
     }),
   );
@@ -254,8 +254,8 @@ test("status shows the operator's last numbers, and why, if it may not query sid
       live: false,
       desiredProviders: 2,
       maxProviders: 5,
-      connectedProviders: 3,
-      providers: [],
+      connectedWorkers: 3,
+      workers: [],
     },
   ]);
   expect(status.problems).toEqual([withFacts("old", "ann may not", "Ask.")]);
@@ -263,7 +263,7 @@ test("status shows the operator's last numbers, and why, if it may not query sid
     "pods
       web-0  Running  ready  not asked
     demands
-      thumbs  7 ready  0 leased  0 delayed  0 done  1 dead  3 providers, 2 desired
+      thumbs  7 ready  0 leased  0 delayed  0 done  1 dead  3 workers, 2 desired
     capabilities
       thumber  1 of 6 slots in use  connected to 4 queues
     problems
@@ -382,9 +382,9 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
     "a problem that the sidecars also report, only once",
     {
       pods: [pod("web-0", { report: report({ demands: [liveDemand] }) })],
-      demands: [demand({ conditions: [condition("Ready", "False", "NoProviders", "none")] })],
+      demands: [demand({ conditions: [condition("Ready", "False", "NoWorkers", "none")] })],
     },
-    [withFacts("Demand thumbs", "no provider", "4")],
+    [withFacts("Demand thumbs", "no worker", "4")],
   ],
   [
     "pods by their names, not by the ids of their nodes",
@@ -405,7 +405,7 @@ const problems: readonly [string, Partial<ObservedNamespace>, unknown[]][] = [
       demands: [demand({ conditions: well })],
     },
     [
-      withFacts("Demand thumbs", "no provider", "4"),
+      withFacts("Demand thumbs", "no worker", "4"),
       withFacts("web-0", "not connected", "worker-0", "refused"),
     ],
   ],
@@ -424,8 +424,8 @@ test("workers that are scaled to zero are a problem only once a job waits for th
   };
   expect(codesOf("ScaledToZero", 0)).toEqual([]);
   expect([codesOf("ScaledToZero", 1), codesOf("Serving", 0)]).toEqual([
-    ["NO_PROVIDER"],
-    ["NO_PROVIDER"],
+    ["NO_WORKER"],
+    ["NO_WORKER"],
   ]);
 });
 

@@ -72,13 +72,13 @@ test("a sidecar becomes a peer for a retained Demand once it acknowledges that D
   const rig = HubRig.leading();
   const { uid, namespace, name } = testDemand();
   const kept = retainedDemand({ uid, namespace, name, spec: readable(storedDemand()).spec });
-  const provider = rig.attached({ capabilities: [testCapability()] }, testPod("worker-0"));
+  const worker = rig.attached({ capabilities: [testCapability()] }, testPod("worker-0"));
   const pod = rig.assign(testPod(), { demands: [kept], ips: ["10.0.0.8"] });
   const stream = rig.attach(pod, { peerAddress: { addresses: ["10.0.0.8"], port: 7_000 } });
   rig.elapse(1_000);
   const hosts = () =>
     rig
-      .takeAll(provider.stream)
+      .takeAll(worker.stream)
       .flatMap((it) => (it.case === "peersDelta" ? it.value.peers : []))
       .map(({ nodeId }) => nodeId);
   expect(hosts()).toEqual([]);

@@ -103,7 +103,7 @@ describe("messages from a sidecar", () => {
       "report",
       {
         case: "report" as const,
-        value: { demands: [{ resource: { uid: "a" }, connectedProviders: ["no/node"] }] },
+        value: { demands: [{ resource: { uid: "a" }, connectedWorkers: ["no/node"] }] },
       },
     ],
     [

@@ -231,8 +231,8 @@ describe("peers", () => {
     const host = rig.assign(testPod("a"), { demands: [testDemand()], ips: ["10.9.9.9"] });
     rig.attach(host, { peerAddress: { addresses: ["10.0.0.66"], port: 1_234 } });
     rig.elapse(200);
-    const provider = rig.assign(testPod("b"), { capabilities: [testCapability()] });
-    const told = rig.takeAll(rig.attach(provider));
+    const worker = rig.assign(testPod("b"), { capabilities: [testCapability()] });
+    const told = rig.takeAll(rig.attach(worker));
     expect(only(told, "peersDelta").peers[0]?.address).toMatchObject({
       addresses: ["10.9.9.9"],
       port: 1_234,
@@ -241,8 +241,8 @@ describe("peers", () => {
 
   test("are not removed by a new leader until sidecars have had time to attach", () => {
     const rig = HubRig.leading();
-    const provider = rig.assign(testPod("p"), { capabilities: [testCapability()] });
-    const stream = rig.attach(provider, { peersVersion: { number: 9n, digest } });
+    const worker = rig.assign(testPod("p"), { capabilities: [testCapability()] });
+    const stream = rig.attach(worker, { peersVersion: { number: 9n, digest } });
     expect(kinds(rig.takeAll(stream))).toEqual(["welcome", "descriptorSet", "configDelta"]);
     rig.elapse(9_999);
     rig.send(stream, { case: "report", value: {} });
@@ -258,8 +258,8 @@ describe("peers", () => {
     const peers = [create(PeerSchema, { nodeId: "cached" })];
     const version = { number: 9n, digest };
     const cache = new ConfigCache({ peers: create(PeersDeltaSchema, { version, peers }) });
-    const provider = rig.assign(testPod("p"), { capabilities: [testCapability()] });
-    const stream = rig.attach(provider, { peersVersion: version });
+    const worker = rig.assign(testPod("p"), { capabilities: [testCapability()] });
+    const stream = rig.attach(worker, { peersVersion: version });
     const peersAfter = (ms: number): string[] => {
       rig.elapse(ms);
       expect(cache.applyPeers(only(rig.takeAll(stream), "peersDelta"))).toBe("applied");

@@ -15,7 +15,7 @@ const latency = { count: 3n, p50Us: 4n, p99Us: 5n };
 
 test("unused fields of a report, such as latencies, are dropped", () => {
   const counts = { ready: 3 };
-  const queue = { resource, counts, connectedProviders: ["a", "b"] };
+  const queue = { resource, counts, connectedWorkers: ["a", "b"] };
   const pool = { resource, running: 1, joinedNodes: ["a"], notDelivering: "no" };
   const used = { demands: [queue], capabilities: [pool], multicast: { known: 1 }, draining: true };
   const report = create(ReportSchema, {
@@ -35,7 +35,7 @@ test("a report that names more nodes than the peer limit closes its stream", () 
     const all = Array.from({ length: count }, (_, at) => `n${at.toString()}`);
     const demands = [0, 1_000, 2_000].map((from) => ({
       resource: { uid: demand.uid },
-      connectedProviders: all.slice(from, from + 1_000),
+      connectedWorkers: all.slice(from, from + 1_000),
     }));
     rig.send(stream, { case: "report", value: { demands } });
     return rig.refusals.get(stream);

@@ -70,8 +70,8 @@ test("1 MiB of empty parts is refused without decoding them", async () => {
 });
 
 test("a report with more names than a valid one can have is refused without decoding", async () => {
-  const connectedProviders = Array.from({ length: 1_000 }, (_, at) => at.toString(36));
-  const demands = Array.from({ length: 250 }, () => ({ connectedProviders }));
+  const connectedWorkers = Array.from({ length: 1_000 }, (_, at) => at.toString(36));
+  const demands = Array.from({ length: 250 }, () => ({ connectedWorkers }));
   const kind = { case: "report", value: { demands } } as const;
   const bytes = toBinary(AttachRequestSchema, create(AttachRequestSchema, { kind }));
   expect(bytes.length).toBeLessThan(controlLimits.maxMessageBytes);
@@ -91,7 +91,7 @@ test.each([
 ])(
   "a report with %s is throttled, and is not decoded after its stream closes",
   async (_, names, count) => {
-    const demands = Array.from({ length: count }, () => ({ connectedProviders: names }));
+    const demands = Array.from({ length: count }, () => ({ connectedWorkers: names }));
     const kind = { case: "report", value: { demands } } as const;
     const bytes = toBinary(AttachRequestSchema, create(AttachRequestSchema, { kind }));
     const time = new FakeTime();

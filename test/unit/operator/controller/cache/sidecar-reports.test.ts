@@ -38,7 +38,7 @@ function acknowledged(applied: Applied, message = ""): SidecarState["acknowledge
 }
 
 describe("a sidecar's report", () => {
-  test("of a queue becomes counts and providers", () => {
+  test("of a queue becomes counts and workers", () => {
     const report = create(ReportSchema, {
       demands: [
         {
@@ -46,7 +46,7 @@ describe("a sidecar's report", () => {
           counts: { ready: 2, leased: 1, dead: 5 },
           blockedJobs: 1,
           isPausedByCall: true,
-          connectedProviders: ["p1"],
+          connectedWorkers: ["p1"],
           oldestReady: durationFromMs(1_500),
         },
       ],
@@ -61,7 +61,7 @@ describe("a sidecar's report", () => {
         jobs: expect.objectContaining({ ready: 2, delayed: 0, leased: 1, dead: 5 }),
         blockedJobs: 1,
         isPausedByCall: true,
-        providers: ["p1"],
+        workers: ["p1"],
         deficit: 2,
         oldestReadyMs: 1_500,
       },

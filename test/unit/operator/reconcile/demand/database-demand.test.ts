@@ -11,7 +11,7 @@ import {
 const nowMs = startMs + 60_000;
 const database = { problem: undefined, queueId: 7 };
 const primary = (term: number, ready: number) => ({
-  ...{ database, jobs: jobs({ ready }), providers: ["worker"] },
+  ...{ database, jobs: jobs({ ready }), workers: ["worker"] },
   primary: { term, isRedundant: true },
 });
 

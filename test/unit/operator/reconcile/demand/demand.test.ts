@@ -36,7 +36,7 @@ function verdicts(status: DemandStatus): Record<string, string | undefined> {
   return Object.fromEntries(status.conditions.map(({ type }) => [type, verdict(status, type)]));
 }
 
-const served = queue({ providers: ["p1"] });
+const served = queue({ workers: ["p1"] });
 
 describe("the conditions of a Demand", () => {
   const table: {
@@ -90,12 +90,12 @@ describe("the conditions of a Demand", () => {
       expected: { Ready: "False/ConfigNotApplied", Progressing: "True/ConfigNotApplied" },
     },
     {
-      when: "no provider is connected",
+      when: "no worker is connected",
       pods: [reporting("a", queue({ deficit: 1 }))],
-      expected: { Ready: "False/NoProviders", Degraded: "True/BelowDesired" },
+      expected: { Ready: "False/NoWorkers", Degraded: "True/BelowDesired" },
     },
     {
-      when: "a provider is connected and none is missing",
+      when: "a worker is connected and none is missing",
       pods: [reporting("a", served)],
       expected: {
         Accepted: "True/Valid",
@@ -194,12 +194,12 @@ describe("the conditions of a Demand", () => {
   });
 });
 
-describe("a provider whose application takes no jobs", () => {
+describe("a worker whose application takes no jobs", () => {
   const why = "application not listening on port 8080";
-  const outcome = (providers: readonly string[], createdAtMs?: number, before?: DemandStatus) => {
+  const outcome = (workers: readonly string[], createdAtMs?: number, before?: DemandStatus) => {
     const worker = pod("worker-0", createdAtMs === undefined ? {} : { createdAtMs });
     const shown = {
-      ...observed({ pods: [reporting("a", queue({ providers }))] }),
+      ...observed({ pods: [reporting("a", queue({ workers }))] }),
       supply: { stalled: [{ pod: worker, why }] },
     };
     const read = storedDemand((it) => {
@@ -207,8 +207,8 @@ describe("a provider whose application takes no jobs", () => {
     });
     return reconcileDemand(read, shown, nowMs);
   };
-  const conditions = (providers: readonly string[], createdAtMs?: number) =>
-    outcome(providers, createdAtMs).status;
+  const conditions = (workers: readonly string[], createdAtMs?: number) =>
+    outcome(workers, createdAtMs).status;
 
   test("does not make its Demand ready, and is named with the reason", () => {
     const status = conditions(["uid-worker-0"]);
@@ -220,7 +220,7 @@ describe("a provider whose application takes no jobs", () => {
     expect(ready?.message).toBe(`The application of pod worker-0 takes no jobs: ${why}.`);
   });
 
-  test("degrades the Demand if another provider takes jobs", () => {
+  test("degrades the Demand if another worker takes jobs", () => {
     expect(verdicts(conditions(["uid-worker-0", "uid-worker-1"]))).toMatchObject({
       Ready: "True/Serving",
       Degraded: "True/ApplicationNotAccepting",
@@ -243,11 +243,11 @@ describe("a provider whose application takes no jobs", () => {
   });
 
   test("does not affect a Demand that it is not connected to", () => {
-    expect(verdict(conditions([]), "Ready")).toBe("False/NoProviders");
+    expect(verdict(conditions([]), "Ready")).toBe("False/NoWorkers");
   });
 });
 
-describe("a Demand whose providers are scaled to zero", () => {
+describe("a Demand whose workers are scaled to zero", () => {
   const judged = (ready: number, atZero = true) => {
     const pods = [reporting("a", queue({ jobs: jobs({ ready }), deficit: 1 }))];
     const supply = { stalled: [], scaledBy: { name: "thumbnailer", atZero } };
@@ -261,9 +261,9 @@ describe("a Demand whose providers are scaled to zero", () => {
     });
   });
 
-  test("is not Ready while it waits for a provider, and names the Capability that scales", () => {
+  test("is not Ready while it waits for a worker, and names the Capability that scales", () => {
     for (const status of [judged(1), judged(0, false)]) {
-      expect(verdict(status, "Ready")).toBe("False/NoProviders");
+      expect(verdict(status, "Ready")).toBe("False/NoWorkers");
       expect(JSON.stringify(status.conditions)).toContain("Capability thumbnailer starts them");
     }
   });
@@ -307,18 +307,18 @@ describe("an edit of a Demand that is ready", () => {
 });
 
 describe("the counts of a Demand", () => {
-  test("are summed over connected sidecars, with each provider counted once", () => {
+  test("are summed over connected sidecars, with each worker counted once", () => {
     const pods = [
       reporting(
         "a",
         queue({
           jobs: jobs({ ready: 2, leased: 1 }),
-          providers: ["p1", "p2"],
+          workers: ["p1", "p2"],
           deficit: 1,
           oldestReadyMs: 5_000,
         }),
       ),
-      reporting("b", queue({ jobs: jobs({ ready: 3, dead: 4 }), providers: ["p2"], deficit: 2 })),
+      reporting("b", queue({ jobs: jobs({ ready: 3, dead: 4 }), workers: ["p2"], deficit: 2 })),
       reporting("c", queue({ jobs: jobs({ ready: 100 }) }), { connected: false }),
     ];
     const { status } = reconcileDemand(storedDemand(), observed({ pods }), nowMs);
@@ -326,8 +326,8 @@ describe("the counts of a Demand", () => {
       selectedPods: 3,
       queues: 2,
       jobs: { ready: 5, delayed: 0, leased: 1, done: 0, dead: 4, cancelled: 0, expired: 0 },
-      connectedProviders: 2,
-      providerDeficit: 3,
+      connectedWorkers: 2,
+      workerDeficit: 3,
       oldestReadySince: "2025-12-31T23:59:56Z",
     });
   });
@@ -409,8 +409,8 @@ describe("reconcileDemand", () => {
   test("omits counts if all reports are stale, and reports zeros if there are no pods", () => {
     const counted = (pods: Observed<QueueReport>["pods"]) => {
       const { status } = reconcileDemand(storedDemand(), observed({ pods }), nowMs);
-      const { jobs: all, connectedProviders, providerDeficit } = status;
-      return [all?.ready, connectedProviders, providerDeficit];
+      const { jobs: all, connectedWorkers, workerDeficit } = status;
+      return [all?.ready, connectedWorkers, workerDeficit];
     };
     const stale = reporting("a", served, { connected: false, receivedAtMs: startMs });
     expect(counted([stale])).toEqual([undefined, undefined, undefined]);

@@ -19,7 +19,7 @@ const nowMs = startMs + 60_000;
 const member = (name: string) => ({ pod: name, uid: `uid-${name}`, incarnation: 1 });
 const alone = { number: 4, queueId: 9, primarySince: 3, primary: member("a") };
 const term = { ...alone, backup: member("b") };
-const work = { jobs: jobs({ ready: 5 }), providers: ["worker"] };
+const work = { jobs: jobs({ ready: 5 }), workers: ["worker"] };
 
 function primary(role = { term: 4, isRedundant: true }, connected = true) {
   return reporting("a", queue({ ...work, primary: role }), { connected, receivedAtMs: nowMs });
@@ -70,7 +70,7 @@ test.each<[string, Partial<ObservedTerm>, SelectedPod<QueueReport>]>([
 
 test("only the primary's jobs count, also while its pod is being deleted", () => {
   const { status } = decide({}, { ...primary(), pod: pod("a", { deleted: true }) });
-  expect(status).toMatchObject({ queues: 1, jobs: { ready: 5 }, connectedProviders: 1 });
+  expect(status).toMatchObject({ queues: 1, jobs: { ready: 5 }, connectedWorkers: 1 });
   expect(conditionOf(status, "Ready")).toBe("True Serving");
 });
 

@@ -37,7 +37,7 @@ interface SomeQueue {
   readonly leased?: number;
   readonly blockedJobs?: number;
   readonly maxProviders?: number;
-  readonly providers?: readonly string[];
+  readonly workers?: readonly string[];
 }
 
 const idle = workOf();
@@ -83,7 +83,7 @@ describe("the conditions of a Capability", () => {
     const young = { pod: pod("b", { createdAtMs: startMs + 1 }) };
     const pods = [reporting("a", pool({ connections: 2, running: 1 })), young];
     const { status } = reconcileCapability(storedCapability(), observed({ pods }), nowMs);
-    expect(status).toMatchObject({ selectedPods: 2, providers: 1, connections: 2, running: 1 });
+    expect(status).toMatchObject({ selectedPods: 2, workers: 1, connections: 2, running: 1 });
     expect(verdicts(status)).toEqual({
       Accepted: "True/Valid",
       Ready: "True/Serving",
@@ -181,7 +181,7 @@ describe("the scale target of a Capability", () => {
   const strangers = (count: number) => Array.from({ length: count }, (_, at) => `other-${at}`);
 
   test.each<[string, number, readonly SomeQueue[]]>([
-    ["a backlog whose queue admits enough providers", 100, [{ ...backlog, maxProviders: 200 }]],
+    ["a backlog whose queue admits enough workers", 100, [{ ...backlog, maxProviders: 200 }]],
     ["a backlog whose queue admits 10", 10, [backlog]],
     ["two queues, which the same workers fill", 10, times(2, backlog)],
     ["two Demands with different limits", 30, [backlog, { ...backlog, maxProviders: 30 }]],
@@ -190,8 +190,8 @@ describe("the scale target of a Capability", () => {
     ["an empty queue with a high limit", 10, [backlog, backlog, { ready: 0, maxProviders: 900 }]],
     ["a few jobs in a queue with a high limit", 11, [backlog, { ready: 3, maxProviders: 900 }]],
     ["one job in each of several queues", 1, times(8, { ready: 1 })],
-    ["a queue that other Capabilities serve too", 4, [{ ...backlog, providers: strangers(6) }]],
-    ["a queue that other Capabilities fill", 0, [{ ...backlog, providers: strangers(10) }]],
+    ["a queue that other Capabilities serve too", 4, [{ ...backlog, workers: strangers(6) }]],
+    ["a queue that other Capabilities fill", 0, [{ ...backlog, workers: strangers(10) }]],
     ["a backlog of three ordering keys", 3, [{ ...backlog, leased: 1, blockedJobs: 998 }]],
     ["a paused queue", 0, [{ ...backlog, blockedJobs: 1_000 }]],
   ])("for %s goes from 0 to %d in one step", (_, replicas, queues) => {
@@ -204,9 +204,9 @@ describe("the scale target of a Capability", () => {
   test("grows only to the queues' maxProviders, and reports ScalingLimited", () => {
     const names = ["a", "b", "c"];
     const pods = names.map((name) => reporting(name, pool({ running: 1 })));
-    const providers = pods.map((it) => it.pod.uid);
+    const workers = pods.map((it) => it.pod.uid);
     const after = (maxProviders: number) => {
-      const work = workOf({ ...backlog, providers, maxProviders });
+      const work = workOf({ ...backlog, workers, maxProviders });
       const scaling = { work, target: target(3, names) };
       const { status } = reconcileCapability(large, observed({ scaling, pods }), nowMs);
       return [status.scale?.desiredReplicas, verdicts(status)["Progressing"]];

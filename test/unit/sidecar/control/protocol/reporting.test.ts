@@ -62,7 +62,7 @@ describe("a sidecar's reports", () => {
 
   it.each([
     ["a count that leaves zero", { demands: [demandStatus({ ready: 1 })] }],
-    ["a provider that joins", { demands: [demandStatus({}, ["p"])] }],
+    ["a worker that joins", { demands: [demandStatus({}, ["p"])] }],
     ["an application that works", { capabilities: [capabilityStatus({ running: 1 })] }],
     ["credit that is used up", { capabilities: [capabilityStatus({ credit: 0 })] }],
     ["a tier that evicts", { tiers: [tierState({ evictions: 1 })] }],
@@ -162,17 +162,17 @@ describe("a sidecar's reports", () => {
       resource: { uid: "Demand-jobs", generation: 3n },
       counts: { ready: 2, leased: 1 },
       oldestReady: { seconds: 1n, nanos: 500_000_000 },
-      connectedProviders: ["p"],
+      connectedWorkers: ["p"],
     });
     expect(report.capabilities[0]).toMatchObject({ running: 1, credit: 2, quiesced: true });
     expect(report.capabilities[0]?.idle).toBeUndefined();
   });
 
-  it("carry a queue's term, and each provider's node once", () => {
+  it("carry a queue's term, and each worker's node once", () => {
     const replication = { role: "primary", term: 3, isRedundant: true } as const;
     const demands = [{ ...demandStatus({}, ["p", "p"]), replication }];
     expect(reportOf(nodeStatus({ demands }), resourceOf, none).demands[0]).toMatchObject({
-      connectedProviders: ["p"],
+      connectedWorkers: ["p"],
       primaryTerm: 3n,
       isRedundant: true,
     });

@@ -29,7 +29,7 @@ const greatestDemand = (i: number) =>
     routeHash: 0xffff_ffff_ffff_ffffn,
     desiredProviders: 0xffff_ffff,
     maxProviders: 0xffff_ffff,
-    connectedProviders: 0xffff_ffff,
+    connectedWorkers: 0xffff_ffff,
   });
 
 describe("an announcement round", () => {
@@ -84,7 +84,7 @@ describe("an announcement round", () => {
     const any = fc.array(fc.tuple(name, fc.nat({ max: 0xffff_ffff })), { maxLength: 120 });
     fc.assert(
       fc.property(any, (list) => {
-        const demands = list.map(([n, count]) => demand(n, { connectedProviders: count }));
+        const demands = list.map(([n, count]) => demand(n, { connectedWorkers: count }));
         const packets = makePackets(greatest, demands, 1);
         expect(packets.flatMap((p) => p.demands)).toEqual(demands);
         for (const [i, packet] of packets.entries()) {

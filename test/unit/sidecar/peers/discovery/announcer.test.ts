@@ -169,23 +169,23 @@ describe("changes of demands", () => {
   test.each([
     ["another desired", {}, { desiredProviders: 3 }, 1],
     ["another max", {}, { maxProviders: 9 }, 1],
-    ["desired reached", { connectedProviders: 1 }, { connectedProviders: 2 }, 1],
-    ["full", { connectedProviders: 3 }, { connectedProviders: 4 }, 1],
-    ["below desired again", { connectedProviders: 2 }, { connectedProviders: 1 }, 1],
+    ["desired reached", { connectedWorkers: 1 }, { connectedWorkers: 2 }, 1],
+    ["full", { connectedWorkers: 3 }, { connectedWorkers: 4 }, 1],
+    ["below desired again", { connectedWorkers: 2 }, { connectedWorkers: 1 }, 1],
     ["another route", {}, { routeHash: 8n }, 1],
-    ["one more of the same group", { connectedProviders: 2 }, { connectedProviders: 3 }, 0],
+    ["one more of the same group", { connectedWorkers: 2 }, { connectedWorkers: 3 }, 0],
     ["nothing", {}, {}, 0],
   ])("are announced at once only if significant: %s", (_, before, after, rounds) => {
     expect(change(before, after)).toBe(rounds);
   });
 
-  test("are sent with the next round if only a provider count changes insignificantly", () => {
+  test("are sent with the next round if only a worker count changes insignificantly", () => {
     const engine = announcer();
     engine.handle({ type: "start" }, 0);
-    engine.handle({ type: "demandsChanged", demands: [demand("x", { connectedProviders: 2 })] }, 1);
-    engine.handle({ type: "demandsChanged", demands: [demand("x", { connectedProviders: 3 })] }, 2);
+    engine.handle({ type: "demandsChanged", demands: [demand("x", { connectedWorkers: 2 })] }, 1);
+    engine.handle({ type: "demandsChanged", demands: [demand("x", { connectedWorkers: 3 })] }, 2);
     const demands = sent(engine.advance(100)).flatMap((p) => p.demands);
-    expect(demands).toMatchObject([{ connectedProviders: 3 }]);
+    expect(demands).toMatchObject([{ connectedWorkers: 3 }]);
   });
 
   test("are announced at once when a demand is added or removed", () => {

@@ -160,7 +160,7 @@ describe("a change of a neighbour", () => {
   };
 
   test.each([
-    ["a count", heard({ demands: [demand("x", { connectedProviders: 1 })] }), "demandsChanged"],
+    ["a count", heard({ demands: [demand("x", { connectedWorkers: 1 })] }), "demandsChanged"],
     [
       "another address",
       heard({ endpoints: [at("10.0.0.3")], demands: [demand("x")] }),

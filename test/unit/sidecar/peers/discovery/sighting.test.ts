@@ -12,7 +12,7 @@ describe("sameDemands", () => {
     ["another route", [demand("x")], [demand("x", { routeHash: 8n })], false],
     ["another desired", [demand("x")], [demand("x", { desiredProviders: 9 })], false],
     ["another max", [demand("x")], [demand("x", { maxProviders: 9 })], false],
-    ["another count", [demand("x")], [demand("x", { connectedProviders: 9 })], false],
+    ["another count", [demand("x")], [demand("x", { connectedWorkers: 9 })], false],
   ])("%s: %s", (_, a, b, expected) => {
     expect(sameDemands(a, b)).toBe(expected);
   });

@@ -83,21 +83,21 @@ describe("a connection with expiring certificates", () => {
     const cluster = new NodeCluster();
     cluster.certificateTtlMs = 10 * minuteMs;
     const producer = await cluster.start("producer", { demands: [{ name: "echo" }] });
-    const provider = await cluster.start("provider", {
+    const worker = await cluster.start("worker", {
       capabilities: [{ name: "echo", concurrency: 4 }],
       peers: ["producer"],
     });
     await cluster.time.elapse(1_000);
-    const [before] = provider.node.neighbourhood.connections();
+    const [before] = worker.node.neighbourhood.connections();
     await cluster.time.elapse(5 * minuteMs - 2_000);
     let working = true;
     const work = async (): Promise<void> => {
       while (working) {
-        const pulled = await provider.node.capabilities.pull("echo", { max: 1, waitMs: 100 });
+        const pulled = await worker.node.capabilities.pull("echo", { max: 1, waitMs: 100 });
         const [job] = pulled.ok ? pulled.value : [];
         if (job === undefined) continue;
         const done = { kind: "complete", result: new Uint8Array() } as const;
-        await provider.node.capabilities.settle(job.lease, done);
+        await worker.node.capabilities.settle(job.lease, done);
       }
     };
     const workers = Array.from({ length: 4 }, work);
@@ -106,7 +106,7 @@ describe("a connection with expiring certificates", () => {
       tickets.push(await cluster.add(producer, "echo"));
       await cluster.time.elapse(1);
     }
-    expect(provider.node.neighbourhood.connections()[0]).not.toBe(before);
+    expect(worker.node.neighbourhood.connections()[0]).not.toBe(before);
     await cluster.time.elapse(1_000);
     const views = tickets.map((ticket) => producer.node.demands.job(ticket));
     const once = { ok: true, value: { state: "done", acquired: 1 } };

@@ -53,5 +53,5 @@ test("after a reconnect, a busy worker also keeps the leases of its unconfirmed 
     peer: { nodeId: "worker-0", incarnation: 3 },
   });
   queue.handle({ type: "message", channelId: 1, message });
-  expect(queue.queue.report(queue.nowMs).providers).toHaveLength(1);
+  expect(queue.queue.report(queue.nowMs).workers).toHaveLength(1);
 });

@@ -53,10 +53,10 @@ test("a small tenant's job is the second grant behind 10,000 of another", () => 
   for (let count = 0; count < 10_000; count++) rig.add({ fairnessKey: "large" });
   const small = rig.add({ fairnessKey: "small" });
   expect(rig.queue.explain(small, rig.nowMs)?.reasons).toEqual([
-    { code: "NO_PROVIDER" },
+    { code: "NO_WORKER" },
     { code: "TAKING_TURNS", otherKeys: 1 },
   ]);
-  const granted = rig.provider("worker-0", 4).deliveries();
+  const granted = rig.worker("worker-0", 4).deliveries();
   expect(granted.map(({ lease }) => Number(lease?.sequence))).toEqual([1, small, 2, 3]);
 });
 
@@ -91,7 +91,7 @@ test("a full key is named in the refusal, and does not block other keys", () => 
 
 test("a redrive of all dead jobs skips those of a full key", () => {
   const rig = new DemandRig({ queue: { maxJobsPerKey: 1 } });
-  const worker = rig.provider("worker-0", 2);
+  const worker = rig.worker("worker-0", 2);
   for (const fairnessKey of ["a", "b"]) {
     rig.add({ fairnessKey });
     worker.reject();

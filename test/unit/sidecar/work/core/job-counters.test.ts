@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { leaseOf } from "../../../../../sidecar/work/core/messages.ts";
-import { leaseKey } from "../../../../../sidecar/work/provider/held-lease.ts";
+import { leaseKey } from "../../../../../sidecar/work/worker/held-lease.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
 
@@ -17,7 +17,7 @@ function restoredWith(counters: object): DemandRig {
 
 test("a job that is released without end gets new leases, and its counters stay in range", () => {
   const rig = restoredWith({ delivery: most - 1, acquired: most - 1 });
-  const worker = rig.provider("worker", 3);
+  const worker = rig.worker("worker", 3);
   for (let round = 0; round < 2; round++) {
     worker.send({ case: "started", value: { leases: [worker.lease()] } });
     worker.send({ case: "release", value: { lease: worker.lease() } });
@@ -30,7 +30,7 @@ test("a job that is released without end gets new leases, and its counters stay 
 test("the gap by which a new primary avoids lost leases survives the wrap", () => {
   expect(
     restoredWith({ delivery: most + 999 })
-      .provider("worker", 1)
+      .worker("worker", 1)
       .lease().delivery,
   ).toBe(1_000);
 });

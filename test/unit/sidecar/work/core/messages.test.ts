@@ -3,7 +3,7 @@ import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import {
   ToDemandSchema,
-  ToProviderSchema,
+  ToWorkerSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { leaseOf } from "../../../../../sidecar/work/core/messages.ts";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
@@ -11,7 +11,7 @@ import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 
 test("every message from a demand round-trips through the wire format", () => {
   const demand = new DemandRig({ maxProviders: 1 });
-  const worker = demand.provider("worker-0", 1);
+  const worker = demand.worker("worker-0", 1);
   demand.add({ deadlineMs: 100, traceparent: "00-1-2-01" });
   demand.add();
   worker.renew([leaseOf(99, 1)]);
@@ -25,8 +25,8 @@ test("every message from a demand round-trips through the wire format", () => {
   for (const effect of demand.effects) {
     if (effect.type !== "send") continue;
     cases.add(effect.message.kind.case);
-    const bytes = toBinary(ToProviderSchema, effect.message);
-    expect(fromBinary(ToProviderSchema, bytes)).toEqual(effect.message);
+    const bytes = toBinary(ToWorkerSchema, effect.message);
+    expect(fromBinary(ToWorkerSchema, bytes)).toEqual(effect.message);
   }
   expect([...cases].toSorted()).toEqual([
     "admit",
@@ -37,12 +37,12 @@ test("every message from a demand round-trips through the wire format", () => {
     "draining",
     "full",
     "incompatible",
-    "providers",
+    "workers",
     "settled",
   ]);
 });
 
-test("every message from a provider round-trips through the wire format", () => {
+test("every message from a worker round-trips through the wire format", () => {
   const rig = new CapabilityRig({ concurrency: 9 });
   const demand = rig.join("web-0");
   const error = { code: "BAD", message: "no", retryable: true, details: "{}" };

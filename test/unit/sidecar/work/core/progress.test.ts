@@ -1,12 +1,12 @@
 /** What an application says of how far it is with a job, as the demand keeps and shows it. */
 import { expect, test } from "vitest";
 import type { Lease } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { DemandRig, type RigProvider } from "../../../../support/demand-rig.ts";
+import { DemandRig, type RigWorker } from "../../../../support/demand-rig.ts";
 
-/** A queue, a provider that works on two of its jobs, and their leases. */
+/** A queue, a worker pod that works on two of its jobs, and their leases. */
 function working() {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 2);
+  const worker = rig.worker("worker-0", 2);
   const sequences = [rig.add(), rig.add()] as const;
   const [first, second] = worker.deliveries().flatMap(({ lease }) => lease ?? []);
   if (first === undefined || second === undefined) throw new Error("not delivered");
@@ -16,7 +16,7 @@ function working() {
   return { rig, worker, sequences, first, second };
 }
 
-function say(worker: RigProvider, lease: Lease, text: string): void {
+function say(worker: RigWorker, lease: Lease, text: string): void {
   worker.renew([lease], true, text);
 }
 
@@ -56,7 +56,7 @@ test("an explanation shows the progress, its age and the running time", () => {
   expect(rig.queue.explain(sequences[0], rig.nowMs)?.reasons).toEqual([
     {
       code: "LEASED",
-      provider: "worker-0",
+      worker: "worker-0",
       runningMs: 310,
       progress: { text: "half", ageMs: 300 },
     },

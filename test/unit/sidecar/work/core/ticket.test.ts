@@ -56,10 +56,10 @@ test("a lease token is the ticket, a dot and base64url of work.v1.LeaseToken", (
     fc.property(nodeId, incarnation, sequence, delivery, (id, start, number, count) => {
       const ticket = rigTickets(id, start).write(number);
       const text = new LeaseTokenWriter(7).write(ticket, count) ?? "";
-      const message = create(LeaseTokenSchema, { delivery: count, providerIncarnation: 7n });
+      const message = create(LeaseTokenSchema, { delivery: count, workerIncarnation: 7n });
       const tail = Buffer.from(toBinary(LeaseTokenSchema, message)).toString("base64url");
       expect(text).toBe(`${ticket}.${tail}`);
-      expect(parseLeaseToken(text)).toMatchObject({ delivery: count, providerIncarnation: 7 });
+      expect(parseLeaseToken(text)).toMatchObject({ delivery: count, workerIncarnation: 7 });
     }),
   );
 });

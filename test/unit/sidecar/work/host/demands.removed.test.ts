@@ -17,72 +17,72 @@ const result = new Uint8Array([0x10, 0x05]);
 async function pair(more: ClusterNodeSpec = {}) {
   const cluster = new NodeCluster();
   const producer = await cluster.start("producer", { ...present, ...more });
-  const provider = await cluster.start("provider", {
+  const worker = await cluster.start("worker", {
     capabilities: [{ name: "echo", concurrency: 2 }],
     peers: ["producer"],
   });
-  return { cluster, producer, provider };
+  return { cluster, producer, worker };
 }
 
-/** A job that the provider works on. */
-async function working(cluster: NodeCluster, producer: ClusterNode, provider: ClusterNode) {
+/** A job that the worker works on. */
+async function working(cluster: NodeCluster, producer: ClusterNode, worker: ClusterNode) {
   const ticket = await cluster.add(producer, "echo");
-  const presence = provider.node.capabilities.openPresence("echo");
+  const presence = worker.node.capabilities.openPresence("echo");
   if (!presence.ok) throw new Error("no presence");
-  const { lease } = await cluster.pull(provider, "echo", presence.value.id);
+  const { lease } = await cluster.pull(worker, "echo", presence.value.id);
   await cluster.time.elapse(100);
   return { ticket, lease };
 }
 
 /** By demand. */
-function providersOf({ node }: ClusterNode): Record<string, string[]> {
+function workersOf({ node }: ClusterNode): Record<string, string[]> {
   const demands = node.demands.demands();
-  return Object.fromEntries(demands.map((it) => [it.name, it.providers.map(({ id }) => id)]));
+  return Object.fromEntries(demands.map((it) => [it.name, it.workers.map(({ id }) => id)]));
 }
 
 describe("a removed demand", () => {
   it("retains waiting jobs, and grants them only once its manifest is back", async () => {
-    const { cluster, producer, provider } = await pair();
+    const { cluster, producer, worker } = await pair();
     await cluster.time.elapse(1_000);
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
-    await expect(cluster.pull(provider, "echo")).rejects.toThrow("nothing was pulled");
+    await expect(cluster.pull(worker, "echo")).rejects.toThrow("nothing was pulled");
     producer.configure(present);
-    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
   });
 
-  it("releases a provider that holds none of its jobs, so that it can serve others", async () => {
+  it("releases a worker that holds none of its jobs, so that it can serve others", async () => {
     const cluster = new NodeCluster();
     const producer = await cluster.start("producer", present);
     const capabilities = [{ name: "echo", maxDemands: 1 }];
-    const provider = await cluster.start("provider", { capabilities, peers: ["producer"] });
-    const { lease } = await working(cluster, producer, provider);
+    const worker = await cluster.start("worker", { capabilities, peers: ["producer"] });
+    const { lease } = await working(cluster, producer, worker);
     await cluster.add(producer, "echo");
     producer.configure({ demands: [{ name: "renamed" }] });
     const ticket = await cluster.add(producer, "renamed");
     await cluster.time.elapse(5_000);
-    expect(providersOf(producer)).toEqual({ echo: ["provider"], renamed: [] });
-    void provider.node.capabilities.settle(lease, { kind: "complete", result });
-    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
-    expect(providersOf(producer)).toEqual({ echo: [], renamed: ["provider"] });
+    expect(workersOf(producer)).toEqual({ echo: ["worker"], renamed: [] });
+    void worker.node.capabilities.settle(lease, { kind: "complete", result });
+    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
+    expect(workersOf(producer)).toEqual({ echo: [], renamed: ["worker"] });
   });
 
-  it("resumes at once with its busy providers when it is added again", async () => {
-    const { cluster, producer, provider } = await pair();
-    await working(cluster, producer, provider);
+  it("resumes at once with its busy workers when it is added again", async () => {
+    const { cluster, producer, worker } = await pair();
+    await working(cluster, producer, worker);
     const ticket = await cluster.add(producer, "echo");
     producer.configure(absent);
     await cluster.time.elapse(3_000);
     producer.configure(present);
-    expect((await cluster.pull(provider, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
   });
 
   it("records the results of running jobs", async () => {
-    const { cluster, producer, provider } = await pair();
-    const { ticket, lease } = await working(cluster, producer, provider);
+    const { cluster, producer, worker } = await pair();
+    const { ticket, lease } = await working(cluster, producer, worker);
     producer.configure(absent);
     await cluster.time.elapse(60_000);
-    const settled = provider.node.capabilities.settle(lease, { kind: "complete", result });
+    const settled = worker.node.capabilities.settle(lease, { kind: "complete", result });
     expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
     expect(producer.node.demands.job(ticket)).toMatchObject({ value: { outcome: { result } } });
   });
@@ -99,14 +99,14 @@ describe("a removed demand", () => {
     expect(cancelled).toMatchObject({ value: { state: "cancelled" } });
   });
 
-  it("is not offered to new providers", async () => {
+  it("is not offered to new workers", async () => {
     const cluster = new NodeCluster();
     const producer = await cluster.start("producer", present);
     await cluster.add(producer, "echo");
     producer.configure(absent);
-    await cluster.start("provider", { capabilities: [demand], peers: ["producer"] });
+    await cluster.start("worker", { capabilities: [demand], peers: ["producer"] });
     await cluster.time.elapse(10_000);
-    expect(providersOf(producer)).toEqual({ echo: [] });
+    expect(workersOf(producer)).toEqual({ echo: [] });
   });
 
   it("drops its jobs after 10 minutes, and gives waiting callers the reason", async () => {
@@ -154,10 +154,10 @@ describe("a removed demand", () => {
   });
 
   it("closes if it is added again with another contract, and gives the worker the reason", async () => {
-    const { cluster, producer, provider } = await pair();
-    const { ticket, lease } = await working(cluster, producer, provider);
+    const { cluster, producer, worker } = await pair();
+    const { ticket, lease } = await working(cluster, producer, worker);
     const reasons: string[] = [];
-    provider.node.capabilities.onLeaseEnded(lease, (reason) => reasons.push(reason));
+    worker.node.capabilities.onLeaseEnded(lease, (reason) => reasons.push(reason));
     const ended = producer.node.demands.waitForJob(ticket, 60_000);
     producer.configure(absent);
     producer.configure({ demands: [{ ...demand, response: "echo.v1.Ask" }] });
@@ -166,23 +166,23 @@ describe("a removed demand", () => {
     await cluster.time.elapse(100);
     const why = expect.stringContaining("the Demand echo was removed");
     expect(reasons).toEqual([why]);
-    const late = provider.node.capabilities.settle(lease, { kind: "complete", result });
+    const late = worker.node.capabilities.settle(lease, { kind: "complete", result });
     expect(await cluster.after(late, 1_000)).toMatchObject({ refusal: { detail: why } });
   });
 
   it("is drained once no job is running, even if some wait, and leaves no timer", async () => {
-    const { cluster, producer, provider } = await pair();
-    const { lease } = await working(cluster, producer, provider);
+    const { cluster, producer, worker } = await pair();
+    const { lease } = await working(cluster, producer, worker);
     await cluster.add(producer, "echo", { delayMs: 300_000 });
     producer.configure(absent);
     let drained = false;
     const draining = producer.node.drain().then(() => (drained = true));
     await cluster.time.elapse(5_000);
     expect(drained).toBe(false);
-    void provider.node.capabilities.settle(lease, { kind: "complete", result });
+    void worker.node.capabilities.settle(lease, { kind: "complete", result });
     await cluster.after(draining, 1_000);
-    for (const { node } of [provider, producer]) node.close("the test ends");
-    await provider.kill();
+    for (const { node } of [worker, producer]) node.close("the test ends");
+    await worker.kill();
     await producer.kill();
     await cluster.time.elapse(10_000);
     expect(cluster.time.timerCount).toBe(0);

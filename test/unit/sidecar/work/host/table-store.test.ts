@@ -40,7 +40,7 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
 }
 
 const running = (fairnessKey: string) => (rig: DemandRig) => {
-  const worker = rig.provider("worker-0", 1);
+  const worker = rig.worker("worker-0", 1);
   rig.add({ fairnessKey });
   worker.started();
   return worker;

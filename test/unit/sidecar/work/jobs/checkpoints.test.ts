@@ -59,11 +59,11 @@ describe("a checkpoint", () => {
     }
   });
 
-  test("is written only by the live lease of its own provider", () => {
+  test("is written only by the live lease of its own worker", () => {
     const queue = running({ retry: atOnce });
     const { rig, worker } = queue;
     const old = worker.lease();
-    expect(rig.provider("stranger").save("x", old)).toBeUndefined();
+    expect(rig.worker("stranger").save("x", old)).toBeUndefined();
     rig.elapse(15_000);
     expect(worker.save("x", old)).toBeUndefined();
     queue.take();

@@ -8,7 +8,7 @@ test("with the defaults, a job is still retried after an outage of an hour", () 
   // The jitter takes 30 % of each delay here, and 50 % on average.
   const rig = new DemandRig({}, { random: 0.3 });
   const sequence = rig.add();
-  const worker = rig.provider("worker-0", 100);
+  const worker = rig.worker("worker-0", 100);
   let failed = 0;
   for (const endMs = rig.nowMs + 3_600_000; rig.nowMs < endMs; rig.elapse(1_000)) {
     worker.renew([]);
@@ -27,7 +27,7 @@ test.each([
 ])("the dead-letter list holds a whole queue unless the Demand sets a limit: %j", (row) => {
   const written = { queue: { maxJobs: 1_200 }, deadLetter: row.deadLetter };
   const rig = new DemandRig(demandOptions(settingsOf(demandSettings, written)));
-  const worker = rig.provider("worker-0");
+  const worker = rig.worker("worker-0");
   for (let index = 0; index < 1_200; index++) {
     rig.effects.length = 0;
     worker.credit(1);

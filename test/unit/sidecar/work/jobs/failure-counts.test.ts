@@ -16,7 +16,7 @@ const options = {
 /** A queue whose jobs die of a given code, and which remembers when they did. */
 class Failing {
   rig = new DemandRig(options);
-  #worker = this.rig.provider("worker");
+  #worker = this.rig.worker("worker");
   #incarnation = 7;
   readonly #deaths = new Map<string, { code: string; atMs: number }>();
 
@@ -43,7 +43,7 @@ class Failing {
       return { ...it, record: fromBinary(JobSchema, encodeJob(it.record)) };
     });
     restoreAtOnce(this.rig, records, queue.numbers);
-    this.#worker = this.rig.provider("worker");
+    this.#worker = this.rig.worker("worker");
   }
 
   recount() {
@@ -104,7 +104,7 @@ describe("dead jobs by code", () => {
 
   test("are the 100 most frequent codes", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker", 200);
+    const worker = rig.worker("worker", 200);
     for (const code of [...Array.from({ length: 150 }, (_, index) => `E${index}`), "E120"]) {
       rig.add();
       worker.send({ case: "reject", value: { lease: worker.lease(), error: { code } } });
@@ -115,7 +115,7 @@ describe("dead jobs by code", () => {
 
   test("have the 10 most frequent of 200 messages, and count all others for their code", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker", 300);
+    const worker = rig.worker("worker", 300);
     const messageOf = (index: number) => index.toString(2).replace(/./g, (it) => "ab"[+it] ?? "");
     for (const index of [...Array(201).keys(), 200, 200, 150]) {
       rig.add();
@@ -132,7 +132,7 @@ describe("dead jobs by code", () => {
 describe("attempts by worker", () => {
   test("count results, errors and expired leases, but not releases or unstarted work", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 }, lease: { durationMs: 1_000 } });
-    const worker = rig.provider("worker");
+    const worker = rig.worker("worker");
     const run = (end: (sequence: number) => unknown, starts = true): void => {
       const sequence = rig.add();
       worker.credit(1);
@@ -156,7 +156,7 @@ describe("attempts by worker", () => {
   test("are limited to 100 rows, and evict a failing worker only after an idle hour", () => {
     const rig = new DemandRig();
     const run = (id: string, end: "complete" | "reject"): void => {
-      const worker = rig.provider(id, 1);
+      const worker = rig.worker(id, 1);
       rig.add();
       worker[end]();
       worker.lost(true);

@@ -6,15 +6,15 @@ const error = { code: "€".repeat(512), message: "€".repeat(4_096), retryable
 /** A worker fails every job with the longest error, as often as it may. */
 function rig() {
   const demand = new DemandRig({ retry: { maxAttempts: 100 } });
-  const provider = demand.provider("worker");
+  const worker = demand.worker("worker");
   /** Adds a job, which fails ten times and then waits. @returns its sequence. */
   const failOne = (): number => {
     const sequence = demand.add();
     for (let left = 9; left >= 0; left--) {
       demand.effects.length = 0;
-      provider.credit(1);
-      const value = { lease: provider.lease(), error, delayMs: left === 0 ? 60_000 : 0 };
-      provider.send({ case: "fail", value });
+      worker.credit(1);
+      const value = { lease: worker.lease(), error, delayMs: left === 0 ? 60_000 : 0 };
+      worker.send({ case: "fail", value });
     }
     return sequence;
   };
@@ -46,7 +46,7 @@ function attemptsOf({ queue, nowMs }: DemandRig, sequence: number) {
 
 test("a job shows each attempt's worker, start and duration, also after a redrive", () => {
   const demand = new DemandRig();
-  const [sequence, first, second] = [demand.add(), demand.provider("a", 1), demand.provider("b")];
+  const [sequence, first, second] = [demand.add(), demand.worker("a", 1), demand.worker("b")];
   first.started();
   demand.elapse(30);
   first.reject();
@@ -68,14 +68,14 @@ test("the successful attempt counts towards the ten retained attempts", () => {
   const { demand, failOne } = rig();
   const sequence = failOne();
   demand.elapse(60_000);
-  demand.provider("last", 1).complete();
+  demand.worker("last", 1).complete();
   expect(attemptsOf(demand, sequence)).toHaveLength(10);
   expect(attemptsOf(demand, sequence)?.at(-1)).toMatchObject({ worker: "last", end: "done" });
 });
 
 test("a late result marks its expired attempt as done", () => {
   const demand = new DemandRig({ lease: { durationMs: 1_000 } });
-  const [sequence, worker] = [demand.add(), demand.provider("a", 1)];
+  const [sequence, worker] = [demand.add(), demand.worker("a", 1)];
   worker.started();
   demand.elapse(1_200);
   expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "failed", durationMs: 1_000 }]);
@@ -85,7 +85,7 @@ test("a late result marks its expired attempt as done", () => {
 
 test("an attempt that was cancelled is shown, and one that was released is not", () => {
   const demand = new DemandRig();
-  const [sequence, worker] = [demand.add(), demand.provider("a", 2)];
+  const [sequence, worker] = [demand.add(), demand.worker("a", 2)];
   worker.started();
   worker.release();
   worker.started();
@@ -105,7 +105,7 @@ test("a redrive while memory is short retains only the last attempt", () => {
   const { demand, failOne } = rig();
   const sequence = failOne();
   demand.elapse(60_000);
-  demand.provider("last", 1).reject();
+  demand.worker("last", 1).reject();
   demand.handle({ type: "memory", isShort: true, dropBytes: 0 });
   demand.redrive(sequence);
   expect(attemptsOf(demand, sequence)).toMatchObject([{ worker: "last" }]);
@@ -114,9 +114,9 @@ test("a redrive while memory is short retains only the last attempt", () => {
 /** Fails the next attempt with a stack trace. */
 function failWith(demand: DemandRig, stack: string, delayMs = 0): void {
   demand.effects.length = 0;
-  const provider = demand.provider("worker", 1);
-  const value = { lease: provider.lease(), error: { code: "E", retryable: true, stack }, delayMs };
-  provider.send({ case: "fail", value });
+  const worker = demand.worker("worker", 1);
+  const value = { lease: worker.lease(), error: { code: "E", retryable: true, stack }, delayMs };
+  worker.send({ case: "fail", value });
 }
 
 test("a job retains its last stack trace, which counts in the queue's bytes, until it is done", () => {
@@ -127,7 +127,7 @@ test("a job retains its last stack trace, which counts in the queue's bytes, unt
   failWith(demand, "s".repeat(9_000));
   expect(stacks()).toEqual([undefined, 4_096]);
   expect(demand.queue.bytes.open).toBeGreaterThan(2 * 4_096);
-  demand.provider("last", 1).complete();
+  demand.worker("last", 1).complete();
   expect(stacks()).toEqual([undefined, undefined, undefined]);
   expect(demand.queue.bytes.open).toBe(0);
 });
@@ -144,8 +144,8 @@ test("a failed step is in the record, and shares the limit and the charge of the
   const [named, unnamed] = ["s".repeat(300), undefined].map((step) => {
     const demand = new DemandRig();
     const sequence = demand.add();
-    const provider = demand.provider("worker", 1);
-    provider.send({ case: "fail", value: { lease: provider.lease(), error: { ...error, step } } });
+    const worker = demand.worker("worker", 1);
+    worker.send({ case: "fail", value: { lease: worker.lease(), error: { ...error, step } } });
     return { record: demand.queue.record(sequence, demand.nowMs), bytes: demand.queue.bytes.open };
   });
   expect(named?.record?.errors[0]?.step).toHaveLength(256);

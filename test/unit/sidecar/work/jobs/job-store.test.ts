@@ -1,5 +1,5 @@
 /**
- * The jobs of a queue against a dumb model: a list, scanned for everything. One provider that is
+ * The jobs of a queue against a dumb model: a list, scanned for everything. One worker that is
  * always there; any order of adds, credit, verbs, cancels and time.
  */
 import fc from "fast-check";
@@ -164,7 +164,7 @@ test("the store matches a plain list model after any sequence of operations", ()
         },
         { random: 0.5 },
       );
-      const worker = rig.provider("worker-0");
+      const worker = rig.worker("worker-0");
       const model = new Model();
       for (const action of steps) {
         // Every step at a moment of its own.
@@ -212,7 +212,7 @@ test("the store matches a plain list model after any sequence of operations", ()
 
 function act(
   rig: DemandRig,
-  worker: ReturnType<DemandRig["provider"]>,
+  worker: ReturnType<DemandRig["worker"]>,
   model: Model,
   action: { readonly kind: string; readonly which: number },
 ): void {
@@ -260,7 +260,7 @@ function act(
   }
 }
 
-function leaseOf(worker: ReturnType<DemandRig["provider"]>, sequence: number): Lease | undefined {
+function leaseOf(worker: ReturnType<DemandRig["worker"]>, sequence: number): Lease | undefined {
   return worker
     .deliveries()
     .map(({ lease }) => lease)

@@ -1,49 +1,49 @@
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
-/** A queue that records times, and a provider without credit. */
+/** A queue that records times, and a worker without credit. */
 function recording() {
   const rig = new DemandRig();
   rig.queue.takeTimes();
-  return { rig, provider: rig.provider("worker") };
+  return { rig, worker: rig.worker("worker") };
 }
 
 describe("the times of jobs", () => {
   test("waiting begins after the delay, and running begins when the worker starts", () => {
-    const { rig, provider } = recording();
+    const { rig, worker } = recording();
     rig.add({ delayMs: 1_000 });
     rig.elapse(1_300);
-    provider.credit(1);
+    worker.credit(1);
     rig.elapse(20);
-    provider.started();
+    worker.started();
     rig.elapse(700);
-    provider.complete();
+    worker.complete();
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [300], ranMs: [700] });
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [], ranMs: [] });
   });
 
   test("each attempt has a running time, and only a redrive waits again", () => {
-    const { rig, provider } = recording();
+    const { rig, worker } = recording();
     const sequence = rig.add();
-    provider.credit(2);
-    provider.started();
+    worker.credit(2);
+    worker.started();
     rig.elapse(100);
-    provider.fail(provider.lease(), { delayMs: 1_000 });
+    worker.fail(worker.lease(), { delayMs: 1_000 });
     rig.elapse(1_000);
-    provider.started();
+    worker.started();
     rig.elapse(200);
-    provider.reject();
+    worker.reject();
     rig.redrive(sequence);
     rig.elapse(50);
-    provider.credit(1);
+    worker.credit(1);
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [0, 50], ranMs: [100, 200] });
   });
 
   test("a job that is cancelled has a running time only if it was started", () => {
-    const { rig, provider } = recording();
+    const { rig, worker } = recording();
     const sequences = [rig.add(), rig.add()];
-    provider.credit(2);
-    provider.started();
+    worker.credit(2);
+    worker.started();
     rig.elapse(40);
     for (const sequence of sequences) rig.cancel(sequence);
     expect(rig.queue.takeTimes().ranMs).toEqual([40]);
@@ -52,9 +52,9 @@ describe("the times of jobs", () => {
   test("no times are recorded while there is no consumer for them", () => {
     const rig = new DemandRig();
     rig.add();
-    const provider = rig.provider("worker", 1);
-    provider.started();
-    provider.complete();
+    const worker = rig.worker("worker", 1);
+    worker.started();
+    worker.complete();
     expect(rig.queue.takeTimes()).toEqual({ waitedMs: [], ranMs: [] });
   });
 });

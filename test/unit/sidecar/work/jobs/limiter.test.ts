@@ -87,7 +87,7 @@ test("grants that wait for the backup obey the rate when they are sent, and all 
   const property = fc.property(scopes, rates, stalls, (scope, rate, waits) => {
     const rig = new DemandRig({ rateLimit: { [scope]: rate }, lease: { durationMs: 1e9 } });
     rig.queue.holdGrants();
-    rig.provider("worker-0", 100);
+    rig.worker("worker-0", 100);
     for (let count = 0; count < 20; count++) rig.add({ fairnessKey: "a" });
     const sentAtMs: number[] = [];
     for (const [waitMs, behind] of [...waits, ...Array<[number, number]>(21).fill([500, 0])]) {
@@ -104,7 +104,7 @@ test("grants that wait for the backup obey the rate when they are sent, and all 
 
 test.each(["demand", "perKey"])("a timer grants at the full rate of %s", (scope) => {
   const rig = new DemandRig({ rateLimit: { [scope]: { perSecond: 7, burst: 3 } } });
-  const worker = rig.provider("worker-0", 100);
+  const worker = rig.worker("worker-0", 100);
   for (let count = 0; count < 100; count++) rig.add();
   rig.elapse(10_001);
   expect(worker.deliveries()).toHaveLength(70);
@@ -116,7 +116,7 @@ test("a queue has no tokens after a failover, however long it was idle", () => {
   from.add({ fairnessKey: "a" });
   from.elapse(60_000);
   const to = restoreQueue(from, new DemandRig(options));
-  const worker = to.provider("worker-0", 9);
+  const worker = to.worker("worker-0", 9);
   to.elapse(999);
   expect(worker.deliveries()).toHaveLength(0);
   to.elapse(1);
@@ -125,7 +125,7 @@ test("a queue has no tokens after a failover, however long it was idle", () => {
 
 test("a key that was evicted by a flood of other keys gets no new burst", { tags: "slow" }, () => {
   const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 0.001, burst: 1 } } });
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   rig.elapse(1_000_000);
   rig.add({ fairnessKey: "a" });
   worker.complete();
@@ -145,7 +145,7 @@ test("a key that was evicted by a flood of other keys gets no new burst", { tags
 
 test("new limits apply at once, and so does their removal", () => {
   const rig = new DemandRig({ maxRunning: { perKey: 1 } });
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   for (let count = 0; count < 5; count++) rig.add({ fairnessKey: "a" });
   const grantedWith = (options: PartialDemandOptions): number => {
     rig.handle({ type: "configure", contract: rigContract, options: queueOptions(options) });
@@ -159,7 +159,7 @@ test("new limits apply at once, and so does their removal", () => {
 test("an explanation names each limit that stops the job", () => {
   const rateLimit = { demand: { perSecond: 1, burst: 1 } };
   const rig = new DemandRig({ maxRunning: { perKey: 1 }, rateLimit });
-  rig.provider("worker-0", 9);
+  rig.worker("worker-0", 9);
   rig.add();
   const second = rig.add();
   rig.elapse(1_400);
@@ -181,7 +181,7 @@ test("a window may load a key without jobs at its first token, before its bucket
 describe("fail with holdKey", () => {
   function held(fields: { readonly retryable?: boolean } = {}) {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     for (const fairnessKey of ["a", "a", "b"]) rig.add({ fairnessKey });
     worker.started();
     worker.fail(worker.lease(), { holdKeyMs: 10_000, ...fields });
@@ -240,7 +240,7 @@ describe("fail with holdKey", () => {
 
   test("is not shortened by a later one", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 9);
+    const worker = rig.worker("worker-0", 9);
     rig.add();
     rig.add();
     const [first, second] = worker.deliveries();
@@ -255,7 +255,7 @@ describe("fail with holdKey", () => {
     for (const sequence of [1, 2, 3]) rig.cancel(sequence);
     rig.elapse(4_000);
     const next = restoreQueue(rig, new DemandRig());
-    next.provider("worker-0", 9);
+    next.worker("worker-0", 9);
     const later = next.add({ fairnessKey: "a" });
     next.elapse(5_999);
     expect(next.job(later).state).toBe("ready");
@@ -269,7 +269,7 @@ test("the snapshot counts the jobs that limits stop, and names only limits that 
   const snapshot = () => rig.queue.snapshot(rig.nowMs);
   for (const fairnessKey of "aaa") rig.add({ fairnessKey });
   expect(snapshot().limited).toBeUndefined();
-  rig.provider("worker-0", 10);
+  rig.worker("worker-0", 10);
   expect(snapshot()).toMatchObject({
     blockedJobs: 2,
     limited: { jobs: 2, by: ["maxRunning.perKey"] },

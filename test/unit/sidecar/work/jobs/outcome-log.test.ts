@@ -6,7 +6,7 @@ const request = Uint8Array.from({ length: 50_000 }, (_, index) => index);
 const keys = { fairnessKey: "customer-7", uniqueKey: "cart-7" };
 
 function finish(rig: DemandRig, count: number): number[] {
-  const worker = rig.provider("worker", count);
+  const worker = rig.worker("worker", count);
   const sequences = Array.from({ length: count }, () => {
     const sequence = rig.add(keys, request);
     worker.complete();
@@ -45,7 +45,7 @@ test("excerpts displace no outcome: the oldest go first, from the replicas too",
 
 test("outcomes beyond maxJobs are evicted together: at 1 % more, or after a quiet second", () => {
   const rig = new DemandRig({ retention: { maxJobs: 250 } });
-  const worker = rig.provider("worker", 300);
+  const worker = rig.worker("worker", 300);
   const counts = Array.from({ length: 254 }, () => {
     rig.add();
     worker.complete();

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 function order(rig: DemandRig, count: number): number[] {
-  const worker = rig.provider("worker-0", count);
+  const worker = rig.worker("worker-0", count);
   return worker.deliveries().map(({ lease }) => Number(lease?.sequence));
 }
 
@@ -20,7 +20,7 @@ describe("priority", () => {
   test("an urgent job goes before a backlog of any age, also one that is being worked on", () => {
     const rig = new DemandRig({ lease: { durationMs: 1e9 } });
     for (let count = 0; count < 100; count++) rig.add();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     for (let round = 0; round < 20; round++) {
       rig.elapse(3_600_000);
       const urgent = rig.add({ priority: 5 });
@@ -52,14 +52,14 @@ describe("priority", () => {
     const rig = new DemandRig({ maxRunning: { perKey: 1 } });
     const low = rig.add({ priority: 0, fairnessKey: "a" });
     for (let count = 0; count < 20; count++) rig.add({ fairnessKey: "a" });
-    const worker = rig.provider("worker-0", 99);
+    const worker = rig.worker("worker-0", 99);
     for (let count = 0; count < 9; count++) worker.complete();
     expect(Number(worker.lease().sequence)).toBe(low);
   });
 
   test("a job does not inherit the turn of one that was cancelled", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker");
+    const worker = rig.worker("worker");
     const low = rig.add({ priority: 0 });
     for (let count = 0; count < 9; count += 1) rig.add({ priority: 9 });
     worker.credit(9);
@@ -72,7 +72,7 @@ describe("priority", () => {
 
   test("a requeued job keeps its priority and its original order", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     for (let index = 0; index < 3; index++) rig.add();
     worker.release();
     worker.credit(3);
@@ -83,7 +83,7 @@ describe("priority", () => {
 describe("ordering key", () => {
   test("allows one job in flight per key, in FIFO order regardless of priority", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 9);
+    const worker = rig.worker("worker-0", 9);
     const first = rig.add({ orderingKey: "a" });
     const second = rig.add({ orderingKey: "a", priority: 1 });
     const third = rig.add({ orderingKey: "a", priority: 9 });
@@ -98,7 +98,7 @@ describe("ordering key", () => {
 
   test("a job in backoff blocks only its key, and a dead job unblocks it", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 2, backoff: { initialMs: 1_000 } } });
-    const worker = rig.provider("worker-0", 9);
+    const worker = rig.worker("worker-0", 9);
     const first = rig.add({ orderingKey: "a" });
     const second = rig.add({ orderingKey: "a" });
     worker.fail();
@@ -115,7 +115,7 @@ describe("ordering key", () => {
 
   test("a job with a start time is not overtaken by a later one of its key", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 9);
+    const worker = rig.worker("worker-0", 9);
     const first = rig.add({ orderingKey: "a", delayMs: 1_000 });
     rig.add({ orderingKey: "a" });
     expect(worker.deliveries()).toEqual([]);
@@ -125,7 +125,7 @@ describe("ordering key", () => {
 
   test("a job that finishes while queued behind another leaves its key in order", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 9);
+    const worker = rig.worker("worker-0", 9);
     const sequences = [1, 2, 3].map(() => rig.add({ orderingKey: "a" }));
     rig.cancel(sequences[1] ?? 0);
     worker.complete();

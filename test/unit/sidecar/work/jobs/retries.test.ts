@@ -8,7 +8,7 @@ const hourMs = 3_600_000;
 /** A queue whose worker takes one job for each call. */
 function queue() {
   const rig = new DemandRig({ lease: { durationMs: 1_000 } }, { random: 0.999 });
-  const worker = rig.provider("worker");
+  const worker = rig.worker("worker");
   const take = () => {
     if (rig.queue.tally().waiting === 0) rig.add();
     worker.credit(1);

@@ -147,7 +147,7 @@ function worked(cron: string, startMinute: number) {
     for (let minute = 0; minute < count; minute++) {
       rig.elapse(minuteMs);
       if (rig.queue.openJobs === 0) continue;
-      const worker = rig.provider("worker-0", 1);
+      const worker = rig.worker("worker-0", 1);
       minutes.push((worker.deliveries()[0]?.scheduledEpochMs ?? NaN) / minuteMs);
       worker.complete();
     }
@@ -204,7 +204,7 @@ describe.each([false, true])("with a wrong date (at a failover: %s)", (failsOver
 
 test("the next time replaces a job that waits for a retry, but not one that runs", () => {
   const rig = rigOf({ ...options, lease: { durationMs: 1e9 } });
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   rig.elapse(minuteMs);
   worker.fail(worker.lease(), { delayMs: 1_000 });
   rig.elapse(minuteMs);

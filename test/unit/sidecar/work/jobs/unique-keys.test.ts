@@ -147,7 +147,7 @@ test("a repeat of an add does not overwrite a later request", () => {
 
 test("a job behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is refused", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   const dead = rig.add({ uniqueKey: "x" });
   worker.reject();
   const { ticket } = rig.job(rig.add({ uniqueKey: "x" }));
@@ -197,7 +197,7 @@ test.each([
 
 test("an add replaces a job that waits for its retry, with its attempts and errors", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   rig.add({ ...x, delayMs: 100 });
   rig.elapse(100);
   worker.fail(worker.lease(), { delayMs: 2 * hourMs });
@@ -212,7 +212,7 @@ test("an add replaces a job that waits for its retry, with its attempts and erro
 
 test("the late result of a replaced request does not complete the new one", () => {
   const rig = new DemandRig({ lease: { durationMs: 1_000 } });
-  const worker = rig.provider("worker-0", 1);
+  const worker = rig.worker("worker-0", 1);
   rig.add(x);
   worker.started();
   rig.elapse(1_000);
@@ -222,7 +222,7 @@ test("the late result of a replaced request does not complete the new one", () =
 
 test("a job that fails gives way to a newer request that is ready", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   const [older, newer] = [rig.add(x), rig.add(x)];
   worker.fail(worker.lease(), { delayMs: hourMs });
   expect(rig.job(older).outcome).toMatchObject({ system: { code: "SUPERSEDED" } });
@@ -232,7 +232,7 @@ test("a job that fails gives way to a newer request that is ready", () => {
 test("a job that adds its next run first is retried until then, and never forks or ends", () => {
   const calendar = { nowEpochMs: (): number => rig.nowMs, nextEpochMs: () => Infinity };
   const rig: DemandRig = new DemandRig({}, { calendar });
-  const worker = rig.provider("worker-0", 99);
+  const worker = rig.worker("worker-0", 99);
   rig.add({ ...x, runAtEpochMs: 0 });
   const runs = Array.from({ length: 5 }, () => {
     const { scheduledEpochMs = NaN, attempt } = worker.deliveries().at(-1) ?? {};
@@ -249,7 +249,7 @@ test("a job that adds its next run first is retried until then, and never forks 
 test("no redrive undoes a newer request, even after its outcome is gone and a failover", () => {
   const options = { retention: { maxJobs: 0 } };
   let rig = new DemandRig(options);
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   const older = rig.add(x);
   worker.reject();
   rig.queue.trackChanges(true);
@@ -267,7 +267,7 @@ test("no redrive undoes a newer request, even after its outcome is gone and a fa
 
 test("a newer request of another kind does not keep a job dead", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 9);
+  const worker = rig.worker("worker-0", 9);
   const [receipt, parcel] = ["receipt", "parcel"].map((kind) => {
     const sequence = rig.add({ ...x, kind });
     worker.reject();
@@ -284,7 +284,7 @@ test("a newer request of another kind does not keep a job dead", () => {
 
 test("a dead job can be redriven if the newer request was cancelled before it started", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 1);
+  const worker = rig.worker("worker-0", 1);
   const older = rig.add(x);
   worker.reject();
   rig.cancel(rig.add(x));
@@ -299,7 +299,7 @@ describe("an add that keeps an existing job", () => {
     const { ticket } = rig.job(rig.add(keep));
     const again = () => rig.tryAdd({ ...keep, delayMs: 9 }, Uint8Array.of(2));
     expect(again()).toMatchObject({ ticket, created: false, state: "ready" });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     expect(again()).toMatchObject({ ticket, created: false, state: "leased" });
     expect(worker.deliveries()).toMatchObject([{ request: Uint8Array.of(1) }]);
     worker.complete();

@@ -35,7 +35,7 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     const [own] = work.demands();
     expect(own && (await pods.response(work.describe(own)))).toMatchObject({
       counts: { done: 1, cancelled: 1, dead: 0 },
-      providers: [{ id: "worker" }],
+      workers: [{ id: "worker" }],
       replication: { role, primary: nodeId, countsFrom: nodeId, isRedundant: true },
     });
     const badCursor = await pods.response(work.jobs("echo", { filter: {}, limit: 1, cursor: "x" }));

@@ -7,7 +7,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 /** A queue of five dead jobs, which died one second after the other. */
 function rigOfDead(options: ConstructorParameters<typeof DemandRig>[0] = {}): DemandRig {
   const rig = new DemandRig(options);
-  const worker = rig.provider("worker-0", 5);
+  const worker = rig.worker("worker-0", 5);
   for (let index = 0; index < 5; index++) {
     rig.add();
     worker.started();
@@ -60,7 +60,7 @@ describe("a dead job", () => {
       retry: { maxAttempts: 12, backoff: { initialMs: 0 } },
       lease: { durationMs: 1_000 },
     });
-    const worker = rig.provider("worker-0", 20);
+    const worker = rig.worker("worker-0", 20);
     const sequence = rig.add({}, new Uint8Array([7, 8]));
     worker.started();
     rig.elapse(1_000);
@@ -81,7 +81,7 @@ describe("a dead job", () => {
 
   test("shows an attempt whose lease expired without an error code", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 }, lease: { durationMs: 1_000 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     worker.started();
     rig.elapse(1_000);
@@ -92,7 +92,7 @@ describe("a dead job", () => {
 
   test("gets its full deadline again on redrive, and queues behind waiting jobs", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const old = rig.add({ deadlineMs: 5_000 });
     worker.reject();
     rig.elapse(3_600_000);
@@ -133,7 +133,7 @@ describe("many dead jobs", () => {
 
   test("are deleted with their idempotency keys when they are discarded", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add({ idempotencyKey: "k" });
     worker.reject();
     rig.bulk("discard");

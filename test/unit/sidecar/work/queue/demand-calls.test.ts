@@ -56,7 +56,7 @@ describe("a full queue", () => {
 
   test("counts leased and delayed jobs, but not finished ones", () => {
     const rig = new DemandRig({ queue: { maxJobs: 2 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     rig.add();
     rig.add({ delayMs: 1_000 });
     expect(rig.tryAdd()?.kind).toBe("refused");
@@ -126,7 +126,7 @@ describe("a full queue", () => {
 describe("an idempotency key", () => {
   test("returns the same ticket on a repeat, and later the same outcome", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const first = rig.tryAdd({ idempotencyKey: "k" });
     expect(rig.tryAdd({ idempotencyKey: "k" })).toEqual({
       ...first,
@@ -210,7 +210,7 @@ describe("a long wait", () => {
       first.add({ ...options, deadlineMs: yearMs + 5_000 });
       first.elapse(1_000);
       const rig = restoreQueue(first, rigWithDate());
-      const worker = rig.provider("worker-0", 1);
+      const worker = rig.worker("worker-0", 1);
       rig.elapse(yearMs - 1_001);
       expect(worker.deliveries()).toEqual([]);
       rig.elapse(1);
@@ -226,7 +226,7 @@ describe("a long wait", () => {
 
   test("leaves a redriven job a deadline that a delivery can carry", () => {
     const rig = rigWithDate();
-    const worker = rig.provider("worker-0", 2);
+    const worker = rig.worker("worker-0", 2);
     rig.add({ delayMs: yearMs, deadlineMs: yearMs + 5_000 });
     rig.elapse(yearMs);
     worker.reject();

@@ -15,7 +15,7 @@ test("keys of finished jobs are retained only within the retention limits", {
     maxRunning: { perKey: 1 },
     rateLimit: { perKey: { perSecond: 1, burst: 1 } },
   });
-  const worker = rig.provider("worker-0");
+  const worker = rig.worker("worker-0");
   const heapBytesAfter = (from: number, to: number): number => {
     for (let count = from; count < to; count++) {
       const key = String(count);

@@ -6,7 +6,7 @@ import { queueOptions } from "../../../../support/engine-options.ts";
 describe("delay and deadline", () => {
   test("a delayed job is not granted before its time", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add({ delayMs: 1_000 });
     expect(rig.job(sequence)).toMatchObject({ state: "delayed", delayedUntilMs: 2_000 });
     rig.elapse(999);
@@ -18,7 +18,7 @@ describe("delay and deadline", () => {
   test.each(["ready", "delayed"])("a job that is %s at its deadline expires", (state) => {
     const rig = new DemandRig();
     const sequence = rig.add({ deadlineMs: 500 });
-    if (state === "delayed") rig.provider("worker-0", 1).fail(undefined, { delayMs: 9_000 });
+    if (state === "delayed") rig.worker("worker-0", 1).fail(undefined, { delayMs: 9_000 });
     expect(rig.job(sequence).state).toBe(state);
     rig.elapse(500);
     expect(rig.job(sequence)).toMatchObject({
@@ -39,11 +39,11 @@ describe("delay and deadline", () => {
     expect(states()).toEqual(["expired", "expired", "ready"]);
   });
 
-  test("the provider gets the remaining time, and a cancellation at the deadline", () => {
+  test("the worker gets the remaining time, and a cancellation at the deadline", () => {
     const rig = new DemandRig();
     const sequence = rig.add({ deadlineMs: 500 });
     rig.elapse(200);
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     expect(worker.deliveries()[0]?.deadlineMs).toBe(300);
     rig.elapse(300);
     expect(rig.job(sequence).state).toBe("expired");
@@ -52,7 +52,7 @@ describe("delay and deadline", () => {
 
   test("a result that comes at the deadline is too late", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add({ deadlineMs: 500 });
     rig.nowMs += 500;
     worker.complete();
@@ -61,9 +61,9 @@ describe("delay and deadline", () => {
 });
 
 describe("a cancellation", () => {
-  test("is pushed to the provider that holds the job", () => {
+  test("is pushed to the worker that holds the job", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     expect(rig.cancel(sequence)).toMatchObject({ kind: "cancelled", state: "cancelled" });
     expect(worker.received().at(-1)).toMatchObject({
@@ -82,7 +82,7 @@ describe("a cancellation", () => {
 
   test("of a job with another outcome is refused", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     worker.complete();
     expect(rig.cancel(sequence)).toMatchObject({
@@ -99,7 +99,7 @@ describe("a cancellation", () => {
 
 describe("dead letters and outcomes", () => {
   function endAll(rig: DemandRig, count: number, verb: "complete" | "reject"): void {
-    const worker = rig.provider("worker-0", count);
+    const worker = rig.worker("worker-0", count);
     for (let index = 0; index < count; index++) {
       rig.add();
       worker[verb]();
@@ -134,7 +134,7 @@ describe("dead letters and outcomes", () => {
     const rig = new DemandRig({ retention: { maxAgeMs: 1_000 }, deadLetter: { maxAgeMs: 2_000 } });
     endAll(rig, 1, "complete");
     rig.add();
-    rig.provider("worker-1", 1).reject();
+    rig.worker("worker-1", 1).reject();
     rig.elapse(1_000);
     expect(rig.queue.job(1)).toBeUndefined();
     expect(rig.queue.job(2)?.state).toBe("dead");
@@ -145,7 +145,7 @@ describe("dead letters and outcomes", () => {
 
   test("an outcome is readable in the tick that produced it, however tight the limits", () => {
     const rig = new DemandRig({ retention: { maxJobs: 0 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     worker.complete();
     expect(rig.job(sequence).outcome?.kind).toBe("result");
@@ -155,7 +155,7 @@ describe("dead letters and outcomes", () => {
 
   test("redrive keeps the id, resets the counters and starts run 2 with its own outcome", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     worker.fail();
     expect(rig.redrive(sequence)).toMatchObject({ kind: "redriven", state: "ready" });
@@ -188,7 +188,7 @@ describe("job lists", () => {
 describe("a draining queue", () => {
   test("refuses adds, finishes the accepted jobs, and then reports drained", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     rig.add();
     rig.add();
     expect(rig.handle({ type: "drain" }).some(({ type }) => type === "drained")).toBe(false);
@@ -200,9 +200,9 @@ describe("a draining queue", () => {
     expect(rig.effects.slice(from).map(({ type }) => type)).toContain("drained");
   });
 
-  test("still admits providers, and lets lease holders settle", () => {
+  test("still admits workers, and lets lease holders settle", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     const lease = worker.lease();
     worker.lost();
@@ -219,7 +219,7 @@ describe("a draining queue", () => {
 
   test("finishes every pending job with the reason on close, and closes every channel", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequences = [rig.add(), rig.add(), rig.add({ delayMs: 9_000 })];
     rig.handle({ type: "close", code: "DEMAND_REMOVED", reason: "the Demand was deleted" });
     for (const sequence of sequences) {
@@ -227,14 +227,14 @@ describe("a draining queue", () => {
     }
     const said = worker.received().map(({ case: name }) => name);
     expect(said.slice(-2)).toEqual(["cancel", "draining"]);
-    expect(rig.queue.providers().connected).toBe(0);
+    expect(rig.queue.workers().connected).toBe(0);
   });
 });
 
 describe("a paused queue", () => {
   test("grants nothing until it is resumed", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     rig.setPaused(true);
     const sequence = rig.add();
     expect(rig.queue.explain(sequence, rig.nowMs)?.reasons[0]).toMatchObject({ code: "PAUSED" });
@@ -245,22 +245,22 @@ describe("a paused queue", () => {
 });
 
 describe("changed options of a running queue", () => {
-  test("a lower maxProviders evicts the surplus providers, which may still settle", () => {
+  test("a lower maxProviders evicts the surplus workers, which may still settle", () => {
     const rig = new DemandRig({ maxProviders: 2 });
-    const first = rig.provider("worker-0", 1);
-    const second = rig.provider("worker-1", 1);
+    const first = rig.worker("worker-0", 1);
+    const second = rig.worker("worker-1", 1);
     const sequences = [rig.add(), rig.add()];
     const options = queueOptions({ maxProviders: 1 });
     rig.handle({ type: "configure", contract: rigContract, options });
-    expect(rig.queue.providers()).toMatchObject({ max: 1, connected: 1 });
+    expect(rig.queue.workers()).toMatchObject({ max: 1, connected: 1 });
     first.complete();
     second.complete();
     for (const sequence of sequences) expect(rig.job(sequence).state).toBe("done");
   });
 
-  test("a new lease duration is sent to the admitted providers", () => {
+  test("a new lease duration is sent to the admitted workers", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const options = queueOptions({ lease: { durationMs: 2_000 } });
     const effects = rig.handle({ type: "configure", contract: rigContract, options });
     expect(sentTo(effects, worker.channel)).toMatchObject([
@@ -268,9 +268,9 @@ describe("changed options of a running queue", () => {
     ]);
   });
 
-  test("a new limit tells the admitted providers to lease nothing ahead", () => {
+  test("a new limit tells the admitted workers to lease nothing ahead", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const options = queueOptions({ maxRunning: { perKey: 1 } });
     const effects = rig.handle({ type: "configure", contract: rigContract, options });
     expect(sentTo(effects, worker.channel)).toMatchObject([
@@ -280,7 +280,7 @@ describe("changed options of a running queue", () => {
 
   test("a new contract makes every channel repeat Hello", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const contract = { ...rigContract, contractHash: new Uint8Array(32).fill(2) };
     const effects = rig.handle({
       type: "configure",
@@ -293,9 +293,9 @@ describe("changed options of a running queue", () => {
 });
 
 describe("the queue's snapshot", () => {
-  test("shows counts, the oldest ready job, the deficit and providers", () => {
+  test("shows counts, the oldest ready job, the deficit and workers", () => {
     const rig = new DemandRig({ desiredProviders: 3 });
-    const worker = rig.provider("worker-0", 2);
+    const worker = rig.worker("worker-0", 2);
     rig.handle({ type: "rtt", nodeId: "worker-0", rttMs: 0.4 });
     for (let index = 0; index < 5; index++) rig.add();
     worker.complete();
@@ -307,7 +307,7 @@ describe("the queue's snapshot", () => {
       pendingBytes: 5,
       oldestReadySeconds: 0.05,
       deficit: 2,
-      providers: [{ id: "worker-0", rttMs: 0.4, leased: 1, credit: 0 }],
+      workers: [{ id: "worker-0", rttMs: 0.4, leased: 1, credit: 0 }],
     });
   });
 });
@@ -322,7 +322,7 @@ test("counts every ready job of a paused queue as blocked", () => {
 
 test("extra calls of advance are harmless", () => {
   const rig = new DemandRig();
-  rig.provider("worker-0", 1);
+  rig.worker("worker-0", 1);
   rig.add();
   rig.elapse(1_000);
   expect(rig.queue.advance(rig.nowMs)).toEqual([]);

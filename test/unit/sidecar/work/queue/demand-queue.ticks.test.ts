@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandEffect } from "../../../../../sidecar/work/queue/demand-events.ts";
-import { DemandRig, type RigProvider, rigLease, sentTo } from "../../../../support/demand-rig.ts";
+import { DemandRig, type RigWorker, rigLease, sentTo } from "../../../../support/demand-rig.ts";
 
 /** Messages of one kind to a channel, by the sequences of the jobs that they name. */
 function settledLists(effects: readonly DemandEffect[], channel: number): number[][] {
@@ -18,10 +18,10 @@ function deliverSizes(effects: readonly DemandEffect[], channel: number): number
   );
 }
 
-/** Two providers with so many jobs each. */
-function twoProviders(each: number) {
+/** Two workers with so many jobs each. */
+function twoWorkers(each: number) {
   const rig = new DemandRig();
-  const [left, right] = [rig.provider("worker-0", each), rig.provider("worker-1", each)];
+  const [left, right] = [rig.worker("worker-0", each), rig.worker("worker-1", each)];
   rig.tick(() => {
     for (let index = 0; index < 2 * each; index++) addTo(rig);
   });
@@ -33,14 +33,14 @@ function addTo(rig: DemandRig, call = 0): void {
   rig.handle({ type: "add", call, request: new Uint8Array([1]), options: {} });
 }
 
-function leasesOf(provider: RigProvider): Lease[] {
-  return provider.deliveries().flatMap(({ lease }) => (lease === undefined ? [] : [lease]));
+function leasesOf(worker: RigWorker): Lease[] {
+  return worker.deliveries().flatMap(({ lease }) => (lease === undefined ? [] : [lease]));
 }
 
 describe("a tick of many inputs", () => {
   test("sends one Deliver per channel", () => {
     const rig = new DemandRig();
-    const workers = [rig.provider("worker-0", 3), rig.provider("worker-1", 2)];
+    const workers = [rig.worker("worker-0", 3), rig.worker("worker-1", 2)];
     const effects = rig.tick(() => {
       for (let index = 0; index < 6; index++) addTo(rig);
     });
@@ -49,7 +49,7 @@ describe("a tick of many inputs", () => {
 
   test("counts all credit that arrived during the tick", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const effects = rig.tick(() => {
       for (let index = 0; index < 6; index++) addTo(rig);
       worker.credit(3);
@@ -59,7 +59,7 @@ describe("a tick of many inputs", () => {
   });
 
   test("sends one Settled per channel for leases with the same status", () => {
-    const { rig, left, right } = twoProviders(3);
+    const { rig, left, right } = twoWorkers(3);
     const effects = rig.tick(() => {
       for (let index = 0; index < 3; index++) {
         left.complete(leasesOf(left)[index]);
@@ -71,7 +71,7 @@ describe("a tick of many inputs", () => {
   });
 
   test("sends the responses for one lease in the order of its settlements", () => {
-    const { rig, left } = twoProviders(2);
+    const { rig, left } = twoWorkers(2);
     const [first = rigLease(0, 0), second = rigLease(0, 0)] = leasesOf(left);
     const effects = rig.tick(() => {
       left.complete(first);
@@ -88,7 +88,7 @@ describe("a tick of many inputs", () => {
   });
 
   test("records every outcome before it confirms any", () => {
-    const { rig, left } = twoProviders(4);
+    const { rig, left } = twoWorkers(4);
     const effects = rig.tick(() => {
       for (const lease of leasesOf(left)) left.complete(lease);
     });
@@ -98,7 +98,7 @@ describe("a tick of many inputs", () => {
 
   test("splits confirmations of more than 1,000 leases over several messages", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1_000);
+    const worker = rig.worker("worker-0", 1_000);
     for (let tick = 0; tick < 2; tick++) {
       rig.tick(() => {
         for (let index = 0; index < 750; index++) addTo(rig);
@@ -112,7 +112,7 @@ describe("a tick of many inputs", () => {
   });
 
   test("sends the effects of due timers before those of its inputs", () => {
-    const { rig, left } = twoProviders(1);
+    const { rig, left } = twoWorkers(1);
     rig.nowMs += 15_000;
     const effects = rig.tick(() => {
       left.complete();
@@ -126,7 +126,7 @@ describe("a tick of many inputs", () => {
 
   test("accepts waiting adds in order when its settlements free capacity", () => {
     const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     rig.add();
     const effects = rig.tick(() => {
       addTo(rig, 901);
@@ -148,8 +148,8 @@ describe("a channel that closes in the same tick as its settlements", () => {
     });
   }
 
-  test("gets its Settled first when the provider leaves", () => {
-    const { rig, left } = twoProviders(1);
+  test("gets its Settled first when the worker leaves", () => {
+    const { rig, left } = twoWorkers(1);
     const effects = rig.tick(() => {
       left.complete();
       left.send({ case: "leave", value: { reason: "" } });
@@ -157,8 +157,8 @@ describe("a channel that closes in the same tick as its settlements", () => {
     expect(orderOf(effects, left.channel)).toEqual(["settled", "closeChannel"]);
   });
 
-  test("gets its Settled first when the provider violates the protocol", () => {
-    const { rig, left } = twoProviders(1);
+  test("gets its Settled first when the worker violates the protocol", () => {
+    const { rig, left } = twoWorkers(1);
     const effects = rig.tick(() => {
       left.complete();
       left.send({ case: "credit", value: { limit: 1n, revision: 0n } });
@@ -167,10 +167,10 @@ describe("a channel that closes in the same tick as its settlements", () => {
   });
 
   test.each([
-    { how: "the provider opens another one", incarnation: 1 },
-    { how: "the provider's node has started again", incarnation: 2 },
+    { how: "the worker opens another one", incarnation: 1 },
+    { how: "the worker's node has started again", incarnation: 2 },
   ])("gets its Settled first when $how", ({ incarnation }) => {
-    const { rig, left } = twoProviders(1);
+    const { rig, left } = twoWorkers(1);
     const effects = rig.tick(() => {
       left.complete();
       rig.open("worker-0", incarnation).hello();
@@ -213,13 +213,13 @@ describe("the grouping of inputs into ticks", () => {
 });
 
 /**
- * Plays a script on twelve leases of three providers while the queue is paused: grants depend on
+ * Plays a script on twelve leases of three workers while the queue is paused: grants depend on
  * who has credit at the end of a tick, all else must not. Then the queue goes on, with one
- * provider that takes everything.
+ * worker that takes everything.
  */
 function playPaused(script: readonly Step[], endsTurn: (index: number) => boolean): unknown {
   const rig = new DemandRig({ retry: { maxAttempts: 2 }, queue: { maxJobs: 20 } });
-  const workers = ["worker-0", "worker-1", "worker-2"].map((nodeId) => rig.provider(nodeId, 4));
+  const workers = ["worker-0", "worker-1", "worker-2"].map((nodeId) => rig.worker(nodeId, 4));
   for (let index = 0; index < 12; index++) rig.add();
   const leases = workers.flatMap((worker) => leasesOf(worker).map((lease) => ({ worker, lease })));
   rig.setPaused(true);
@@ -254,9 +254,9 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
 
 interface Played {
   readonly rig: DemandRig;
-  /** The channel of each provider that is open, or was last. */
-  readonly workers: RigProvider[];
-  readonly leases: readonly { readonly worker: RigProvider; readonly lease: Lease }[];
+  /** The channel of each worker that is open, or was last. */
+  readonly workers: RigWorker[];
+  readonly leases: readonly { readonly worker: RigWorker; readonly lease: Lease }[];
   readonly homes: readonly string[];
 }
 

@@ -28,7 +28,7 @@ describe("the explanation of a delayed job", () => {
 
   test("shows the backoff after a failed attempt", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     worker.started();
     worker.fail(undefined, { delayMs: 700 });
@@ -42,21 +42,21 @@ describe("the explanation of a delayed job", () => {
 });
 
 describe("the explanation of a job blocked by its ordering key", () => {
-  test("names the blocking job, and omits providers", () => {
+  test("names the blocking job, and omits workers", () => {
     const rig = new DemandRig();
     const [first, second] = [rig.add({ orderingKey: "a" }), rig.add({ orderingKey: "a" })];
     const { ticket } = rig.job(first);
     expect(why(rig, second)).toEqual([{ code: "ORDERING_KEY_BLOCKED", ticket, state: "ready" }]);
-    expect(codes(rig, first)).toEqual(["NO_PROVIDER"]);
+    expect(codes(rig, first)).toEqual(["NO_WORKER"]);
   });
 });
 
 describe("the queue-wide reasons of an explanation", () => {
-  test("include paused, even while providers have credit", () => {
+  test("include paused, even while workers have credit", () => {
     const rig = new DemandRig({ paused: true });
     const sequence = rig.add();
-    expect(codes(rig, sequence)).toEqual(["PAUSED", "NO_PROVIDER"]);
-    rig.provider("worker-0", 1);
+    expect(codes(rig, sequence)).toEqual(["PAUSED", "NO_WORKER"]);
+    rig.worker("worker-0", 1);
     expect(codes(rig, sequence)).toEqual(["PAUSED"]);
   });
 
@@ -64,14 +64,14 @@ describe("the queue-wide reasons of an explanation", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     rig.handle({ type: "drain" });
-    expect(codes(rig, sequence)).toEqual(["DRAINING", "NO_PROVIDER"]);
+    expect(codes(rig, sequence)).toEqual(["DRAINING", "NO_WORKER"]);
   });
 });
 
-describe("providers in an explanation", () => {
+describe("workers in an explanation", () => {
   test("are counted with their slots and leases if they have no credit", () => {
     const rig = new DemandRig();
-    rig.provider("worker-0", 1);
+    rig.worker("worker-0", 1);
     rig.open("worker-1").hello({ capacity: 2 });
     rig.add();
     expect(why(rig, rig.add())).toEqual([{ code: "NO_CREDIT", connected: 2, slots: 6, leased: 1 }]);
@@ -79,8 +79,8 @@ describe("providers in an explanation", () => {
 
   test("are named if they are not ready, and otherwise counted", () => {
     const rig = new DemandRig();
-    const pushing = rig.provider("worker-0");
-    rig.provider("worker-1");
+    const pushing = rig.worker("worker-0");
+    rig.worker("worker-1");
     const sequence = rig.add();
     const detail = "application not listening on port 8080";
     const notReady = { kind: NotReadyKind.NOT_LISTENING, port: 8_080, detail };
@@ -89,7 +89,7 @@ describe("providers in an explanation", () => {
       { code: "NO_CREDIT", connected: 1, slots: 4, leased: 0 },
       {
         code: "APPLICATION_NOT_LISTENING",
-        provider: "worker-0",
+        worker: "worker-0",
         capability: "resize",
         port: 8_080,
         detail,
@@ -107,13 +107,13 @@ describe("providers in an explanation", () => {
 
   test("lose their not-ready reason when they open a new channel", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     const sequence = rig.add();
     const value = { kind: NotReadyKind.NOT_LISTENING, port: 80, detail: "x".repeat(4_000) };
     worker.send({ case: "notReady", value });
     const [reason] = why(rig, sequence);
     expect(reason?.code === "APPLICATION_NOT_LISTENING" && reason.detail).toHaveLength(257);
-    rig.provider("worker-0");
+    rig.worker("worker-0");
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
@@ -125,14 +125,14 @@ describe("providers in an explanation", () => {
 });
 
 describe("a type mismatch", () => {
-  test("is reported for three retry periods after the provider has left", () => {
+  test("is reported for three retry periods after the worker has left", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     const refused = rig.open("worker-0");
     refused.hello({ contract: otherContract });
     refused.send({ case: "leave", value: { reason: "nothing is held any more" } });
     const [none, mismatch] = why(rig, sequence);
-    expect(none).toEqual({ code: "NO_PROVIDER" });
+    expect(none).toEqual({ code: "NO_WORKER" });
     expect(mismatch).toMatchObject({
       code: "TYPE_MISMATCH",
       peer: "worker-0",
@@ -140,16 +140,16 @@ describe("a type mismatch", () => {
       detail: "all of it",
     });
     rig.elapse(89_999);
-    expect(codes(rig, sequence)).toEqual(["NO_PROVIDER", "TYPE_MISMATCH"]);
+    expect(codes(rig, sequence)).toEqual(["NO_WORKER", "TYPE_MISMATCH"]);
     rig.elapse(1);
-    expect(codes(rig, sequence)).toEqual(["NO_PROVIDER"]);
+    expect(codes(rig, sequence)).toEqual(["NO_WORKER"]);
   });
 
-  test("is cleared when the provider returns with the right contract", () => {
+  test("is cleared when the worker returns with the right contract", () => {
     const rig = new DemandRig();
     const sequence = rig.add();
     rig.open("worker-0").hello({ contract: otherContract });
-    rig.provider("worker-0");
+    rig.worker("worker-0");
     expect(codes(rig, sequence)).toEqual(["NO_CREDIT"]);
   });
 
@@ -159,10 +159,10 @@ describe("a type mismatch", () => {
     rig.open("worker-0").hello({ contract: otherContract });
     const options = queueOptions();
     rig.handle({ type: "configure", contract: otherContract, options });
-    expect(codes(rig, sequence)).toEqual(["NO_PROVIDER"]);
+    expect(codes(rig, sequence)).toEqual(["NO_WORKER"]);
   });
 
-  test("is reported for at most ten peers, and not while a provider has credit", () => {
+  test("is reported for at most ten peers, and not while a worker has credit", () => {
     const rig = new DemandRig({ paused: true });
     const sequence = rig.add();
     for (let n = 0; n < 150; n++) {
@@ -172,37 +172,37 @@ describe("a type mismatch", () => {
       reason.code === "TYPE_MISMATCH" ? [reason.peer] : [],
     );
     expect(peers).toEqual(Array.from({ length: 10 }, (_, n) => `worker-${String(140 + n)}`));
-    rig.provider("good", 1);
+    rig.worker("good", 1);
     expect(codes(rig, sequence)).toEqual(["PAUSED"]);
   });
 });
 
 describe("the explanation of a leased job", () => {
-  test("names its provider, before and after the start", () => {
+  test("names its worker, before and after the start", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
-    expect(why(rig, sequence)).toEqual([{ code: "LEASED", provider: "worker-0" }]);
+    expect(why(rig, sequence)).toEqual([{ code: "LEASED", worker: "worker-0" }]);
     worker.started();
     rig.elapse(400);
-    expect(why(rig, sequence)).toEqual([{ code: "LEASED", provider: "worker-0", runningMs: 400 }]);
+    expect(why(rig, sequence)).toEqual([{ code: "LEASED", worker: "worker-0", runningMs: 400 }]);
   });
 
-  test("shows how long a disconnected provider retains the lease", () => {
+  test("shows how long a disconnected worker retains the lease", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     rig.elapse(5_000);
     worker.lost();
     expect(why(rig, sequence)).toEqual([
-      { code: "PROVIDER_LOST", provider: "worker-0", remainingMs: 10_000 },
+      { code: "WORKER_LOST", worker: "worker-0", remainingMs: 10_000 },
     ]);
   });
 });
 
 test("the explanation of a finished job shows how it finished", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 3);
+  const worker = rig.worker("worker-0", 3);
   const [done, dead, cancelled] = [rig.add(), rig.add(), rig.add()];
   const [first, second] = worker.deliveries().map(({ lease }) => lease);
   worker.complete(first);

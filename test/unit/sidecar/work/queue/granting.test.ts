@@ -1,18 +1,18 @@
-/** Credit, whose tick it is, what providers are told of what waits. */
+/** Credit, whose tick it is, what workers are told of what waits. */
 import { describe, expect, test } from "vitest";
 import { DemandRig, sentTo } from "../../../../support/demand-rig.ts";
 
 describe("credit", () => {
   test("starts at 0 on a new channel", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     rig.add();
     expect(worker.deliveries()).toHaveLength(0);
   });
 
   test("limits the number of deliveries", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 2);
+    const worker = rig.worker("worker-0", 2);
     for (let index = 0; index < 5; index++) rig.add();
     expect(worker.deliveries()).toHaveLength(2);
     worker.credit(1);
@@ -21,7 +21,7 @@ describe("credit", () => {
 
   test("is not replenished by settling a job", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     rig.add();
     rig.add();
     worker.complete();
@@ -30,7 +30,7 @@ describe("credit", () => {
 
   test("can be revoked if unused, and the response reports how much was used", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 3);
+    const worker = rig.worker("worker-0", 3);
     rig.add();
     const [answer] = sentTo(worker.credit(-2), worker.channel);
     expect(answer).toMatchObject({ case: "creditTaken", value: { revision: 2n, delivered: 1n } });
@@ -42,7 +42,7 @@ describe("credit", () => {
 
   test("cannot be revoked below the amount already used", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 2);
+    const worker = rig.worker("worker-0", 2);
     rig.add();
     rig.add();
     const [answer] = sentTo(worker.credit(-2), worker.channel);
@@ -56,9 +56,9 @@ describe("credit", () => {
 describe("large jobs", () => {
   const large = new Uint8Array(3 * 1_048_576);
 
-  test("are withheld from a provider until it has started earlier ones", () => {
+  test("are withheld from a worker until it has started earlier ones", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 10);
+    const worker = rig.worker("worker-0", 10);
     for (let index = 0; index < 6; index++) rig.add({}, large);
     expect(worker.deliveries()).toHaveLength(2);
     worker.started();
@@ -66,12 +66,12 @@ describe("large jobs", () => {
     worker.release();
     expect(worker.deliveries()).toHaveLength(4);
     // Others still get theirs.
-    expect(rig.provider("worker-1", 1).deliveries()).toHaveLength(1);
+    expect(rig.worker("worker-1", 1).deliveries()).toHaveLength(1);
   });
 
   test("are delivered one at a time if necessary, whatever their size", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0", 10);
+    const worker = rig.worker("worker-0", 10);
     for (let index = 0; index < 3; index++) rig.add({}, new Uint8Array(15 * 1_048_576));
     for (const count of [1, 2, 3]) {
       expect(worker.deliveries()).toHaveLength(count);
@@ -82,15 +82,15 @@ describe("large jobs", () => {
   test("left unstarted on a lost channel do not block later deliveries", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 6; index++) rig.add({}, large);
-    const worker = rig.provider("worker-0", 10);
+    const worker = rig.worker("worker-0", 10);
     expect(worker.deliveries()).toHaveLength(2);
     worker.lost();
-    expect(rig.provider("worker-0", 10).deliveries()).toHaveLength(2);
+    expect(rig.worker("worker-0", 10).deliveries()).toHaveLength(2);
   });
 
-  test("that are withheld still count in the backlog sent to the provider", () => {
+  test("that are withheld still count in the backlog sent to the worker", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     for (let index = 0; index < 3; index++) rig.add({}, large);
     const told = (): unknown[] =>
       worker.received().flatMap((kind) => (kind.case === "backlog" ? [kind.value.ready] : []));
@@ -107,7 +107,7 @@ describe("large jobs", () => {
 describe("deliveries in one tick", () => {
   test("are spread over the channels with credit", () => {
     const rig = new DemandRig();
-    const workers = [0, 1, 2].map((index) => rig.provider(`worker-${String(index)}`, 10));
+    const workers = [0, 1, 2].map((index) => rig.worker(`worker-${String(index)}`, 10));
     for (let index = 0; index < 9; index++) rig.add();
     expect(workers.map((worker) => worker.deliveries().length)).toEqual([3, 3, 3]);
   });
@@ -115,7 +115,7 @@ describe("deliveries in one tick", () => {
   test("are batched into one message per channel, up to 256 jobs", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 300; index++) rig.add();
-    const worker = rig.provider("worker-0", 300);
+    const worker = rig.worker("worker-0", 300);
     const batches = worker
       .received()
       .flatMap((kind) => (kind.case === "deliver" ? [kind.value.jobs.length] : []));
@@ -125,7 +125,7 @@ describe("deliveries in one tick", () => {
   test("start a new message after 1 MiB", () => {
     const rig = new DemandRig();
     for (let index = 0; index < 4; index++) rig.add({}, new Uint8Array(600_000));
-    const worker = rig.provider("worker-0", 4);
+    const worker = rig.worker("worker-0", 4);
     expect(worker.received().filter(({ case: name }) => name === "deliver")).toHaveLength(4);
   });
 });
@@ -133,7 +133,7 @@ describe("deliveries in one tick", () => {
 describe("the backlog", () => {
   test("is reported once to each channel without credit", () => {
     const rig = new DemandRig();
-    const workers = [rig.provider("worker-0"), rig.provider("worker-1")];
+    const workers = [rig.worker("worker-0"), rig.worker("worker-1")];
     rig.add();
     rig.add();
     for (const worker of workers) {
@@ -144,7 +144,7 @@ describe("the backlog", () => {
 
   test("is cleared when credit arrives and no job waits", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     const sequence = rig.add();
     rig.cancel(sequence);
     const told = sentTo(worker.credit(1), worker.channel);
@@ -153,7 +153,7 @@ describe("the backlog", () => {
 
   test("is reported again when jobs wait again", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     rig.cancel(rig.add());
     worker.credit(1);
     rig.add();
@@ -163,7 +163,7 @@ describe("the backlog", () => {
 
   test("is not reported while the demand is paused", () => {
     const rig = new DemandRig();
-    const worker = rig.provider("worker-0");
+    const worker = rig.worker("worker-0");
     rig.setPaused(true);
     rig.add();
     expect(worker.received().some(({ case: name }) => name === "backlog")).toBe(false);
@@ -172,7 +172,7 @@ describe("the backlog", () => {
 
 test("a delivery carries ticket, attempt, request and trace context", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker-0", 2);
+  const worker = rig.worker("worker-0", 2);
   const sequence = rig.add({ traceparent: "00-ab-cd-01" }, new Uint8Array([4, 2]));
   expect(worker.deliveries()[0]).toMatchObject({
     lease: { sequence: BigInt(sequence), delivery: 1 },
@@ -187,7 +187,7 @@ test("a delivery carries ticket, attempt, request and trace context", () => {
 
 test("only the attempt whose failure makes the job dead is marked as the last", () => {
   const rig = new DemandRig({ retry: { maxAttempts: 2 } });
-  const worker = rig.provider("worker-0", 10);
+  const worker = rig.worker("worker-0", 10);
   const sequence = rig.add();
   const isLast = () => worker.deliveries().at(-1)?.isLastAttempt === true;
   for (const isExpected of [false, true]) {

@@ -101,7 +101,7 @@ function act(rig: DemandRig, action: string, workerId: string): void {
   if (action === "restart") return sequences.forEach((it) => rig.redrive(it, true));
   if (action === "page") return void addPage(rig, "1.parent.0.name", [{ priority: 9 }]);
   if (action === "add") return void rig.add({ kind: "k", uniqueKey: "u", priority: 9 });
-  const worker = rig.provider(workerId, 1);
+  const worker = rig.worker(workerId, 1);
   worker.credit(-1);
   if (action === "grant" || worker.deliveries().length === 0) return;
   worker.started();
@@ -146,11 +146,11 @@ function comparable(value: unknown, nowMs: number, name = ""): unknown {
 
 function fieldsOf(job: KnownJob, ticket: string): object {
   const fields = Object.entries(job).filter(([name]) => onlyIn[name]?.includes(job.state) ?? true);
-  const { lease, provider } = job as Partial<Job> & Partial<Pick<EndedJob, "provider">>;
+  const { lease, worker } = job as Partial<Job> & Partial<Pick<EndedJob, "worker">>;
   return {
     ...Object.fromEntries(fields),
     ticket,
-    provider: (lease?.provider ?? provider)?.nodeId,
+    worker: (lease?.worker ?? worker)?.nodeId,
     // A lease gets new time limits and a new channel from the next primary.
     lease: lease && { wire: lease.wire, end: lease.end ?? { startedAtMs: lease.startedAtMs } },
   };

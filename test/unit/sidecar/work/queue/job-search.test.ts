@@ -10,7 +10,7 @@ function search({ queue }: DemandRig, query: Partial<JobSearch>) {
 
 test("each filter finds its jobs, including finished ones, newest first", () => {
   const rig = new DemandRig();
-  const [first, second] = [rig.provider("first"), rig.provider("second")];
+  const [first, second] = [rig.worker("first"), rig.worker("second")];
   const done = rig.add({ orderingKey: "BAD" });
   first.credit(1);
   first.fail(undefined, { delayMs: 0 });
@@ -40,7 +40,7 @@ test("each filter finds its jobs, including finished ones, newest first", () => 
 
 test("a text finds a short ticket, a part of an error, a Demand, and a finished job's key", () => {
   const rig = new DemandRig();
-  const worker = rig.provider("worker", 2);
+  const worker = rig.worker("worker", 2);
   const done = rig.add({ fairnessKey: "customer-7" });
   worker.complete();
   const dead = rig.add();
@@ -53,7 +53,7 @@ test("a text finds a short ticket, a part of an error, a Demand, and a finished 
 
 test("a search stops after 10,000 jobs, but finds a rare state beyond them at once", () => {
   const rig = new DemandRig({ queue: { maxJobs: 20_000 } });
-  const worker = rig.provider("worker", 2);
+  const worker = rig.worker("worker", 2);
   const dead = rig.add({ idempotencyKey: "old" });
   worker.reject();
   const leased = rig.add();

@@ -20,7 +20,7 @@ function addKeyed(rig: DemandRig, name: number, delayMs = 0): number {
 
 /** A new worker completes whatever it gets. @returns the jobs in the order of delivery. */
 function drain(rig: DemandRig, nodeId = "drainer"): number[] {
-  const worker = rig.provider(nodeId, 100);
+  const worker = rig.worker(nodeId, 100);
   for (let done = 0; done < worker.deliveries().length; done += 1) {
     expect(worker.deliveries()).toHaveLength(done + 1);
     worker.complete();
@@ -36,7 +36,7 @@ describe.each([
   test("holds while its first job waits for a retry", () => {
     const before = new DemandRig();
     for (const name of [1, 2]) addKeyed(before, name);
-    before.provider("worker", 1).fail(undefined, { delayMs: 100_000 });
+    before.worker("worker", 1).fail(undefined, { delayMs: 100_000 });
     const after = move(move(before));
     expect(drain(after)).toEqual([]);
     after.elapse(100_000);
@@ -56,7 +56,7 @@ describe.each([
   test("holds for jobs added in the same millisecond, and for a redriven one", () => {
     const before = new DemandRig();
     const [first = 0] = [1, 2, 3].map((name) => addKeyed(before, name));
-    before.provider("worker", 1).reject();
+    before.worker("worker", 1).reject();
     before.redrive(first);
     const after = move(before);
     addKeyed(after, 4);
@@ -91,14 +91,14 @@ test("jobs that are added after a restart stay behind the records that were not 
 test("a running job still blocks its key after a failover", () => {
   const before = new DemandRig();
   for (const name of [1, 2]) addKeyed(before, name);
-  before.provider("worker", 1).started();
+  before.worker("worker", 1).started();
   expect(drain(failOver(before))).toEqual([]);
 });
 
 describe("the attempt number", () => {
   const attemptsOf = (rig: DemandRig): number[] =>
     rig
-      .provider("next worker", 9)
+      .worker("next worker", 9)
       .deliveries()
       .map(({ attempt }) => attempt);
 
@@ -106,7 +106,7 @@ describe("the attempt number", () => {
     const first = new DemandRig();
     first.add();
     first.add();
-    first.provider("worker", 1);
+    first.worker("worker", 1);
     const second = restart(first);
     expect(attemptsOf(second)).toEqual([2, 1]);
     expect(attemptsOf(restart(second))).toEqual([3, 2]);
@@ -115,11 +115,11 @@ describe("the attempt number", () => {
   test("rises without using up an attempt, and begins at 1 after a redrive", () => {
     const before = new DemandRig();
     before.add();
-    before.provider("worker", 1);
+    before.worker("worker", 1);
     const after = restart(before);
     const [sequence = 0] = after.queue.sequences();
     expect(after.job(sequence)).toMatchObject({ acquired: 1, failed: 0 });
-    const worker = after.provider("worker", 2);
+    const worker = after.worker("worker", 2);
     worker.reject();
     after.redrive(sequence);
     expect(worker.deliveries().map(({ attempt }) => attempt)).toEqual([2, 1]);
@@ -128,16 +128,16 @@ describe("the attempt number", () => {
   test("does not make an attempt the last by rising", () => {
     const before = new DemandRig();
     before.add();
-    before.provider("worker", 1);
+    before.worker("worker", 1);
     const after = restart(before, new DemandRig({ retry: { maxAttempts: 2 } }));
-    const [delivery] = after.provider("worker", 1).deliveries();
+    const [delivery] = after.worker("worker", 1).deliveries();
     expect([delivery?.attempt, delivery?.isLastAttempt]).toEqual([2, undefined]);
   });
 
   test("stays the same for work that continues through a failover", () => {
     const before = new DemandRig();
     before.add();
-    before.provider("worker", 1);
+    before.worker("worker", 1);
     const after = failOver(before);
     // The worker never starts it, so the lease ends without a failed attempt.
     after.elapse(60_000);

@@ -5,13 +5,13 @@ import { DemandRig, rigContract, rigLease, sentTo } from "../../../../support/de
 
 const { ACCEPTED, STALE_LEASE, INVALID_RESULT, LEASE_LOST } = SettledStatus;
 
-/** A queue with one job that is leased by one provider, started or not. */
+/** A queue with one job that is leased by one worker, started or not. */
 function leased(
   started: boolean,
   options: ConstructorParameters<typeof DemandRig>[0] = {},
-): { rig: DemandRig; worker: ReturnType<DemandRig["provider"]>; sequence: number } {
+): { rig: DemandRig; worker: ReturnType<DemandRig["worker"]>; sequence: number } {
   const rig = new DemandRig({ lease: { durationMs: 15_000 }, ...options });
-  const worker = rig.provider("worker-0", 1);
+  const worker = rig.worker("worker-0", 1);
   const sequence = rig.add();
   if (started) worker.started();
   return { rig, worker, sequence };
@@ -86,7 +86,7 @@ describe("counting failed attempts", () => {
   test("HELLO of the same node with a newer incarnation ends all its older leases at once", () => {
     const { rig, sequence } = leased(true);
     const second = rig.add();
-    rig.provider("worker-0", 0, 2);
+    rig.worker("worker-0", 0, 2);
     expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
     expect(rig.job(second).failed).toBe(0);
   });
@@ -113,7 +113,7 @@ describe("counting failed attempts", () => {
     expect(back.complete(lease)).toEqual({ status: ACCEPTED, state: "done" });
   });
 
-  test("a lease that the returning provider does not list was never received, and ends", () => {
+  test("a lease that the returning worker does not list was never received, and ends", () => {
     const { rig, worker, sequence } = leased(false);
     worker.lost();
     rig.open("worker-0").hello();
@@ -129,7 +129,7 @@ describe("counting failed attempts", () => {
     expect(rig.job(sequence).state).toBe("ready");
   });
 
-  test("a clean leave ends the provider's leases at once", () => {
+  test("a clean leave ends the worker's leases at once", () => {
     const { rig, worker, sequence } = leased(true);
     worker.lost(true);
     expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
@@ -138,10 +138,10 @@ describe("counting failed attempts", () => {
 
 describe("a stale lease token", () => {
   test.each(["complete", "fail", "reject", "release"] as const)(
-    "changes nothing on %s from a provider that never held the lease",
+    "changes nothing on %s from a worker that never held the lease",
     (verb) => {
       const { rig, worker, sequence } = leased(true);
-      const other = rig.provider("worker-1");
+      const other = rig.worker("worker-1");
       expect(other[verb](worker.lease()).status).toBe(STALE_LEASE);
       expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0 });
     },
@@ -153,7 +153,7 @@ describe("a stale lease token", () => {
       const { rig, worker, sequence } = leased(false);
       const old = worker.lease();
       rig.elapse(15_000);
-      rig.provider("worker-1", 1);
+      rig.worker("worker-1", 1);
       expect(rig.job(sequence).state).toBe("leased");
       expect(worker[verb](old).status).toBe(STALE_LEASE);
       expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 2 });
@@ -194,7 +194,7 @@ describe("late results", () => {
     expect(rig.job(sequence).outcome?.kind).toBe("result");
   });
 
-  test("complete is accepted from a provider that was disconnected and then forgotten", () => {
+  test("complete is accepted from a worker that was disconnected and then forgotten", () => {
     const { rig, worker } = leased(true);
     const lease = worker.lease();
     worker.lost();
@@ -256,7 +256,7 @@ describe("results", () => {
 
   test("a result above the size limit makes its job dead at once", () => {
     const rig = new DemandRig({ queue: { maxPayloadBytes: 10 } });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     rig.add();
     expect(worker.complete(undefined, new Uint8Array(11))).toEqual({
       status: INVALID_RESULT,
@@ -270,11 +270,11 @@ describe("attempt limits", () => {
     const rig = new DemandRig({ retry: { maxAttempts: 3 } });
     const sequence = rig.add();
     for (let incarnation = 1; incarnation <= 3; incarnation++) {
-      const worker = rig.provider("worker-0", 1, incarnation);
+      const worker = rig.worker("worker-0", 1, incarnation);
       rig.elapse(1_000);
       worker.started();
     }
-    rig.provider("worker-0", 1, 4);
+    rig.worker("worker-0", 1, 4);
     expect(rig.job(sequence)).toMatchObject({
       state: "dead",
       acquired: 3,
@@ -302,7 +302,7 @@ describe("attempt limits", () => {
 describe("backoff", () => {
   test("fail and expiry both use a random delay up to a ceiling that doubles", () => {
     const rig = new DemandRig({ retry: { backoff: { initialMs: 1_000 } } }, { random: 0.999_999 });
-    const worker = rig.provider("worker-0", 1);
+    const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
     worker.started();
     worker.fail();
@@ -324,9 +324,9 @@ describe("backoff", () => {
   });
 });
 
-test("expiry is driven by a timer, and the job goes at once to a provider that waits", () => {
+test("expiry is driven by a timer, and the job goes at once to a worker that waits", () => {
   const { rig, sequence } = leased(false);
-  const idle = rig.provider("worker-1", 1);
+  const idle = rig.worker("worker-1", 1);
   rig.elapse(14_999);
   expect(idle.deliveries()).toHaveLength(0);
   rig.elapse(1);
@@ -338,7 +338,7 @@ test("expiry is driven by a timer, and the job goes at once to a provider that w
 describe("the maxAttempts of an add", () => {
   test.each([1, 3])("replaces that of the Demand: %d", (maxAttempts) => {
     const rig = new DemandRig({ retry: { maxAttempts: 2, backoff: { initialMs: 0 } } });
-    const worker = rig.provider("worker-0", 9);
+    const worker = rig.worker("worker-0", 9);
     const sequence = rig.add({ maxAttempts });
     while (rig.job(sequence).state !== "dead") worker.fail();
     expect(worker.deliveries()).toHaveLength(maxAttempts);

@@ -62,11 +62,11 @@ describe("an explanation", () => {
 
   it("shows a delay after failed attempts", async () => {
     const { cluster, producer } = await producing();
-    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const worker = await cluster.start("worker", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
-    const { lease } = await cluster.pull(provider, "echo");
+    const { lease } = await cluster.pull(worker, "echo");
     const error = { code: "BAD", message: "no", retryable: true, details: "" };
-    const failing = provider.node.capabilities.settle(lease, {
+    const failing = worker.node.capabilities.settle(lease, {
       kind: "fail",
       error,
       delayMs: 60_000,
@@ -77,9 +77,9 @@ describe("an explanation", () => {
     ]);
   });
 
-  it("shows that providers have no credit, and how many jobs they hold", async () => {
+  it("shows that workers have no credit, and how many jobs they hold", async () => {
     const { cluster, producer } = await producing();
-    const provider = await cluster.start("provider", {
+    const worker = await cluster.start("worker", {
       capabilities: [{ ...capability, concurrency: 1 }],
       peers,
     });
@@ -87,57 +87,57 @@ describe("an explanation", () => {
       await cluster.add(producer, "echo"),
       await cluster.add(producer, "echo"),
     ];
-    await cluster.pull(provider, "echo");
+    await cluster.pull(worker, "echo");
     await cluster.time.elapse(100);
     expect(await sentences(producer, ticket)).toEqual([
       expect.stringMatching(/1 connected.*1 slot\b.*1 job\b/),
     ]);
-    expect(await sentences(producer, held)).toEqual([expect.stringContaining("provider provider")]);
+    expect(await sentences(producer, held)).toEqual([expect.stringContaining("worker worker")]);
   });
 
   it("shows that the application is not listening on its port, until it is", async () => {
     const { cluster, producer } = await producing();
-    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const worker = await cluster.start("worker", { capabilities: [capability], peers });
     const detail = "application not listening on port 8080";
     // As push delivery tells it, also before the first link.
     const reason = { kind: "notListening", port: 8_080, detail } as const;
-    provider.node.capabilities.reportNotReady("echo", reason);
+    worker.node.capabilities.reportNotReady("echo", reason);
     const ticket = await cluster.add(producer, "echo");
     await cluster.time.elapse(1_000);
     expect(await sentences(producer, ticket)).toEqual([
-      expect.stringMatching(/not listening.*8080.*provider provider/),
+      expect.stringMatching(/not listening.*8080.*worker worker/),
     ]);
     const notReady = { kind: "notReady", port: 8_080, detail: "/ready answers 503" } as const;
-    provider.node.capabilities.reportNotReady("echo", notReady);
+    worker.node.capabilities.reportNotReady("echo", notReady);
     await cluster.time.elapse(10);
     expect(await sentences(producer, ticket)).toEqual([
-      expect.stringMatching(/not ready.*provider provider.*\/ready answers 503/),
+      expect.stringMatching(/not ready.*worker worker.*\/ready answers 503/),
     ]);
-    const view = provider.node.capabilities.capability("echo");
+    const view = worker.node.capabilities.capability("echo");
     expect(view.ok && view.value.notDelivering).toBe("/ready answers 503");
-    provider.node.capabilities.reportNotReady("echo", undefined);
+    worker.node.capabilities.reportNotReady("echo", undefined);
     await cluster.time.elapse(10);
     expect(await sentences(producer, ticket)).toEqual([
-      expect.stringMatching(/^all providers are busy/),
+      expect.stringMatching(/^all workers are busy/),
     ]);
   });
 
   it("shows a type mismatch with the peer and the difference", async () => {
     const { cluster, producer } = await producing();
-    await cluster.start("provider", {
+    await cluster.start("worker", {
       capabilities: [{ ...capability, version: 2 }],
       peers,
     });
     const ticket = await cluster.add(producer, "echo");
     await cluster.time.elapse(5_000);
     expect((await explain(producer, ticket)).reasons).toEqual([
-      expect.objectContaining({ code: "NO_PROVIDER" }),
+      expect.objectContaining({ code: "NO_WORKER" }),
       {
         code: "TYPE_MISMATCH",
         message: expect.stringMatching(
-          /provider .*: echo\.v1\.Ask\.size \(2\) is uint32 in the demand/,
+          /worker .*: echo\.v1\.Ask\.size \(2\) is uint32 in the demand/,
         ),
-        facts: expect.objectContaining({ peer: "provider", capability: "echo" }),
+        facts: expect.objectContaining({ peer: "worker", capability: "echo" }),
       },
     ]);
   });
@@ -149,15 +149,15 @@ describe("an explanation", () => {
     expect(await sentences(producer, second)).toEqual([expect.stringContaining(first)]);
   });
 
-  it("shows how long a lost provider retains the job, and how a job finished", async () => {
+  it("shows how long a lost worker retains the job, and how a job finished", async () => {
     const { cluster, producer } = await producing();
-    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const worker = await cluster.start("worker", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
-    await cluster.pull(provider, "echo");
-    await provider.kill();
+    await cluster.pull(worker, "echo");
+    await worker.kill();
     await cluster.time.elapse(4_000);
     expect(await sentences(producer, ticket)).toEqual([
-      expect.stringMatching(/provider provider .* 20\S+Z$/),
+      expect.stringMatching(/worker worker .* 20\S+Z$/),
     ]);
     await cluster.after(producer.work.cancel(ticket), 1_000);
     expect(await sentences(producer, ticket)).toEqual([
@@ -178,35 +178,35 @@ describe("an explanation", () => {
   });
 });
 
-it("shows that the provider has not started the job", () => {
+it("shows that the worker has not started the job", () => {
   const reasons = [
-    { code: "LEASED", provider: "worker-0", runningMs: undefined, progress: undefined },
+    { code: "LEASED", worker: "worker-0", runningMs: undefined, progress: undefined },
   ] as const;
   expect(explanationViewOf({ state: "leased", reasons }, 0).reasons).toEqual([
     {
       code: "LEASED",
       message: expect.stringContaining("worker-0"),
-      facts: { provider: "worker-0", started: false },
+      facts: { worker: "worker-0", started: false },
     },
   ]);
 });
 
 it("shows the same progress as the job and its demand", async () => {
   const { cluster, producer } = await producing();
-  const provider = await cluster.start("provider", { capabilities: [capability], peers });
+  const worker = await cluster.start("worker", { capabilities: [capability], peers });
   const ticket = await cluster.add(producer, "echo");
-  const { lease } = await cluster.pull(provider, "echo");
+  const { lease } = await cluster.pull(worker, "echo");
   await cluster.time.elapse(5_000);
   const heartbeat = { kind: "heartbeat", progress: "120 of 500 pages" } as const;
-  await cluster.after(provider.node.capabilities.settle(lease, heartbeat), 10);
+  await cluster.after(worker.node.capabilities.settle(lease, heartbeat), 10);
   await cluster.time.elapse(3_000);
   const { reasons } = await explain(producer, ticket);
   expect(reasons).toEqual([
     {
       code: "LEASED",
-      message: expect.stringMatching(/provider provider .* 8s; .* 3s ago: 120 of 500 pages$/),
+      message: expect.stringMatching(/worker worker .* 8s; .* 3s ago: 120 of 500 pages$/),
       facts: {
-        provider: "provider",
+        worker: "worker",
         started: true,
         runningSeconds: expect.closeTo(8, 0),
         progress: "120 of 500 pages",
@@ -230,11 +230,11 @@ it("shows the same progress as the job and its demand", async () => {
 describe("the explanation of a finished job", () => {
   it("includes the application's error and the number of attempts", async () => {
     const { cluster, producer } = await producing();
-    const provider = await cluster.start("provider", { capabilities: [capability], peers });
+    const worker = await cluster.start("worker", { capabilities: [capability], peers });
     const ticket = await cluster.add(producer, "echo");
-    const { lease } = await cluster.pull(provider, "echo");
+    const { lease } = await cluster.pull(worker, "echo");
     const error = { code: "NOT_AN_IMAGE", message: "no picture", retryable: false, details: "" };
-    const rejecting = provider.node.capabilities.settle(lease, { kind: "reject", error });
+    const rejecting = worker.node.capabilities.settle(lease, { kind: "reject", error });
     await cluster.after(rejecting, 1_000);
     expect((await explain(producer, ticket)).reasons).toEqual([
       {

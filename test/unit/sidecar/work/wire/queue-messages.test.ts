@@ -31,7 +31,7 @@ test.each<MessageInitShape<typeof JobSchema>>([
   { createdMsAgo: Infinity },
   { readyInMs: 1e300 },
   { delivery: 2 ** 32 - 1 },
-  // With these no provider could be told of it, nor another pod: their sessions would end.
+  // With these no worker could be told of it, nor another pod: their sessions would end.
   { ticket: "no ticket" },
   { options: { traceparent: "x".repeat(513) } },
   { errors: [{ message: "x".repeat(36_865) }] },

@@ -2,19 +2,19 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import {
   ToDemandSchema,
-  ToProviderSchema,
+  ToWorkerSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { credit } from "../../../../../sidecar/work/core/messages.ts";
 import {
   decodeToDemand,
-  decodeToProvider,
+  decodeToWorker,
   encodeToDemand,
-  encodeToProvider,
+  encodeToWorker,
   workMessageLimits,
 } from "../../../../../sidecar/work/wire/work-messages.ts";
 
 type ToDemandInit = MessageInitShape<typeof ToDemandSchema>;
-type ToProviderInit = MessageInitShape<typeof ToProviderSchema>;
+type ToWorkerInit = MessageInitShape<typeof ToWorkerSchema>;
 
 describe("work messages", () => {
   test("returns payloads that outlive the input buffer", () => {
@@ -40,27 +40,27 @@ describe("work messages", () => {
       value: { kind: { value: { number: BigInt(count) } } },
     });
     const value = { revision: BigInt(count), delivered: BigInt(count) };
-    const taken = create(ToProviderSchema, { kind: { case: "creditTaken", value } });
-    expect(decodeToProvider(encodeToProvider(taken))).toEqual({ ok: true, value: taken });
+    const taken = create(ToWorkerSchema, { kind: { case: "creditTaken", value } });
+    expect(decodeToWorker(encodeToWorker(taken))).toEqual({ ok: true, value: taken });
   });
 
   test("refuses a message that exceeds a limit", () => {
     const jobs = Array.from({ length: workMessageLimits.deliveries + 1 }, () => ({
       lease: { sequence: 1n, delivery: 1 },
     }));
-    const many = create(ToProviderSchema, { kind: { case: "deliver", value: { jobs } } });
-    expect(decodeToProvider(encodeToProvider(many))).toEqual({
+    const many = create(ToWorkerSchema, { kind: { case: "deliver", value: { jobs } } });
+    expect(decodeToWorker(encodeToWorker(many))).toEqual({
       ok: false,
       reason: expect.stringMatching(/ 1001 jobs.* 1000/),
     });
     const ticket = "t".repeat(workMessageLimits.nameLength + 1);
-    const long = create(ToProviderSchema, {
+    const long = create(ToWorkerSchema, {
       kind: {
         case: "deliver",
         value: { jobs: [{ lease: { sequence: 1n, delivery: 1 }, ticket }] },
       },
     });
-    expect(decodeToProvider(encodeToProvider(long))).toEqual({
+    expect(decodeToWorker(encodeToWorker(long))).toEqual({
       ok: false,
       reason: expect.stringMatching(/ ticket .*513.* 512/),
     });
@@ -69,8 +69,8 @@ describe("work messages", () => {
   test.each([
     ["leases of a start", decodeToDemand, 3, [0x0a, 0]],
     ["leases of a greeting", decodeToDemand, 1, [0x3a, 0]],
-    ["jobs", decodeToProvider, 5, [0x0a, 2, 0x0a, 0]],
-    ["settled leases", decodeToProvider, 6, [0x0a, 0]],
+    ["jobs", decodeToWorker, 5, [0x0a, 2, 0x0a, 0]],
+    ["settled leases", decodeToWorker, 6, [0x0a, 0]],
   ])("millions of empty %s are refused before they take memory", (_, decode, kind, entry) => {
     // A length of 15 MiB, as a varint.
     const head = Buffer.from([(kind << 3) | 2, 0x80, 0x80, 0xc0, 0x07]);
@@ -86,20 +86,20 @@ describe("work messages", () => {
   test.each<[string, NonNullable<ToDemandInit["kind"]>]>([
     ["a hash of 33 bytes", { case: "hello", value: { contractHash: new Uint8Array(33) } }],
     ["a long progress", { case: "renew", value: { progressText: "x".repeat(4_097) } }],
-  ])("%s of a provider is refused", (_, kind) => {
+  ])("%s of a worker is refused", (_, kind) => {
     expect(decodeToDemand(encodeToDemand(create(ToDemandSchema, { kind })))).toMatchObject({
       ok: false,
     });
   });
 
-  test.each<[string, NonNullable<ToProviderInit["kind"]>]>([
+  test.each<[string, NonNullable<ToWorkerInit["kind"]>]>([
     [
       "an incarnation that is not a safe integer",
       { case: "admit", value: { incarnation: 2n ** 53n } },
     ],
     ["a long state", { case: "settled", value: { state: "x".repeat(513) } }],
   ])("%s of a demand is refused", (_, kind) => {
-    expect(decodeToProvider(encodeToProvider(create(ToProviderSchema, { kind })))).toMatchObject({
+    expect(decodeToWorker(encodeToWorker(create(ToWorkerSchema, { kind })))).toMatchObject({
       ok: false,
     });
   });
@@ -115,13 +115,13 @@ describe("work messages", () => {
 
   test("bytes that are not a message are refused with a reason", () => {
     expect(decodeToDemand(Uint8Array.of(0x22, 0x05, 0x01))).toMatchObject({ ok: false });
-    expect(decodeToProvider(Uint8Array.of(0x2a, 0x05, 0x01))).toMatchObject({ ok: false });
+    expect(decodeToWorker(Uint8Array.of(0x2a, 0x05, 0x01))).toMatchObject({ ok: false });
   });
 
   test("a message kind of a later version is passed on for the engines to ignore", () => {
     const later = Uint8Array.of(0xfa, 0x01, 0x01, 0x07);
     expect(decodeToDemand(later)).toMatchObject({ ok: true, value: { kind: { case: undefined } } });
-    expect(decodeToProvider(later)).toMatchObject({
+    expect(decodeToWorker(later)).toMatchObject({
       ok: true,
       value: { kind: { case: undefined } },
     });

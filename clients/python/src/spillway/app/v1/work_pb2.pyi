@@ -384,22 +384,22 @@ class AddRefused(_message.Message):
     def __init__(self, number: _Optional[int] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ("number", "ticket", "run", "provider", "result", "error", "system")
+    __slots__ = ("number", "ticket", "run", "worker", "result", "error", "system")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     TICKET_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
-    PROVIDER_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     SYSTEM_FIELD_NUMBER: _ClassVar[int]
     number: int
     ticket: str
     run: int
-    provider: str
+    worker: str
     result: bytes
     error: ApplicationError
     system: _refusal_pb2.Refusal
-    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ..., run: _Optional[int] = ..., provider: _Optional[str] = ..., result: _Optional[bytes] = ..., error: _Optional[_Union[ApplicationError, _Mapping]] = ..., system: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ..., run: _Optional[int] = ..., worker: _Optional[str] = ..., result: _Optional[bytes] = ..., error: _Optional[_Union[ApplicationError, _Mapping]] = ..., system: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ("commands",)

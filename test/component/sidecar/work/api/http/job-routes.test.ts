@@ -259,7 +259,7 @@ describe("Prefer: wait", () => {
       state: "done",
       attempts: { acquired: 1, failed: 0 },
       createdAt: "2026-11-21T00:00:00.000Z",
-      provider: "worker-0",
+      worker: "worker-0",
       outcome: { run: 1, result: { image: "AAE=" } },
     });
   });

@@ -1,0 +1,53 @@
+/**
+ * An application that takes jobs one by one and finishes each after `WORK_MS`. After SIGTERM it
+ * goes on for `END_MS`, as one that has its own end to make. Lines of JSON tell what it did when.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { call } from "./call.ts";
+
+const capability = process.env["CAPABILITY"] ?? "does";
+const workMs = Number(process.env["WORK_MS"] ?? 0);
+const endMs = Number(process.env["END_MS"] ?? 0);
+let isOver = false;
+
+/** What a line says. */
+export interface WorkerLine {
+  readonly what: "taken" | "done" | "told to end" | "ended";
+  readonly ticket?: string;
+  /** Of the answer. */
+  readonly status?: number;
+  /** Wall clock, ms. */
+  readonly atMs: number;
+}
+
+function tell(line: Omit<WorkerLine, "atMs">): void {
+  process.stdout.write(`${JSON.stringify({ ...line, atMs: Date.now() })}\n`);
+}
+
+process.once("SIGTERM", () => {
+  tell({ what: "told to end" });
+  setTimeout(() => {
+    isOver = true;
+    tell({ what: "ended" });
+    process.exit(0);
+  }, endMs);
+});
+
+while (!isOver) {
+  const path = `/v1/capabilities/${capability}/pull`;
+  const answer = await call({ method: "POST", path, body: { wait: "10s" } }).catch(() => undefined);
+  const [job] = (answer?.body.jobs ?? []) as { ticket: string; lease: string }[];
+  if (job === undefined) {
+    await delay(100);
+    continue;
+  }
+  const { ticket, lease } = job;
+  if (workMs > 0) tell({ what: "taken", ticket });
+  const beating = setInterval(() => {
+    void call({ method: "POST", path: `/v1/leases/${lease}/heartbeat`, body: {} });
+  }, 5_000);
+  await delay(workMs);
+  clearInterval(beating);
+  const done = await call({ method: "POST", path: `/v1/leases/${lease}/complete`, body: {} });
+  if (workMs > 0) tell({ what: "done", ticket, status: done.status });
+}
