@@ -347,7 +347,7 @@ spec:
                     standbys: true
                   properties:
                     maxJobs:
-                      description: "Most jobs that the queue may have at once: ready, delayed and leased."
+                      description: "Most jobs that the queue may have at once: ready, delayed and running."
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -922,7 +922,7 @@ spec:
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
-                    leased:
+                    running:
                       description: Jobs that a worker pod is working on.
                       type: integer
                       minimum: 0
@@ -1084,9 +1084,9 @@ spec:
           type: integer
           jsonPath: .status.jobs.ready
           description: Jobs that wait for a worker.
-        - name: Jobs-Leased
+        - name: Jobs-Running
           type: integer
-          jsonPath: .status.jobs.leased
+          jsonPath: .status.jobs.running
           description: Jobs that a worker is working on.
         - name: Jobs-Dead
           type: integer

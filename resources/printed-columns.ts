@@ -34,7 +34,7 @@ export const printedColumns = {
   Demand: [
     ...first,
     count("Jobs-Ready", ".status.jobs.ready", "Jobs that wait for a worker."),
-    count("Jobs-Leased", ".status.jobs.leased", "Jobs that a worker is working on."),
+    count("Jobs-Running", ".status.jobs.running", "Jobs that a worker runs, or has leased ahead."),
     count("Jobs-Dead", ".status.jobs.dead", "Dead jobs that are kept: they were given up."),
     count("Workers", ".status.connectedWorkers", "Connected workers."),
     wide(

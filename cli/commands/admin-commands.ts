@@ -20,7 +20,7 @@ import { formatJson, type JsonFlag, printResult } from "./command-output.ts";
 const changes = {
   cancel: {
     description: "Cancel the open jobs that match, or one job.",
-    states: ["ready", "delayed", "leased"],
+    states: ["ready", "delayed", "running"],
     stateHelp: "only jobs in this state",
     done: "cancelled",
   },

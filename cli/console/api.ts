@@ -266,7 +266,7 @@ export interface WorkerRow {
   readonly idleReason?: string;
 }
 
-export type JobState = "ready" | "delayed" | "leased" | "done" | "dead" | "cancelled" | "expired";
+export type JobState = "ready" | "delayed" | "running" | "done" | "dead" | "cancelled" | "expired";
 
 /** The fields by which a queue counts and changes jobs. */
 export interface BulkFilter {

@@ -44,7 +44,7 @@ function numbersOf(
   return {
     waiting: known?.counts.ready ?? null,
     delayed: known?.counts.delayed ?? null,
-    running: known?.counts.leased ?? null,
+    running: known?.counts.running ?? null,
     dead: known?.counts.dead ?? null,
     oldestWaitSeconds: known?.oldestReadySeconds ?? null,
   };
@@ -117,7 +117,7 @@ export function kindRows(queues: readonly PodQueue[]): KindRow[] {
 }
 
 function sumCounts(parts: readonly { readonly counts?: DemandReport["counts"] | undefined }[]) {
-  const sum = { ready: 0, delayed: 0, leased: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  const sum = { ready: 0, delayed: 0, running: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
   for (const { counts } of parts) for (const state of jobStates) sum[state] += counts?.[state] ?? 0;
   return sum;
 }
@@ -178,7 +178,8 @@ export function workerRows(
         capability: offer?.name ?? own[0]?.capability,
         demand,
         isGone: pod === undefined && !leases.has(id),
-        running: sumOf(leases.get(id) ?? [], (it) => it.leased) ?? (reported.length > 0 ? 0 : null),
+        running:
+          sumOf(leases.get(id) ?? [], (it) => it.running) ?? (reported.length > 0 ? 0 : null),
         slots: offer?.slots ?? null,
         attempts,
         failed: sumOf(own, (it) => it.failed) ?? none,

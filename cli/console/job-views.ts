@@ -93,7 +93,7 @@ export function listControls(
   };
   if (Object.values(others).some((it) => it !== undefined)) return { choices };
   const count = (state: JobState) => sumOf(known, ({ counts }) => counts[state]);
-  const open = { ready: count("ready"), delayed: count("delayed"), leased: count("leased") };
+  const open = { ready: count("ready"), delayed: count("delayed"), running: count("running") };
   const ended = { done: count("done"), cancelled: count("cancelled"), expired: count("expired") };
   return { choices, counts: { ...open, ...ended, dead: count("dead") } };
 }

@@ -19,7 +19,7 @@ const step = z.object({
   done: z.number(),
   /** Failed attempts. */
   failed: z.number(),
-  /** Ready, leased and delayed jobs at the end of the step. */
+  /** Ready, running and delayed jobs at the end of the step. */
   waiting: z.number(),
   running: z.number(),
   delayed: z.number(),
@@ -66,7 +66,7 @@ const activity = z.object({
 export const jobStates = [
   "ready",
   "delayed",
-  "leased",
+  "running",
   "done",
   "dead",
   "cancelled",

@@ -22,13 +22,13 @@ export interface WorkerStatus {
   readonly id: string;
   /** The highest round-trip time of its connections. Null if unknown. */
   readonly rttMs: number | null;
-  readonly leased: number;
+  readonly running: number;
   readonly credit: number;
 }
 
 export interface DemandCounts {
   readonly ready: number;
-  readonly leased: number;
+  readonly running: number;
   readonly delayed: number;
   readonly done: number;
   readonly dead: number;
@@ -160,7 +160,7 @@ function sumDemand(name: string, all: readonly DemandReport[]): DemandStatus {
     name,
     counts: {
       ready: sum(({ counts }) => counts.ready),
-      leased: sum(({ counts }) => counts.leased),
+      running: sum(({ counts }) => counts.running),
       delayed: sum(({ counts }) => counts.delayed),
       done: sum(({ counts }) => counts.done),
       dead: sum(({ counts }) => counts.dead),
@@ -198,13 +198,13 @@ function sumFailing(queues: readonly DemandReport[]): Pick<DemandStatus, "failin
 
 function sumWorkers(queues: readonly DemandReport[]): WorkerStatus[] {
   const byId = new Map<string, WorkerStatus>();
-  for (const { id, rttMs, leased, credit } of queues.flatMap((queue) => queue.workers)) {
+  for (const { id, rttMs, running, credit } of queues.flatMap((queue) => queue.workers)) {
     const known = byId.get(id);
     const longest = Math.max(known?.rttMs ?? -1, rttMs ?? -1);
     byId.set(id, {
       id,
       rttMs: longest < 0 ? null : longest,
-      leased: (known?.leased ?? 0) + leased,
+      running: (known?.running ?? 0) + running,
       credit: (known?.credit ?? 0) + credit,
     });
   }
@@ -282,8 +282,8 @@ function keyProblems(name: string, queues: readonly DemandReport[]): Problem[] {
 
 function removalProblems(name: string, queues: readonly DemandReport[]): Problem[] {
   const removed = queues.flatMap(({ droppedInSeconds, counts }) => {
-    const { ready, delayed, leased, dead } = counts;
-    const jobs = ready + delayed + leased + dead;
+    const { ready, delayed, running, dead } = counts;
+    const jobs = ready + delayed + running + dead;
     return droppedInSeconds === undefined || jobs === 0 ? [] : [{ droppedInSeconds, jobs }];
   });
   if (removed.length === 0) return [];
@@ -460,7 +460,7 @@ function kindProblems(name: string, queues: readonly DemandReport[], target: str
 /** A batch is left out if its jobs only wait for their times, as those that sleep do. */
 function batchProblems(name: string, queues: readonly DemandReport[], target: string): Problem[] {
   const stalled = queues.flatMap(({ counts, stalledBatches = [] }) =>
-    stalledBatches.filter(({ open }) => open === 0 || counts.ready + counts.leased > 0),
+    stalledBatches.filter(({ open }) => open === 0 || counts.ready + counts.running > 0),
   );
   const [worst] = stalled.toSorted((one, other) => other.idleSeconds - one.idleSeconds);
   if (worst === undefined) return [];

@@ -23,7 +23,7 @@
  * (`queue-authorities.ts`).
  *
  * The stop takes at most 9.1 s, so that Ctrl-C finishes within 10 s. All sidecars drain at once:
- * they accept nothing new, and leased jobs have 4 s to finish. Then the programs' process groups
+ * they accept nothing new, and running jobs have 4 s to finish. Then the programs' process groups
  * get SIGTERM (2 s), and then the sidecars (2 to 7 s). A process that exceeds its time is killed.
  * Finally the state and memory folders are removed. If `up` itself is killed, each sidecar sees its
  * pipe close, and terminates its program and itself (`replica.ts`).

@@ -72,7 +72,7 @@ export interface QueuePod extends SelectedPod<QueueReport> {
 
 /** The work of one queue that has reported. */
 export interface QueueWork {
-  /** Ready and leased jobs, or 0 if all of them are blocked. */
+  /** Ready and running jobs, or 0 if all of them are blocked. */
   readonly jobs: number;
   /** The jobs that are not blocked, and so could be worked on at the same time. */
   readonly unblockedJobs: number;
@@ -109,9 +109,9 @@ export function workOfRoute(pods: readonly QueuePod[], nowMs: number): RouteWork
     const queue = report?.part;
     if (queue !== undefined) {
       if (removedAtMs !== undefined || pod.terminated) continue;
-      const { ready, leased } = queue.jobs;
-      const unblockedJobs = Math.min(Math.max(0, ready - queue.blockedJobs) + leased, maxJobs);
-      const jobs = unblockedJobs === 0 ? 0 : Math.min(ready + leased, maxJobs);
+      const { ready, running } = queue.jobs;
+      const unblockedJobs = Math.min(Math.max(0, ready - queue.blockedJobs) + running, maxJobs);
+      const jobs = unblockedJobs === 0 ? 0 : Math.min(ready + running, maxJobs);
       queues.push({ jobs, unblockedJobs, maxProviders, workers: queue.workers });
       continue;
     }

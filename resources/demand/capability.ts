@@ -70,7 +70,7 @@ const scale = z
       .min(1)
       .max(100_000)
       .default(10)
-      .meta({ description: "One replica is started for this many ready and leased jobs." }),
+      .meta({ description: "One replica is started for this many ready and running jobs." }),
     idleAfter: durationField(
       "After this long without work, the target is scaled down to minReplicas.",
       {

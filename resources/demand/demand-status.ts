@@ -14,7 +14,7 @@ const jobs = z
   .strictObject({
     ready: countField("Jobs that wait for a worker pod."),
     delayed: countField("Jobs that wait for their start time or for the next attempt."),
-    leased: countField("Jobs that a worker pod is working on."),
+    running: countField("Jobs that a worker runs, or has leased ahead."),
     done: countField("Finished jobs whose result is kept."),
     dead: countField("Dead jobs that are kept: they were given up."),
     cancelled: countField("Cancelled jobs whose outcome is kept."),

@@ -90,7 +90,7 @@ const queue = (defaultDurability: "Replicated" | "Disk") =>
   z
     .strictObject({
       maxJobs: z.int().min(1).max(1_000_000).default(100_000).meta({
-        description: "Most jobs that the queue may have at once: ready, delayed and leased.",
+        description: "Most jobs that the queue may have at once: ready, delayed and running.",
       }),
       maxJobsPerKey: z.int().min(1).max(1_000_000).optional().meta({
         description:

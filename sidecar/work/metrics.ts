@@ -45,7 +45,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   pendingJobs: {
     kind: "gauge",
     name: "spillway_demand_pending_jobs",
-    help: "Jobs that are ready, delayed or leased.",
+    help: "Jobs that are ready, delayed or running.",
     labels: demand,
   },
   maxPendingJobs: {

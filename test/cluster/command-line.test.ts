@@ -186,7 +186,7 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
       "pods",
       "  shop-0  Running  ready  sidecar answers",
       "demands",
-      "  texts  0 ready  0 leased  0 delayed  0 done  0 dead  1 of 1 workers  primary shop-0, no backup",
+      "  texts  0 ready  0 running  0 delayed  0 done  0 dead  1 of 1 workers  primary shop-0, no backup",
       "capabilities",
       "  texts  0 of 1 slots in use  works for texts",
       "problems",

@@ -228,7 +228,7 @@ describe("a status", () => {
   const status = {
     observedGeneration: 1,
     queues: 2,
-    jobs: { ready: 7, leased: 3, dead: 1, delayed: 0 },
+    jobs: { ready: 7, running: 3, dead: 1, delayed: 0 },
     connectedWorkers: 4,
     workerDeficit: 0,
     oldestReadySince: "2026-01-01T00:00:00Z",
@@ -260,7 +260,7 @@ describe("a status", () => {
     await cluster.admin.api.merge(`${demandsPath}/shown/status`, { status });
     const [head, row] = await tableOf("dmd", "shown");
     expect(head).toEqual(
-      "NAME READY REASON JOBS-READY JOBS-LEASED JOBS-DEAD WORKERS AGE".split(" "),
+      "NAME READY REASON JOBS-READY JOBS-RUNNING JOBS-DEAD WORKERS AGE".split(" "),
     );
     expect(row?.slice(0, -1)).toEqual("shown True Serving 7 3 1 4".split(" "));
     const [wide] = await tableOf("dmd", "shown", "-o", "wide");

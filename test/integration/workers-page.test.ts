@@ -133,7 +133,7 @@ test("all workers in the docs return results, and each call responds as document
     const message = /`(\{.*?\})`/.exec(body)?.[1] ?? "{}";
     const answer = await call("by-hand", `leases/${jobs[0].lease}/${verb}`, message);
     expect(answer, verb).toEqual({ ...JSON.parse(shownSettled), state });
-    if (state === "leased") await call("by-hand", `leases/${jobs[0].lease}/release`, "{}");
+    if (state === "running") await call("by-hand", `leases/${jobs[0].lease}/release`, "{}");
   }
 
   // A repeated call gets the same response, and a different one comes too late.

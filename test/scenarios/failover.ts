@@ -96,7 +96,7 @@ failover.scenario(
         where demand = (select id from spillway.demands where name = $1) order by id`,
       queue.name,
     );
-    expect(rows).toEqual([{ state: "leased" }, { state: "ready" }]);
+    expect(rows).toEqual([{ state: "running" }, { state: "ready" }]);
     expect(await outcome).toEqual({ result: 1 });
     await queue.result(next);
     expect(queue.started).toEqual(["running", "next"]);

@@ -67,7 +67,7 @@ order.scenario(
     const last = await queue.add({ name: "last" }, account);
     await queue.seen("started", first);
     await queue.addEnded({}, { orderingKey: "other" });
-    expect(await queue.counts()).toEqual({ leased: 1, ready: 4, done: 1 });
+    expect(await queue.counts()).toEqual({ running: 1, ready: 4, done: 1 });
     await queue.cancel(cancelled);
     await queue.finish(first);
     await queue.result(last);
@@ -124,7 +124,7 @@ order.scenario(
   async (queue) => {
     const first = await queue.add({ holdKeyMs: hourMs }, { fairnessKey: "held" });
     await queue.seen("started", first);
-    await queue.until(async () => (await queue.counts()).leased === undefined);
+    await queue.until(async () => (await queue.counts()).running === undefined);
     await queue.add({ name: "second" }, { fairnessKey: "held" });
     for (const fairnessKey of ["free", "other"]) await queue.addEnded({}, { fairnessKey });
     expect(queue.started).toEqual([]);

@@ -221,7 +221,7 @@ rule("a poll names a Demand exactly if a survey has something to do", async (tab
     "state = 'unmerged'": true,
     "state = 'blocked'": false,
     [`deadline_at = ${past}`]: true,
-    "state = 'leased'": false,
+    "state = 'running'": false,
     [`state = 'delayed', state_at = ${future}, deadline_at = ${future}`]: false,
     [`state_at = ${past}, priority = 0`]: true,
     "priority = 9": true,
@@ -236,7 +236,7 @@ rule("a poll names a Demand exactly if a survey has something to do", async (tab
 });
 
 rule("only an open or a dead row keeps its request", async (table) => {
-  const states = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"];
+  const states = ["ready", "delayed", "running", "dead", "done", "cancelled", "expired"];
   for (const _ of states) await table.add();
   const ids = await table.column("jobs", "id");
   await table.write(await table.claim(), ids, states);
@@ -245,15 +245,15 @@ rule("only an open or a dead row keeps its request", async (table) => {
 
 rule("a new primary reads the leases, and the last outcomes that fit", async (table) => {
   await table.add();
-  const [newest, , older, leased] = [
+  const [newest, , older, running] = [
     await table.add("", since("done", "1 hours")),
     await table.add("", since("done", "3 hours")),
     await table.add("", since("dead", "2 hours")),
-    await table.add("", since("leased", "1 hour")),
+    await table.add("", since("running", "1 hour")),
   ];
-  expect(idsOf(await table.rows("start_rows", 2, 99))).toEqual([leased, older, newest]);
-  expect(idsOf(await table.rows("start_rows", 1, 99))).toEqual([leased, newest]);
-  expect(idsOf(await table.rows("start_rows", 9, 3))).toEqual([leased, newest]);
+  expect(idsOf(await table.rows("start_rows", 2, 99))).toEqual([running, older, newest]);
+  expect(idsOf(await table.rows("start_rows", 1, 99))).toEqual([running, newest]);
+  expect(idsOf(await table.rows("start_rows", 9, 3))).toEqual([running, newest]);
 });
 
 rule("a load reads the first unknown rows of its lane, within its bytes", async (table) => {
@@ -342,7 +342,7 @@ rule(
       "priority => 5, fairness_key => 'd'",
       `deadline_at = ${ago("1 s")}`,
     );
-    await table.add("fairness_key => 'e'", `${since("leased", "0")}, deadline_at = ${ago("1 s")}`);
+    await table.add("fairness_key => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
     const survey = (most: number, key?: string) =>
       table.call("survey", JSON.stringify([{ priority: 4, key }]), most);
     const pages = [await survey(9), await survey(2), await survey(2, "b"), await survey(9, "a")];
@@ -439,7 +439,7 @@ rule("a page is added once, in its turn, and not after the last", async (table) 
 
 rule("the rows say whether a batch is open, whatever its counts say", async (table) => {
   await page(table, "send", { count: 9 });
-  await table.call("count_ends", Array(4).fill("send"), Array(4).fill("leased"), [
+  await table.call("count_ends", Array(4).fill("send"), Array(4).fill("running"), [
     "done",
     "dead",
     "cancelled",
@@ -447,7 +447,7 @@ rule("the rows say whether a batch is open, whatever its counts say", async (tab
   ]);
   expect(await look(table, "send")).toMatchObject({ open: 5 });
   await table.update("batches", "done = 9");
-  await table.update("jobs", since("leased", "0"));
+  await table.update("jobs", since("running", "0"));
   expect(await look(table, "send")).toMatchObject({ open: 1 });
   await table.update("batches", "done = 0");
   await table.update("jobs", since("done", "0"));
@@ -492,7 +492,7 @@ timedRule(
       await look(table, id, id === "saved" || id === "fresh");
       await table.update("batches", `moved_at = ${ago(`${age} hours`)}`, `id = '${id}'`);
     }
-    await table.call("count_ends", ["busy"], ["leased"], ["done"]);
+    await table.call("count_ends", ["busy"], ["running"], ["done"]);
     const { stalledBatches } = await table.call("count_labels", [], 0, hourMs, 9);
     expect(stalledBatches).toEqual([
       { id: "send", open: 1, idleSeconds: expect.closeTo(9 * 3_600, 0) },

@@ -82,7 +82,7 @@ times.scenario(
   { needs: ["clock"], spec: { lease: { duration: "1s", maxRuntime: "2s" } } },
   async (queue) => {
     await queue.seen("started", await queue.add({ hang: true }, { maxAttempts: 1 }));
-    await expectChange(queue, 2_000, ["leased", "dead"]);
+    await expectChange(queue, 2_000, ["running", "dead"]);
   },
 );
 

@@ -57,7 +57,7 @@ uniqueKeys.scenario("keep leaves an open job as it is, and an end frees the key"
   await queue.resume();
   await queue.seen("started", id);
   const late = await queue.add({ name: "while it runs" }, keep);
-  expect(await queue.lookup(late)).toMatchObject({ id, state: "leased" });
+  expect(await queue.lookup(late)).toMatchObject({ id, state: "running" });
   await queue.finish(id);
   expect(await queue.result(late)).toEqual({ result: 1 });
   await queue.result(await queue.add({ name: "after its end" }, keep));
@@ -73,7 +73,7 @@ uniqueKeys.scenario(
     const second = await queue.add({ name: "second" }, key);
     await queue.add({ name: "third" }, key);
     await queue.result(await queue.add({ name: "other" }, { ...key, kind: "other" }));
-    expect(await queue.counts(key)).toEqual({ leased: 1, ready: 1, done: 1 });
+    expect(await queue.counts(key)).toEqual({ running: 1, ready: 1, done: 1 });
     await queue.finish(first);
     await queue.result(second);
     expect(queue.started).toEqual(["first", "other", "third"]);
@@ -141,7 +141,7 @@ uniqueKeys.scenario(
     const steps = [{ sleep: "night", durationMs: 2_000 }];
     const id = await queue.add({ name: "sleeper", steps }, key);
     await queue.seen("started", id);
-    await queue.until(async () => (await queue.lookup(id))?.state !== "leased");
+    await queue.until(async () => (await queue.lookup(id))?.state !== "running");
     await queue.result(await queue.add({ name: "next" }, { ...key, priority: 9 }));
     expect(queue.started).toEqual(["sleeper", "sleeper", "next"]);
   },

@@ -63,7 +63,7 @@ window.scenario(
     await queue.seen("started", await queue.add({ hang: true }));
     await addRows(queue, 10, { ...large, failures: 1, retryMs: 3_000 });
     await queue.wait(1_500);
-    expect(await queue.counts()).toEqual({ leased: 1, delayed: 10 });
+    expect(await queue.counts()).toEqual({ running: 1, delayed: 10 });
   },
 );
 
@@ -73,7 +73,7 @@ window.scenario(
   async (queue) => {
     const ids = await addRows(queue, 10, { ...large, hang: true });
     await queue.wait(1_000);
-    expect(await queue.counts()).toEqual({ leased: 8, ready: 2 });
+    expect(await queue.counts()).toEqual({ running: 8, ready: 2 });
     for (const id of ids) await queue.finish(id);
   },
 );

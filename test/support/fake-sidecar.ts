@@ -45,8 +45,8 @@ function resourcesOf(kind: string): Json[] {
 function responseTo(method: string, url: string): [number, Json] {
   switch (`${method} ${url}`) {
     case "GET /v1/demands": {
-      const counts = { ready: 1, leased: 2, delayed: 0, done: 3, dead: 0 };
-      const workers = [{ id: "worker-0", rttMs: 0.5, leased: 2, credit: 1 }];
+      const counts = { ready: 1, running: 2, delayed: 0, done: 3, dead: 0 };
+      const workers = [{ id: "worker-0", rttMs: 0.5, running: 2, credit: 1 }];
       const demands = resourcesOf("Demand").map((it: Json) => ({
         ...it,
         ...it.contract,

@@ -388,7 +388,7 @@ export class MemoryNode implements NodeService, WorkService {
     }
     const goesOn = settlement.kind === "heartbeat" || settlement.kind === "save";
     if (!goesOn && this.#occupied.delete(lease)) this.#notifyChange();
-    if (job.lease !== lease || job.state !== "leased") return refuse("STALE_LEASE");
+    if (job.lease !== lease || job.state !== "running") return refuse("STALE_LEASE");
     switch (settlement.kind) {
       case "complete":
         this.#end(job, "done", { run: 1, kind: "result", result: settlement.result });
@@ -512,7 +512,7 @@ export class MemoryNode implements NodeService, WorkService {
   }
 
   #grant(job: Job): PulledJob {
-    job.state = "leased";
+    job.state = "running";
     job.acquired += 1;
     job.lease = `${job.ticket}-${String(job.acquired)}`;
     this.#occupied.add(job.lease);
@@ -555,7 +555,7 @@ export class MemoryNode implements NodeService, WorkService {
       priority: job.options.priority ?? 4,
       createdAtMs: 0,
       ...(job.acquired === 0 ? {} : { worker: "worker-0" }),
-      ...(job.state === "leased" &&
+      ...(job.state === "running" &&
         job.progress !== undefined && { progress: { text: job.progress, reportedAtMs: 0 } }),
       ...(job.outcome === undefined ? {} : { outcome: job.outcome }),
       ...(job.state === "dead" && { request: job.request, lastAttempts: [] }),

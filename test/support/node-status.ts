@@ -6,7 +6,7 @@ import {
 import type { TierState } from "../../sidecar/sessions/tier-state.ts";
 import type { CapabilitySnapshot, DemandStatus, NodeStatus } from "../../sidecar/node/ports.ts";
 
-const noJobs = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+const noJobs = { ready: 0, running: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 
 /** A demand `jobs` with these jobs. It has only the fields that reports read. */
 export function demandStatus(
@@ -18,7 +18,7 @@ export function demandStatus(
     counts: { ...noJobs, ...counts },
     blockedJobs: 0,
     oldestReadySeconds: 0,
-    workers: connectedWorkers.map((id) => ({ id, leased: 0, credit: 0 })),
+    workers: connectedWorkers.map((id) => ({ id, running: 0, credit: 0 })),
     unsavedJobs: 0,
     pendingBytes: 0,
     isOnDisk: false,

@@ -136,14 +136,14 @@ export class QueuePlayer {
     const self = { nodeId: "web-0", incarnation: this.#incarnation };
     this.rig = restoreQueue(this.rig, new DemandRig(this.#options, { self, queueId }));
     this.worker = this.rig.open("worker-0");
-    const held = this.inState("leased").map((job) => this.leaseOf(job));
+    const held = this.inState("running").map((job) => this.leaseOf(job));
     this.worker.hello({ held, heldOfIncarnation: queueId });
   }
 
   #act(action: (typeof actions)[number], pick: number): void {
-    const open: JobState[] = ["ready", "delayed", "leased"];
+    const open: JobState[] = ["ready", "delayed", "running"];
     const states: JobState[] =
-      action === "cancel" ? open : [action === "redrive" ? "dead" : "leased"];
+      action === "cancel" ? open : [action === "redrive" ? "dead" : "running"];
     const candidates = this.inState(...states);
     const job = candidates[pick % candidates.length];
     if (job === undefined) return;
@@ -158,7 +158,7 @@ export class QueuePlayer {
 
 /** The ready jobs that no earlier open job with the same ordering key holds back. */
 export function unblockedJobs(player: QueuePlayer): SeenJob[] {
-  const open = player.inState("ready", "delayed", "leased");
+  const open = player.inState("ready", "delayed", "running");
   return player.inState("ready").filter((job) => {
     const key = job.options.orderingKey;
     return key === undefined || open.find(({ options }) => options.orderingKey === key) === job;
@@ -207,7 +207,7 @@ export class FailingOver {
       record: jobCodec.decode(jobCodec.encode(it.record)),
     }));
     const held = records.flatMap(({ sequence, record: { state, delivery } }) =>
-      state === "leased" ? rigLease(sequence, delivery) : [],
+      state === "running" ? rigLease(sequence, delivery) : [],
     );
     this.#incarnation += 1;
     this.rig = this.#newRig();

@@ -90,7 +90,7 @@ export function queue(change: Partial<QueueReport> = {}): QueueReport {
 
 /** Jobs by state, all 0 but for the given. */
 export function jobs(change: Partial<QueueReport["jobs"]> = {}): QueueReport["jobs"] {
-  const none = { ready: 0, delayed: 0, leased: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  const none = { ready: 0, delayed: 0, running: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
   return { ...none, ...change };
 }
 

@@ -106,7 +106,7 @@ export class StreamsFolder {
     }
     const isEmpty = async (): Promise<boolean> => {
       for (const [socketPath, demand] of this.#queuesAt(sockets)) {
-        for (const state of ["delayed", "ready", "leased"]) {
+        for (const state of ["delayed", "ready", "running"]) {
           const page = await get(socketPath, `/v1/demands/${demand}/jobs?state=${state}`);
           if (page.jobs.length > 0) return false;
         }

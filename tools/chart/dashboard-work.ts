@@ -39,7 +39,7 @@ export const workRow: RowSpec = {
       about: "Jobs that a worker holds by a lease.",
       kind: "number",
       unit: "short",
-      queries: [{ expr: total("spillway_demand_jobs", ',state="leased"'), legend: "leased" }],
+      queries: [{ expr: total("spillway_demand_jobs", ',state="running"'), legend: "running" }],
     },
     {
       title: "Oldest waiting job",

@@ -262,7 +262,7 @@ function phaseOf(pod: Pod): string {
 function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
   const texts = report.demands.flatMap(({ name, isStopping, counts, replication }) => {
-    const unfinished = counts.ready + counts.delayed + counts.leased;
+    const unfinished = counts.ready + counts.delayed + counts.running;
     if (!isStopping || unfinished === 0) return [];
     if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
     const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished jobs of ${name}`;
@@ -293,12 +293,12 @@ function demandOf(
     return { ...summed, live: true, conditions };
   }
   const { jobs, oldestReadySince, connectedWorkers = 0 } = resource.status ?? {};
-  const { ready = 0, leased = 0, delayed = 0, done = 0, dead = 0 } = jobs ?? {};
+  const { ready = 0, running = 0, delayed = 0, done = 0, dead = 0 } = jobs ?? {};
   const sinceMs = oldestReadySince === undefined ? nowEpochMs : Date.parse(oldestReadySince);
   const spec = read.ok && "spec" in resource ? resource.spec : undefined;
   return {
     name,
-    counts: { ready, leased, delayed, done, dead },
+    counts: { ready, running, delayed, done, dead },
     ...(jobs === undefined && { countsUnknown: true }),
     oldestReadySeconds: Math.max(0, Math.round((nowEpochMs - sinceMs) / 1_000)),
     desiredProviders: spec?.desiredProviders ?? 0,

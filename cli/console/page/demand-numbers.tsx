@@ -42,7 +42,7 @@ function Workers({ workers, desiredWorkers }: DemandRow) {
 export const demandNumbers: readonly (Column<DemandRow> & { readonly title: string })[] = [
   countColumn("ready", "waiting"),
   countColumn("delayed", "delayed"),
-  countColumn("leased", "running"),
+  countColumn("running", "running"),
   countColumn("dead", "dead"),
   {
     title: "Oldest wait",
@@ -61,7 +61,7 @@ export const demandNumbers: readonly (Column<DemandRow> & { readonly title: stri
   { title: "Workers", cell: (row) => <Workers {...row} /> },
 ];
 
-const kindStates = ["ready", "delayed", "leased", "dead", "done", "cancelled", "expired"] as const;
+const kindStates = ["ready", "delayed", "running", "dead", "done", "cancelled", "expired"] as const;
 
 export function Kinds({ kinds, demand: { name: demand, isPartial } }: DemandDetail) {
   if (kinds.length === 0) return null;

@@ -47,7 +47,7 @@ const wording = {
   },
 } as const;
 
-const openStates: readonly JobState[] = ["ready", "delayed", "leased"];
+const openStates: readonly JobState[] = ["ready", "delayed", "running"];
 
 /** The states of the jobs that each action changes. */
 export const statesOf: Readonly<Record<JobAction, readonly JobState[]>> = {

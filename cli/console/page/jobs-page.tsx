@@ -12,7 +12,7 @@ import { None, State, stateWords, Time, Value } from "./values.tsx";
 const states: readonly JobState[] = [
   "ready",
   "delayed",
-  "leased",
+  "running",
   "dead",
   "done",
   "cancelled",

@@ -84,7 +84,7 @@ const tierColumns = (isPartial: boolean): readonly Column<TierRow>[] => [
     title: "SessionTier",
     cell: ({ name, isShared }) => (
       <>
-        <span class="name">{name}</span> {isShared && <span class="badge leased">Shared</span>}
+        <span class="name">{name}</span> {isShared && <span class="badge running">Shared</span>}
       </>
     ),
   },

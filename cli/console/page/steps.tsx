@@ -7,8 +7,8 @@ import { ChangeMatching } from "./job-actions.tsx";
 import { Empty, Section } from "./layout.tsx";
 
 const batchStates = {
-  adding: { tone: "leased", text: "Adding jobs" },
-  running: { tone: "leased", text: "All added" },
+  adding: { tone: "running", text: "Adding jobs" },
+  running: { tone: "running", text: "All added" },
   ended: { tone: "done", text: "Ended" },
   cancelled: { tone: "cancelled", text: "Cancelled" },
   unknown: { tone: "delayed", text: "Unknown" },

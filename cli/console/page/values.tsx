@@ -6,7 +6,7 @@ import { formatNumber, formatRelative } from "./format.ts";
 export const stateWords: Readonly<Record<JobState, string>> = {
   ready: "Waiting",
   delayed: "Delayed",
-  leased: "Running",
+  running: "Running",
   done: "Done",
   dead: "Dead",
   cancelled: "Cancelled",
@@ -16,7 +16,7 @@ export const stateWords: Readonly<Record<JobState, string>> = {
 export function State(props: { readonly state: JobState; readonly isSleeping?: boolean }) {
   const { state, isSleeping } = props;
   // A sleep is a part of the work, so it does not get the colour of a delay.
-  if (isSleeping === true) return <span class="badge leased">Sleeping</span>;
+  if (isSleeping === true) return <span class="badge running">Sleeping</span>;
   return <span class={`badge ${state}`}>{stateWords[state]}</span>;
 }
 

@@ -82,6 +82,6 @@ function demandOf(slot: string): string {
 }
 
 function canStillRun([key, record]: readonly [string, Uint8Array]): boolean {
-  const states = ["ready", "delayed", "leased", "dead"];
+  const states = ["ready", "delayed", "running", "dead"];
   return key !== "header" && states.includes(fromBinary(JobSchema, record).state);
 }

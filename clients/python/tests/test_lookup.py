@@ -23,7 +23,7 @@ def test_another_producer_follows_a_job_by_its_ticket(rig: Rig) -> None:
     ticket, other = rig.demand().add(21), rig.demand()
     assert facts(other.lookup(ticket.id)) == ("ready", 0, 0, None, None)
     rig.work(work)
-    eventually(lambda: facts(other.lookup(ticket.id)) == ("leased", 1, 0, "half", None))
+    eventually(lambda: facts(other.lookup(ticket.id)) == ("running", 1, 0, "half", None))
     may_end.set()
     done = ("done", 1, 0, None, ticket.outcome())
 

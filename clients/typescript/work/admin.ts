@@ -23,7 +23,7 @@ import { decodeOutcome, type Outcome } from "./outcome.ts";
 export interface JobStatus<Res, Req = unknown> {
   /** Its id, for `result`, `cancel` and the filter `ids`. */
   readonly id: string;
-  /** It waits for a worker if it is `ready`, for its time if `delayed`, and runs if `leased`. */
+  /** It waits for a worker if it is `ready`, for its time if `delayed`, and runs if `running`. */
   readonly state: JobState;
   readonly kind: string | undefined;
   /** The id of the batch that has added it. */
@@ -138,7 +138,7 @@ export interface BatchResult {
 
 /** A batch at the moment of its lookup. It has ended when it is sealed and no job is open. */
 export interface BatchStatus extends BatchResult {
-  /** The number of its jobs that are ready, delayed or leased. */
+  /** The number of its jobs that are ready, delayed or running. */
   readonly open: number;
   /** No further jobs will be added. */
   readonly isSealed: boolean;

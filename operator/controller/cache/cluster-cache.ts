@@ -339,7 +339,7 @@ export class ClusterCache extends Caches {
       const members = term.closed === true ? [] : [term.primary, term.backup ?? []].flat();
       const primary = this.podOf(members[0]?.uid ?? "");
       const jobs = primary && this.#queuePod(demand, this.#podState(primary)).report?.part?.jobs;
-      const count = jobs ? jobs.ready + jobs.delayed + jobs.leased + jobs.dead : 0;
+      const count = jobs ? jobs.ready + jobs.delayed + jobs.running + jobs.dead : 0;
       const hasProducerBesides = (podUids: ReadonlySet<string>): boolean =>
         this.podsSelectedBy(demand).some((it) => {
           const { uid, deleted, terminated, pending } = observedPod(it);

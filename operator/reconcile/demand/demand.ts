@@ -197,7 +197,7 @@ function jobSums(parts: readonly QueueReport[]): JobCounts {
   return {
     ready: of("ready"),
     delayed: of("delayed"),
-    leased: of("leased"),
+    running: of("running"),
     done: of("done"),
     dead: of("dead"),
     cancelled: of("cancelled"),
@@ -252,7 +252,7 @@ function computeConditions(surveyed: Survey<QueueReport>, input: ConditionInput)
 
 function withoutWorkers({ jobs }: Counts, { scaledBy }: Supply): ConditionValue {
   if (scaledBy === undefined) return noWorkers;
-  const isIdle = jobs?.ready === 0 && jobs.leased === 0;
+  const isIdle = jobs?.ready === 0 && jobs.running === 0;
   if (scaledBy.atZero && isIdle) return scaledToZero;
   const message = `No worker is connected yet. Capability ${scaledBy.name} starts them. If it stays like this, look at its conditions.`;
   return { ...noWorkers, message };

@@ -22,7 +22,7 @@ export interface StabilizationState {
 }
 
 export interface DesiredReplicasInput {
-  /** The known number of ready and leased jobs. */
+  /** The known number of ready and running jobs. */
   readonly jobs: number;
   /** Replicas that can get some of these jobs. */
   readonly usable: number;

@@ -7,7 +7,7 @@
  * pod, and lowers the replicas only when that pod is idle.
  *
  * **Desired replicas** (`desired-replicas.ts`). The recommendation is the number of ready and
- * leased jobs divided by `jobsPerReplica`. It is capped by the replicas that could get work
+ * running jobs divided by `jobsPerReplica`. It is capped by the replicas that could get work
  * (`usable-replicas.ts`), and stays within `minReplicas` and `maxReplicas`. The target scales out
  * to it in one step. It scales in only to the highest recommendation of the `stabilization` window,
  * so a short gap in the work removes no pod. The last replica goes only after `idleAfter` without
@@ -268,7 +268,7 @@ function eventsOf(
     note: `Pod ${pod.name} should have been removed, but still exists after 30 s. It takes work again.`,
   }));
   if (to === from) return events;
-  const note = `${target}: replicas ${from} → ${to}, for ${observed.work.jobs} ready and leased jobs.`;
+  const note = `${target}: replicas ${from} → ${to}, for ${observed.work.jobs} ready and running jobs.`;
   return [...events, { type: "Normal", reason: to > from ? "ScaledUp" : "ScaledDown", note }];
 }
 

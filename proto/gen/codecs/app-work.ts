@@ -444,17 +444,17 @@ export function writeJobCounts(to: WireWriter, it: Init<pb.JobCounts>): number {
   if (it.dead !== undefined && it.dead !== 0) to.uint32(40, it.dead);
   if (it.done !== undefined && it.done !== 0) to.uint32(32, it.done);
   if (it.delayed !== undefined && it.delayed !== 0) to.uint32(24, it.delayed);
-  if (it.leased !== undefined && it.leased !== 0) to.uint32(16, it.leased);
+  if (it.running !== undefined && it.running !== 0) to.uint32(16, it.running);
   if (it.ready !== undefined && it.ready !== 0) to.uint32(8, it.ready);
   return to.size - end;
 }
 
 export function readJobCounts(from: WireReader, end: number): pb.JobCounts {
   from.count(7);
-  const it: pb.JobCounts = { $typeName: "spillway.app.v1.JobCounts", ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  const it: pb.JobCounts = { $typeName: "spillway.app.v1.JobCounts", ready: 0, running: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.ready = from.uint32(); break;
-    case 16: it.leased = from.uint32(); break;
+    case 16: it.running = from.uint32(); break;
     case 24: it.delayed = from.uint32(); break;
     case 32: it.done = from.uint32(); break;
     case 40: it.dead = from.uint32(); break;

@@ -32,7 +32,7 @@ export interface DemandSettings {
   };
   /** Limits of the queue, and what it survives. */
   readonly queue: {
-    /** Most jobs that the queue may have at once: ready, delayed and leased. 1 to 1,000,000. @default 100,000 */
+    /** Most jobs that the queue may have at once: ready, delayed and running. 1 to 1,000,000. @default 100,000 */
     readonly maxJobs: number;
     /** Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
     readonly maxJobsPerKey?: number;

@@ -51,7 +51,7 @@ export class FairnessKey<T extends Queued> implements Usage {
   readonly name: string;
   /** One for each priority that the key has used. */
   lanes: readonly Lane<T>[] = [];
-  /** Its ready, delayed and leased jobs. */
+  /** Its ready, delayed and running jobs. */
   openJobs = 0;
   /** The jobs in its lanes. */
   queuedJobs = 0;

@@ -1,10 +1,10 @@
 /**
  * A job, its leases and its outcome. The states of a job and their transitions:
- * - `ready`: can be granted. Grant → leased; cancel → cancelled; deadline → expired; a late
+ * - `ready`: can be granted. Grant → running; cancel → cancelled; deadline → expired; a late
  *   complete → done.
  * - `delayed`: waits for its delay or backoff, then becomes ready. Cancel, deadline and a late
  *   complete apply as in `ready`.
- * - `leased`: one worker holds it. Complete → done; fail or lapse → delayed or dead; reject →
+ * - `running`: one worker holds it. Complete → done; fail or lapse → delayed or dead; reject →
  *   dead; release, or a lapse before the start → ready; sleep → delayed; cancel → cancelled;
  *   deadline → expired.
  * - `done`, `cancelled`, `expired`: final.
@@ -23,7 +23,7 @@ import { type AddOptions, defaultPriority, noOptions } from "./add-options.ts";
 
 export const jobStates = [
   "ready",
-  "leased",
+  "running",
   "delayed",
   "done",
   "dead",
@@ -32,7 +32,7 @@ export const jobStates = [
 ] as const;
 
 /**
- * The state of a job. It waits for a worker (`ready`), runs (`leased`), or waits for its time
+ * The state of a job. It waits for a worker (`ready`), runs (`running`), or waits for its time
  * (`delayed`). It ends with a result (`done`), is given up (`dead`), is `cancelled`, or passes its
  * deadline (`expired`).
  * @useDeclaredType
@@ -156,7 +156,7 @@ export type LeaseEnd = (typeof leaseEnds)[number];
 export const leaseEnds = ["complete", "fail", "reject", "release", "lapsed", "withdrawn"] as const;
 
 /**
- * One delivery of a job to a worker. It is live while the job is `leased` and this is the
+ * One delivery of a job to a worker. It is live while the job is `running` and this is the
  * job's current lease.
  */
 export interface JobLease {
@@ -312,7 +312,7 @@ export class Job implements JobInit {
   run = 1;
   /** The number of the latest delivery. */
   delivery = 0;
-  /** The latest lease. Invariant: its `end` is undefined exactly while the state is `leased`. */
+  /** The latest lease. Invariant: its `end` is undefined exactly while the state is `running`. */
   lease: JobLease | undefined;
   /** The job's rank by when it was added or last redriven. Ordering keys follow this rank. */
   position = 0;

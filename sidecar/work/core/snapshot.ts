@@ -29,7 +29,7 @@ export interface DemandTotals {
 
 /** The report of a queue, and the numbers that only metrics and the operator get. */
 export interface DemandSnapshot extends DemandReport {
-  /** The number of ready, delayed and leased jobs. */
+  /** The number of ready, delayed and running jobs. */
   readonly pendingJobs: number;
   /** The size of their requests. */
   readonly pendingBytes: number;
@@ -69,7 +69,7 @@ export interface JobTimes {
 export interface QueueTally extends Pick<DemandTotals, "added" | "done" | "failed"> {
   /** The number of ready jobs. */
   readonly waiting: number;
-  /** The number of leased jobs. */
+  /** The number of running jobs. */
   readonly running: number;
   readonly delayed: number;
 }
@@ -100,7 +100,7 @@ export interface CapabilityChannelSnapshot {
   /** The time since the application last got a job of this queue. */
   readonly lastJobSeconds?: number;
   /** The number of leases held from this demand. */
-  readonly leased: number;
+  readonly running: number;
   /** The number of deliveries that may still arrive. */
   readonly credit: number;
   /** One sentence that says why the demand is not joined. */

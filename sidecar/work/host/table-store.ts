@@ -295,7 +295,7 @@ export class TableStore implements Store, Rows {
     const kinds = labels === undefined ? [] : kindsOf(own.kinds ?? [], labels.kinds);
     const stalledBatches = own.paused ? [] : (labels?.stalledBatches ?? []);
     const retries = new Map(upkeep?.groupsOf("delayed").map(({ code, count }) => [code, count]));
-    const pendingJobs = counts.ready + counts.delayed + counts.leased;
+    const pendingJobs = counts.ready + counts.delayed + counts.running;
     const countedAtMs = Math.min(upkeep?.waiting?.atMs ?? NaN, upkeep?.ended?.atMs ?? NaN);
     const database = {
       problem: this.problem,
@@ -316,14 +316,14 @@ export class TableStore implements Store, Rows {
   /** The same for a snapshot. Only the window knows how many jobs the limits allow. */
   snapshot(own: DemandSnapshot): DemandSnapshot {
     const report = this.report(own);
-    const { ready, delayed, leased } = report.counts;
+    const { ready, delayed, running } = report.counts;
     const freeRows = this.#isLimited(own) ? 0 : (this.upkeep?.waiting?.counts.free ?? 0);
     const runnable = Math.max(freeRows, own.counts.ready - own.blockedJobs);
     const added = this.#addedJobs + this.#batches.addedJobs;
     return {
       ...own,
       ...report,
-      pendingJobs: ready + delayed + leased,
+      pendingJobs: ready + delayed + running,
       blockedJobs: ready - runnable,
       totals: { ...own.totals, added: own.totals.added + added },
     };
@@ -386,7 +386,7 @@ function endedOf({ done, dead, cancelled, expired }: JobCounts): RowCounts {
 function countsOf(own: JobCounts, rows: RowCounts): JobCounts {
   const { ready = 0, blocked = 0, delayed = 0 } = rows;
   const { done = 0, dead = 0, cancelled = 0, expired = 0 } = rows;
-  const open = { ready: Math.max(ready + blocked, own.ready), leased: own.leased };
+  const open = { ready: Math.max(ready + blocked, own.ready), running: own.running };
   const counts = {
     ...open,
     delayed: Math.max(delayed, own.delayed),

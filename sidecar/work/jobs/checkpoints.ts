@@ -69,7 +69,7 @@ export class Checkpoints {
     return this.#overdrawn.has(job);
   }
 
-  /** Replaces the checkpoint of a leased job. @returns false if it already had this one. */
+  /** Replaces the checkpoint of a running job. @returns false if it already had this one. */
   save(job: Job, data: Uint8Array, nowMs: number): boolean {
     const before = job.checkpoint ?? none;
     if (data.length === before.data.length && data.every((it, at) => it === before.data[at])) {

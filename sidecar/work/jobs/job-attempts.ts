@@ -79,7 +79,7 @@ export function endedAttempts(job: KnownJob): readonly Attempt[] {
 
 /** The same, followed by the attempt that is running. */
 export function lastAttempts(job: KnownJob, nowMs: number): readonly Attempt[] {
-  const lease = job.state === "leased" ? job.lease : undefined;
+  const lease = job.state === "running" ? job.lease : undefined;
   if (lease?.startedAtMs === undefined) return endedAttempts(job);
   const { worker, startedAtMs, step } = lease;
   return withLast(job, "running", { worker: worker.nodeId, startedAtMs, untilMs: nowMs, step });

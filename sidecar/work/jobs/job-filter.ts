@@ -90,7 +90,7 @@ function indexedJobs(
   const keys = { uniqueKey, orderingKey };
   const open = openJobsOfKey(store, keys);
   if (open === undefined) return undefined;
-  if (onlyOpen || state === "ready" || state === "delayed" || state === "leased") return open;
+  if (onlyOpen || state === "ready" || state === "delayed" || state === "running") return open;
   // A job leaves these indexes when it ends. A scan of the ended ones still skips the backlog.
   if (store.size - store.pendingJobs > maxEndedJobs) return undefined;
   return [...open, ...endedJobsOfKey(store, keys)];

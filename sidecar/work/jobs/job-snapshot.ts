@@ -23,7 +23,7 @@ export function jobInfoOf(job: KnownJob, tickets: Tickets): JobInfo {
     createdEpochMs: job.createdEpochMs,
     delayedUntilMs: job.state === "delayed" ? job.delayedUntilMs : undefined,
     worker: worker?.nodeId,
-    progress: pending && job.state === "leased" ? job.lease?.progress : undefined,
+    progress: pending && job.state === "running" ? job.lease?.progress : undefined,
     outcome: job.outcome,
   };
 }

@@ -87,7 +87,7 @@ export class JobStore {
   readonly #excerpts = new SlabAllocator();
   readonly #byState: Readonly<Record<JobState, AgeIndex<KnownJob>>> = {
     ready: new AgeIndex(),
-    leased: new AgeIndex(),
+    running: new AgeIndex(),
     delayed: new AgeIndex(),
     done: new AgeIndex(),
     dead: new AgeIndex(),
@@ -117,8 +117,8 @@ export class JobStore {
   }
 
   get pendingJobs(): number {
-    const { ready, leased, delayed } = this.#byState;
-    return ready.size + leased.size + delayed.size;
+    const { ready, running, delayed } = this.#byState;
+    return ready.size + running.size + delayed.size;
   }
 
   /** The number of retained jobs, including ended ones. */
@@ -186,10 +186,10 @@ export class JobStore {
   }
 
   counts(): JobCounts {
-    const { ready, leased, delayed, done, dead, cancelled, expired } = this.#byState;
+    const { ready, running, delayed, done, dead, cancelled, expired } = this.#byState;
     return {
       ready: ready.size,
-      leased: leased.size,
+      running: running.size,
       delayed: delayed.size,
       done: done.size,
       dead: dead.size,
@@ -258,7 +258,7 @@ export class JobStore {
 
   /** Drops a job that is stored elsewhere, with its key. It must not be leased. */
   forget(known: KnownJob): void {
-    if (known instanceof Job) expectState(known, known.state !== "leased");
+    if (known instanceof Job) expectState(known, known.state !== "running");
     if (known instanceof EndedJob) this.#outcomes.remove(known);
     else if (known.state === "dead") this.#dead.remove(known);
     else {
@@ -328,12 +328,12 @@ export class JobStore {
     else this.reschedule(job);
   }
 
-  /** ready → leased. */
+  /** ready → running. */
   lease(job: Job, lease: JobLease): void {
     expectState(job, job.state === "ready");
     this.ready.remove(job, false);
     this.limiter.countRunning(laneOf(job).key, 1);
-    this.#setState(job, "leased");
+    this.#setState(job, "running");
     lease.previous = job.lease;
     if (lease.previous !== undefined) lease.previous.previous = undefined;
     job.lease = lease;
@@ -363,7 +363,7 @@ export class JobStore {
     lease.worker.unstartedBytes -= job.request.length;
   }
 
-  /** Records that the attempt at a leased job has failed. */
+  /** Records that the attempt at a running job has failed. */
   recordFailure(job: Job, { code, message, stack, step }: AttemptError, nowMs: number): void {
     const { worker, startedAtMs = nowMs } = job.lease ?? {};
     const attempt = { worker: worker?.nodeId ?? "", startedAtMs, end: "failed" } as const;
@@ -377,9 +377,9 @@ export class JobStore {
     this.#setAttempts(job, job.attempts.slice(0, -1));
   }
 
-  /** leased → ready, or delayed until `readyAtMs`. */
+  /** running → ready, or delayed until `readyAtMs`. */
   requeue(job: Job, readyAtMs: number, nowMs: number): void {
-    expectState(job, job.state === "leased");
+    expectState(job, job.state === "running");
     this.#changed?.add(job.sequence);
     this.#endAttempt(job, nowMs);
     if (readyAtMs > nowMs) this.#delay(job, readyAtMs);
@@ -405,7 +405,7 @@ export class JobStore {
   end(job: Job, state: EndState, outcome: Outcome, nowMs: number): void {
     expectState(job, job.outcome === undefined);
     this.#changed?.add(job.sequence);
-    if (job.state === "leased") this.#endAttempt(job, nowMs);
+    if (job.state === "running") this.#endAttempt(job, nowMs);
     this.#close(job);
     this.#keyBytes.ended += textBytes(job.idempotencyKey);
     this.#leaveState(job);
@@ -686,7 +686,7 @@ function dueTimeOf(job: Job): number {
       return deadlineMs;
     case "delayed":
       return Math.min(deadlineMs, job.delayedUntilMs);
-    case "leased": {
+    case "running": {
       const lease = job.lease;
       if (lease === undefined) return deadlineMs;
       return Math.min(deadlineMs, lease.untilMs, lease.runtimeUntilMs, lease.progressUntilMs);

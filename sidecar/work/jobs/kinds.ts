@@ -16,12 +16,12 @@ const unknownLimits = { afterMs: 60_000, gapMs: 90_000 } as const;
 const unservedAfterReturns = 100;
 
 export function noJobs(): Record<JobState, number> {
-  return { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+  return { ready: 0, running: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 }
 
 export function totalOf(counts: JobCounts): number {
-  const { ready, leased, delayed, done, dead, cancelled, expired } = counts;
-  return ready + leased + delayed + done + dead + cancelled + expired;
+  const { ready, running, delayed, done, dead, cancelled, expired } = counts;
+  return ready + running + delayed + done + dead + cancelled + expired;
 }
 
 interface Row {

@@ -8,7 +8,7 @@
  * out. A job that holds its key goes to the back. That does not help the key's jobs of lower
  * priorities, so the first grant after a hold goes to the key's oldest job.
  *
- * An ordering key lists all its open jobs by position, whether they are ready, delayed or leased.
+ * An ordering key lists all its open jobs by position, whether they are ready, delayed or running.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
  * depends on positions alone, which stay with the jobs through a failover and a restart.
  * A unique key has such a list too (unique-keys.ts). Both follow positions, so they never deadlock.

@@ -4,7 +4,7 @@
  * A key holds within a kind, so the same string in two kinds is two keys.
  *
  * The open jobs of a key form a FIFO list, of which only the first can be granted. An add replaces
- * the request of the last one, unless that is leased, has a checkpoint or was redriven, and
+ * the request of the last one, unless that is running, has a checkpoint or was redriven, and
  * otherwise stands behind it. So a list has at most two jobs.
  * - **Retries.** A replaced job starts afresh: its attempts and errors were those of another
  *   request. A lapsed lease is withdrawn, or its late result would complete the new request.
@@ -62,7 +62,7 @@ export class UniqueKeys {
   /** The job whose request an add with this key replaces. */
   replaceable(key: Keyed): Job | undefined {
     const last = this.last(key);
-    return last?.run === 1 && last.state !== "leased" && checkpointBytes(last) === 0
+    return last?.run === 1 && last.state !== "running" && checkpointBytes(last) === 0
       ? last
       : undefined;
   }

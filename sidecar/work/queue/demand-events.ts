@@ -162,7 +162,7 @@ export type DemandInput =
   | { readonly type: "memory"; readonly isShort: boolean; readonly dropBytes: number }
   /**
    * The demand was removed from the configuration, perhaps by mistake. Nothing is added or granted
-   * until `configure`, but leased jobs may finish. `close` will follow at `untilMs`.
+   * until `configure`, but running jobs may finish. `close` will follow at `untilMs`.
    */
   | { readonly type: "remove"; readonly untilMs: number }
   /** The options (including `paused`) or the contract have changed, or a removed demand is back. */

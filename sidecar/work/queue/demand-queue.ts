@@ -419,11 +419,11 @@ export class DemandQueue {
   }
 
   /**
-   * The number of jobs that will get an outcome. A removed demand only finishes its leased jobs.
+   * The number of jobs that will get an outcome. A removed demand only finishes its running jobs.
    */
   get openJobs(): number {
     const { removed, store } = this.#state;
-    return removed ? store.counts().leased : store.pendingJobs;
+    return removed ? store.counts().running : store.pendingJobs;
   }
 
   /** The batches that a job has begun. It parses the checkpoint, so lists do without it. */
@@ -476,7 +476,7 @@ export class DemandQueue {
 
   tally(): QueueTally {
     const { added, done, failed } = this.#state.counters;
-    const { ready: waiting, leased: running, delayed } = this.#state.store.counts();
+    const { ready: waiting, running, delayed } = this.#state.store.counts();
     return { added, done, failed, waiting, running, delayed };
   }
 
@@ -610,17 +610,17 @@ export class DemandQueue {
     this.#calls.refuseWaiting();
     for (const job of [...state.store.all()]) {
       if (!(job instanceof Job) || job.outcome !== undefined) continue;
-      const wasLeased = job.state === "leased";
+      const wasRunning = job.state === "running";
       const system = { code: input.code, message: input.reason };
       state.settler.withdraw(job, "cancelled", system, nowMs);
-      if (wasLeased) state.notifyCancelled(job, input.reason);
+      if (wasRunning) state.notifyCancelled(job, input.reason);
     }
     reviewAdmissions(state);
   }
 
   #onJobTimer(job: Job, nowMs: number): void {
     const { store, settler, channels, options } = this.#state;
-    const lease = job.state === "leased" ? job.lease : undefined;
+    const lease = job.state === "running" ? job.lease : undefined;
     if (job.deadlineAtMs <= nowMs) {
       const message = "the job's deadline passed before it was done";
       settler.withdraw(job, "expired", { code: "DEADLINE_EXCEEDED", message }, nowMs);

@@ -15,7 +15,7 @@ import type { DemandSnapshot } from "../core/snapshot.ts";
 /** Status shows at most this many characters of an application's error code. */
 const maxCodeLength = 64;
 
-/** Scans all workers and their leased jobs. The host adds what the queue does not know. */
+/** Scans all workers and their running jobs. The host adds what the queue does not know. */
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options, runnableSinceMs } = state;
   const schedules = state.schedules.statuses().map(scheduleReport);
@@ -74,7 +74,7 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
 
 function workerReport(state: DemandState, { nodeId, channelId, leased, rttMs }: DemandWorker) {
   const channel = channelId === undefined ? undefined : state.channels.get(channelId);
-  return { id: nodeId, leased: leased.size, credit: channel ? creditOf(channel) : 0, rttMs };
+  return { id: nodeId, running: leased.size, credit: channel ? creditOf(channel) : 0, rttMs };
 }
 
 function scheduleReport({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus) {

@@ -48,7 +48,7 @@ export type Reason =
       /** Their total number of worker slots. */
       readonly slots: number;
       /** The number of this demand's jobs that they hold. */
-      readonly leased: number;
+      readonly running: number;
     }
   /** The job is a retry, and this worker pod has credit, but gets only first attempts for now. */
   | { readonly code: "WORKER_FAILING"; readonly worker: string; readonly failedInARow: number }
@@ -69,7 +69,7 @@ export type Reason =
     }
   /** A worker holds the job. */
   | {
-      readonly code: "LEASED";
+      readonly code: "RUNNING";
       readonly worker: string;
       /** The time since the application started on the job. Undefined if it has not started. */
       readonly runningMs: number | undefined;
@@ -122,8 +122,8 @@ function reasonsOf(state: DemandState, job: KnownJob, nowMs: number): Reason[] {
     }
     case "ready":
       return readyReasons(state, job, nowMs);
-    case "leased":
-      return leasedReasons(job, nowMs);
+    case "running":
+      return runningReasons(job, nowMs);
     default:
       return [endedReason(job)];
   }
@@ -193,7 +193,7 @@ function noCredit(channels: readonly DemandChannel[]): Reason {
     code: "NO_CREDIT",
     connected: channels.length,
     slots: sum(({ slots }) => slots),
-    leased: sum(({ leased }) => leased.size),
+    running: sum(({ leased }) => leased.size),
   };
 }
 
@@ -204,7 +204,7 @@ function notReadyReason(worker: DemandWorker | undefined): Reason[] {
   return [{ code, worker: worker.nodeId, capability: worker.capability, port, detail }];
 }
 
-function leasedReasons(job: Job, nowMs: number): Reason[] {
+function runningReasons(job: Job, nowMs: number): Reason[] {
   const { lease } = job;
   if (lease === undefined) return [];
   const worker = lease.worker.nodeId;
@@ -212,7 +212,7 @@ function leasedReasons(job: Job, nowMs: number): Reason[] {
     const { startedAtMs, progress } = lease;
     const runningMs = startedAtMs === undefined ? undefined : nowMs - startedAtMs;
     return [
-      { code: "LEASED", worker, runningMs, progress: progress && progressAge(progress, nowMs) },
+      { code: "RUNNING", worker, runningMs, progress: progress && progressAge(progress, nowMs) },
     ];
   }
   const remainingMs = Math.max(0, lease.untilMs - nowMs);

@@ -25,7 +25,7 @@ interface BulkTick {
 
 /** The states in which each action changes a job. */
 const changedStates: Readonly<Record<Exclude<Bulk["action"], "count">, readonly JobState[]>> = {
-  cancel: ["ready", "delayed", "leased"],
+  cancel: ["ready", "delayed", "running"],
   redrive: ["dead", "delayed"],
   discard: ["dead"],
 };
@@ -187,7 +187,7 @@ function change(
 }
 
 function cancel(state: DemandState, job: Job, nowMs: number): void {
-  const lease = job.state === "leased" ? job.lease : undefined;
+  const lease = job.state === "running" ? job.lease : undefined;
   const system = { code: "CANCELLED", message: "the producer cancelled the job" } as const;
   state.settler.withdraw(job, "cancelled", system, nowMs);
   if (lease === undefined) return;

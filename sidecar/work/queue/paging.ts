@@ -40,7 +40,7 @@ export class Paging {
   }
 
   get hasLeases(): boolean {
-    return this.#state.store.counts().leased > 0;
+    return this.#state.store.counts().running > 0;
   }
 
   /** Whether any ready row could be granted now, unless its key is among `blockedKeys`. */
@@ -73,7 +73,7 @@ export class Paging {
     restoreRecord(this.#state, restored, nowMs);
     const job = store.get(sequence);
     // A lease whose worker has restarted does not continue, and its row must say so.
-    if (record.state !== "leased" || job?.state === "leased") store.unmarkChanged(sequence);
+    if (record.state !== "running" || job?.state === "running") store.unmarkChanged(sequence);
     if (job?.state !== "ready" && job?.state !== "delayed") return;
     if (isAdd) job.debounce = startAfter(timesOf(job, restored)).debounce;
     this.#reviewWaiting(job, problem, nowMs);
@@ -142,7 +142,7 @@ export class Paging {
     return this.#state.store.ready.parked.has(sequence);
   }
 
-  /** Drops a job that is not leased. */
+  /** Drops a job that is not running. */
   forget(sequence: number): void {
     const { store } = this.#state;
     const job = store.get(sequence);

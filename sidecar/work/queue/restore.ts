@@ -77,8 +77,8 @@ export function restoreRecord(state: DemandState, restored: RestoredRecord, nowM
 /** Lets each restored lease last a whole duration from now, however long the restore has taken. */
 export function renewLeases({ store, options }: DemandState, nowMs: number): void {
   const { durationMs, progressTimeoutMs = Infinity } = options.lease;
-  const leased = store.olderThan("leased", { createdAtMs: Infinity, sequence: 0 });
-  for (let job = leased.next().value; job !== undefined; job = leased.next().value) {
+  const running = store.olderThan("running", { createdAtMs: Infinity, sequence: 0 });
+  for (let job = running.next().value; job !== undefined; job = running.next().value) {
     if (!(job instanceof Job) || job.lease === undefined) continue;
     job.lease.untilMs = nowMs + durationMs;
     if (job.lease.startedAtMs !== undefined) job.lease.progressUntilMs = nowMs + progressTimeoutMs;
@@ -129,7 +129,7 @@ function continueJob(state: DemandState, job: Job, from: RestoredRecord, nowMs: 
   const { store, channels } = state;
   const { record, recordedAtMs } = from;
   const last = record.lease;
-  if (last !== undefined && record.state === "leased" && job.state === "ready") {
+  if (last !== undefined && record.state === "running" && job.state === "ready") {
     job.acquired = Math.max(0, job.acquired - 1);
     const runningMs = last.runningMs && last.runningMs + nowMs - recordedAtMs;
     resumeLease(state, job, { ...last, runningMs }, nowMs);
@@ -142,10 +142,10 @@ function continueJob(state: DemandState, job: Job, from: RestoredRecord, nowMs: 
     // The lease shows that attempt, and the store has counted its memory.
     if (job.attempts.at(-1)?.end === "done") store.retractFailure(job);
     if (record.worker !== "") job.lease.startedAtMs = recordedAtMs - record.startedMsAgo;
-  } else if (record.state === "leased") {
+  } else if (record.state === "running") {
     job.interrupted += 1;
   }
-  if (job.state !== "leased") store.checkpoints.countProgress(job);
+  if (job.state !== "running") store.checkpoints.countProgress(job);
   const end = endStates.find((it) => it === record.state);
   const outcome = outcomeFromRecord(record.outcome);
   if (end === undefined || outcome === undefined) return;

@@ -185,7 +185,7 @@ export class Settler {
     system: { readonly code: SystemCode; readonly message: string },
     nowMs: number,
   ): void {
-    const lease = job.state === "leased" ? job.lease : undefined;
+    const lease = job.state === "running" ? job.lease : undefined;
     if (lease !== undefined) lease.end = "withdrawn";
     if (lease?.startedAtMs !== undefined) this.#store.recordFailure(job, system, nowMs);
     this.#endWithSystemError(job, state, system, nowMs);

@@ -181,7 +181,7 @@ function renewHeld(state: DemandState, worker: DemandWorker, hello: Hello, nowMs
   if (Number(hello.heldOfIncarnation) === state.incarnation) {
     for (const lease of hello.held) {
       const job = state.store.get(Number(lease.sequence));
-      if (job?.state !== "leased" || job.lease?.worker !== worker) continue;
+      if (job?.state !== "running" || job.lease?.worker !== worker) continue;
       if (job.lease.wire.delivery !== lease.delivery) continue;
       job.lease.untilMs = nowMs + state.options.lease.durationMs;
       held.add(job);

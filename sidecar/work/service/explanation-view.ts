@@ -74,8 +74,8 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       const until = dateAfter(remainingMs, nowEpochMs);
       return { code, message: `${allows} at ${until}`, facts: { scope, until } };
     }
-    case "LEASED":
-      return leasedView(reason);
+    case "RUNNING":
+      return runningView(reason);
     default: {
       const { code, ...facts } = reason;
       return { code, message: messageOf(reason), facts };
@@ -83,7 +83,7 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
   }
 }
 
-function leasedView(reason: Extract<Reason, { readonly code: "LEASED" }>): ReasonView {
+function runningView(reason: Extract<Reason, { readonly code: "RUNNING" }>): ReasonView {
   const { code, worker, runningMs, progress } = reason;
   if (runningMs === undefined) {
     const message = `worker ${worker} is about to start it`;
@@ -109,7 +109,7 @@ function messageOf(
         | "SLEEPING"
         | "DEMAND_REMOVED"
         | "WORKER_LOST"
-        | "LEASED"
+        | "RUNNING"
         | "KEY_HELD"
         | "RATE_LIMITED";
     }
@@ -139,9 +139,9 @@ function messageOf(
     case "NO_WORKER":
       return "no worker is connected";
     case "NO_CREDIT": {
-      const { connected, slots, leased } = reason;
+      const { connected, slots, running } = reason;
       const workers = `${String(connected)} connected with ${formatCount(slots, "slot")}`;
-      return `all workers are busy, or do not ask for jobs: ${workers}, working on ${formatCount(leased, "job")} of this Demand`;
+      return `all workers are busy, or do not ask for jobs: ${workers}, working on ${formatCount(running, "job")} of this Demand`;
     }
     case "WORKER_FAILING":
       return `it waits for another worker: ${reason.worker} is free, but has failed ${formatCount(reason.failedInARow, "attempt")} in a row`;

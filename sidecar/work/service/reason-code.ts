@@ -44,7 +44,7 @@ export const reasonCodes = [
   /** A worker was refused, because its contract is different. */
   "TYPE_MISMATCH",
   /** A worker is working on the job. */
-  "LEASED",
+  "RUNNING",
   /** The worker that has the job cannot be reached. Its lease has not ended yet. */
   "WORKER_LOST",
   /** The job has ended and has an outcome. */

@@ -94,7 +94,7 @@ export class LoadedRows {
     const { paging } = this.#queue;
     const { record, ageMs, problem } = job;
     // Workers name a lease by its sequence, also when they send its settlement again.
-    const isContinued = why === "start" && (state === "leased" || record.outcome !== undefined);
+    const isContinued = why === "start" && (state === "running" || record.outcome !== undefined);
     const isFree = isContinued && paging.get(job.sequence) === undefined;
     const sequence = isFree ? job.sequence : paging.nextSequence();
     const restored = { record, sequence, recordedAtMs: nowMs - Math.max(0, ageMs) };
@@ -164,7 +164,7 @@ export class LoadedRows {
     this.#inWrite = new Set();
     for (const { id, record } of rows) {
       const entry = this.#byId.get(id);
-      if (entry === undefined || record?.state === "leased") continue;
+      if (entry === undefined || record?.state === "running") continue;
       this.#toReview.add(entry);
       this.#ended.delete(entry);
       entry.endedAtMs = undefined;
@@ -243,7 +243,7 @@ export class LoadedRows {
     const isFar =
       paging.isUnserved(entry.sequence, nowMs) ||
       (job.state === "delayed" && job.delayedUntilMs - nowMs > maxDelayMs);
-    if (job.state === "leased" || !(isFar || paging.isParked(entry.sequence))) return false;
+    if (job.state === "running" || !(isFar || paging.isParked(entry.sequence))) return false;
     if (!this.#isOfSchedule(job.ticket)) return true;
     paging.unpark(entry.sequence);
     return false;

@@ -185,7 +185,7 @@ interface Results {
   claim: { readonly term: Term | undefined; readonly remainingMs: number };
   resign: object;
   poll: object;
-  /** `rows` has the leased ones, those of schedules, and the last outcomes, the oldest first. */
+  /** `rows` has the running ones, those of schedules, and the last outcomes, the oldest first. */
   start: ReadRows & {
     readonly states: readonly AgedRecord[];
     readonly spareRows: readonly RowName[];

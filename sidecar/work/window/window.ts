@@ -10,7 +10,7 @@
  *
  * **Terms** are a row (window-pod.ts). Each write checks the term and the server's start time under
  * a lock, so safety rests on no timeout. A failed statement ends the term, so nobody must find out
- * whether it was committed. A new primary loads the leased rows and the last outcomes.
+ * whether it was committed. A new primary loads the running rows and the last outcomes.
  *
  * **Locks.** The database commits a statement only when it has sent the response, and a frozen pod
  * reads none. So no lock is held while a large response is sent. No statement waits for the lock of
@@ -364,7 +364,7 @@ export class Window {
       this.#shed(nowMs);
     }
     const used = this.queue.bytes.open;
-    // Leased jobs count too, because the next primary must load them all.
+    // Running jobs count too, because the next primary must load them all.
     const isFull = used >= max + Math.min(max, maxLoadBytes) && this.queue.paging.hasLeases;
     const wanted = isFull ? [] : this.#lanes.plan({ used, max });
     if (wanted.length === 0) return undefined;

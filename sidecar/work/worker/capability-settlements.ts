@@ -154,7 +154,7 @@ export function handleSaved(state: CapabilityState, channel: PoolChannel, saved:
       : { code: "QUEUE_FULL", detail, retryAfterMs: fullRetryMs };
   const sent = lease.save.message?.kind;
   if (refusalCode === undefined && sent?.case === "save") lease.checkpoint = sent.value.checkpoint;
-  const confirmed = { kind: "settled", state: "leased", cancelled: false } as const;
+  const confirmed = { kind: "settled", state: "running", cancelled: false } as const;
   state.endSave(lease, refusalCode === undefined ? confirmed : { kind: "refused", refusal });
 }
 
@@ -233,7 +233,7 @@ function handleHeartbeat(
     if (step !== undefined) lease.step = stepNameOf(step);
     if (step !== undefined && progress === undefined) reportStepSoon(lease, nowMs);
     else reportProgress(state, lease, progress, nowMs);
-    state.reply(call, { kind: "settled", state: "leased", cancelled: false });
+    state.reply(call, { kind: "settled", state: "running", cancelled: false });
   } else if (lease.phase === "ended" && lease.endReason === "CANCELLED") {
     state.reply(call, { kind: "settled", state: "cancelled", cancelled: true });
   } else {

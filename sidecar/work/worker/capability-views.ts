@@ -62,7 +62,7 @@ function targetSnapshot(
     score,
     ...(rttMs !== undefined && { rttMs }),
     ...(lastJobAtMs !== undefined && { lastJobSeconds: (nowMs - lastJobAtMs) / 1_000 }),
-    leased: target.leases.size,
+    running: target.leases.size,
     credit: target.channel === undefined ? 0 : outstandingOf(target.channel),
     ...(reason !== "" && { reason }),
   };

@@ -15,7 +15,7 @@ const demands = `insert into spillway.demands
   select setval('spillway.ids', 1000000)`;
 
 /** The rows of a state have the ids from `1000 * index`, and odd ones have an ordering key. */
-const states = "ready delayed blocked leased done dead cancelled expired merged dropped unmerged";
+const states = "ready delayed blocked running done dead cancelled expired merged dropped unmerged";
 
 /** Fills all tables for a Demand. The first ten rows of each state are old. */
 function fill(demand: number, perState: number): string {
@@ -81,7 +81,7 @@ const calls = [
   "fetch(1, '{1, 8001}', '{4001}', '{10002}', 1000)",
   "key_rows(1, '{2, 4}', 10, 1000)",
   `write('{1}', '{1}', '{}', ${"null, ".repeat(12)} null)`,
-  `write('{1}', '{1}', '{1, 3, 4, 5}', '{done, dead, done, leased}', ${"null, ".repeat(11)} array['${rare}'::jsonb])`,
+  `write('{1}', '{1}', '{1, 3, 4, 5}', '{done, dead, done, running}', ${"null, ".repeat(11)} array['${rare}'::jsonb])`,
   "row_before(2001)",
   `call_batch(1, 'new', true, 7, 0, null, '[{"at": 0}]', '')`,
   "cancel_batch(1, 'b299')",

@@ -304,6 +304,6 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
         where d.name = 'nightly'`,
     );
     expect(rows).toEqual([{ run_at: new Date(scheduledAt), kind: "tidy" }]);
-    expect(await ask("nightly", `GET /v1/jobs/${ticket}`)).toMatchObject({ state: "leased" });
+    expect(await ask("nightly", `GET /v1/jobs/${ticket}`)).toMatchObject({ state: "running" });
   });
 });

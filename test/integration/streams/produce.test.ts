@@ -43,7 +43,7 @@ test("a new stream gets the original ticket and one outcome for each watch or re
   second.send({ case: "watch", value: { number: 1n, ticket: tickets[0] } });
   await second.send(add(2, { repeat: true })).halfClose();
   expect(second.all("outcome").map(({ ticket }) => ticket)).toEqual(tickets);
-  expect(rig.counts()).toMatchObject({ ready: 0, leased: 0, done: 2 });
+  expect(rig.counts()).toMatchObject({ ready: 0, running: 0, done: 2 });
 });
 
 test("a full queue with overflow Wait blocks adds, but not a cancel sent after them", async () => {

@@ -36,7 +36,7 @@ test("a worker that reads and sends nothing keeps its leases", async () => {
   const producer = rig.producer().read();
   const blocked = rig.worker(1);
   const { ticket } = await producer.send(add(1)).nth("added");
-  await eventually(() => rig.counts()?.leased === 1);
+  await eventually(() => rig.counts()?.running === 1);
   // A later lease that nobody renews shows when the first one would have expired.
   const later = await producer.send(add(2)).nth("added", 1);
   await rig.pod.node.service.work.pull("jobs", { max: 1, waitMs: 60_000 });

@@ -176,7 +176,7 @@ describe.each(["primary", "backup"])("the %s", (role) => {
       for (const ticket of tickets) expect(await work()).toBe(ticket);
       // A forwarder has no counts until it has reached the primary again.
       const counts = await eventually(async () => (await call(victim, demandPath)).counts);
-      expect(counts).toMatchObject({ ready: 0, leased: 0 });
+      expect(counts).toMatchObject({ ready: 0, running: 0 });
     },
     120_000,
   );

@@ -107,7 +107,7 @@ test("a job that still runs at Ctrl-C loses no attempt", async () => {
   onTestFinished(() => first.remove());
   const socketPath = socketOf(first);
   const tickets = await addTen(socketPath);
-  await eventually(async () => (await statesOf(socketPath, tickets)).leased > 0);
+  await eventually(async () => (await statesOf(socketPath, tickets)).running > 0);
 
   expect(await first.end("SIGINT"), first.output()).toBe(0);
   writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web] }));

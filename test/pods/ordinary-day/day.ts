@@ -19,7 +19,7 @@ import type { Deployment } from "./workloads.ts";
 
 const timelinesFolder = join(top, "tmp/ordinary-day");
 const sampleJobs = 500;
-const keptStates = ["ready", "delayed", "leased", "done"];
+const keptStates = ["ready", "delayed", "running", "done"];
 
 /** More fields for the specs of the Demand and the Capability. */
 interface Specs {

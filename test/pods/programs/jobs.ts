@@ -39,7 +39,7 @@ async function look(ticket: string): Promise<string> {
   const wait = what === "finish" ? "?wait=10s" : "";
   const { status, body } = await call({ path: `/v1/jobs/${ticket}${wait}` });
   if (status >= 300) return `${String(status)} ${String(body.code)}`;
-  const isOpen = ["ready", "delayed", "leased"].includes(body.state);
+  const isOpen = ["ready", "delayed", "running"].includes(body.state);
   return what === "finish" && isOpen ? await look(ticket) : String(body.state);
 }
 

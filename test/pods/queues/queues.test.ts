@@ -39,7 +39,7 @@ test("a rollout of the producers loses none of 10,000 jobs, and interrupts no wo
   const waiting = { timeoutMs: 60_000, intervalMs: 500 };
   await eventually(
     () => {
-      expect(producers.look(before, [long])).toEqual({ leased: 1 });
+      expect(producers.look(before, [long])).toEqual({ running: 1 });
       return true;
     },
     { ...waiting, what: "the long job at its worker" },

@@ -79,7 +79,7 @@ export class EveryTicket implements Watcher {
     known.safeUntilMs = Infinity;
     for (const it of known.tickets.values()) {
       const { state, delivery } = recordOf(before, it.ticket, 0) ?? {};
-      const isInterrupted = state === "leased" && delivery === it.delivered?.delivery;
+      const isInterrupted = state === "running" && delivery === it.delivered?.delivery;
       it.minAttempt = isInterrupted ? (it.delivered?.attempt ?? 0) + 1 : 1;
       this.#checkRestored(demand, it);
     }

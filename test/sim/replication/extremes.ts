@@ -15,7 +15,7 @@ import type { Dependencies } from "./dependencies.ts";
 /** A run does not wait for a backoff, a lease or a rate limit that takes longer. */
 const longMs = 60_000;
 
-const openStates = new Set<unknown>(["ready", "delayed", "blocked", "leased"]);
+const openStates = new Set<unknown>(["ready", "delayed", "blocked", "running"]);
 
 /** The settings use their own random numbers. */
 export function extremeOptions(seed: number): Pick<Dependencies, "options" | "workerOptions"> {
@@ -37,12 +37,12 @@ export function missingAtExtremes(
   const state = ({ ticket }: Job) => (ticket === undefined ? undefined : stateOf(ticket));
   const backoffMs = (job: Job) => Math.min(maxMs, initialMs * factor ** promises.grantsOf(job));
   const open = promises.jobs.filter((it) => openStates.has(state(it)));
-  const leased = open.filter((it) => state(it) === "leased" && lease.durationMs > longMs);
+  const running = open.filter((it) => state(it) === "running" && lease.durationMs > longMs);
   const delayed = open.filter((it) => state(it) === "delayed" && backoffMs(it) > longMs);
-  const held = new Set([...leased, ...delayed].map((it) => it.orderingKey ?? it));
+  const held = new Set([...running, ...delayed].map((it) => it.orderingKey ?? it));
   const isLimited =
     [rateLimit?.demand, rateLimit?.perKey].some((it) => it && 1_000 / it.perSecond > longMs) ||
-    [maxRunning?.demand, maxRunning?.perKey].some((it) => it && leased.length >= it);
+    [maxRunning?.demand, maxRunning?.perKey].some((it) => it && running.length >= it);
   const stuck = open.find((it) => !isLimited && !held.has(it.orderingKey ?? it));
   if (stuck) return new Violation("liveness", `job ${stuck.number} stays ${state(stuck)}`);
   return promises.missing(new Set(open.map(({ ticket }) => ticket)));

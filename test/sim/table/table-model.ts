@@ -59,7 +59,7 @@ const secret = Buffer.alloc(8, 7);
 const endStates = ["done", "dead", "cancelled", "expired"] as const;
 const waitingStates = ["unmerged", "ready", "delayed", "blocked"];
 
-const isOpen = ({ state }: StoredRow): boolean => state === "leased" || isWaiting({ state });
+const isOpen = ({ state }: StoredRow): boolean => state === "running" || isWaiting({ state });
 const isWaiting = ({ state }: Pick<StoredRow, "state">): boolean => waitingStates.includes(state);
 const isDead = ({ state }: StoredRow): boolean => state === "dead";
 const isOfKey = (row: StoredRow): boolean =>
@@ -224,7 +224,9 @@ export class TableModel {
       record === undefined ? [] : { sequence, record, ageMs: this.#world.nowMs - atMs },
     );
     const scheduled = states.map(({ record }) => rowIdOf(record.receiptFor));
-    const open = [...this.#open].filter((it) => it.state === "leased" || scheduled.includes(it.id));
+    const open = [...this.#open].filter(
+      (it) => it.state === "running" || scheduled.includes(it.id),
+    );
     const ended = [...this.#rows.values()]
       .filter(({ state }) => state === "done" || state === "dead")
       .sort((one, other) => one.stateAtMs - other.stateAtMs);
@@ -274,7 +276,7 @@ export class TableModel {
       const adds = own.filter(({ state }) => state === "unmerged").slice(0, maxAdds);
       const { id, state, releasedAtMs = 0 } = jobs.at(-1) ?? {};
       for (const row of [...jobs, ...adds]) {
-        const hasRun = state === "leased" || releasedAtMs > row.addedAtMs;
+        const hasRun = state === "running" || releasedAtMs > row.addedAtMs;
         keyRows.push(this.#read(row, true, hasRun ? id : undefined));
         bytes += row.request.length;
       }
@@ -321,9 +323,9 @@ export class TableModel {
     if (row === undefined) throw new Error(`the row ${id} is gone`);
     this.#countEnd(row, -1);
     if (record === undefined) return this.#discard(row);
-    if (row.state === "leased") row.releasedAtMs = nowMs;
+    if (row.state === "running") row.releasedAtMs = nowMs;
     if (isRedriven || row.state === "unmerged") row.position = ++this.#lastId;
-    else if (record.state === "leased" && row.orderingKey !== undefined) row.position = 0;
+    else if (record.state === "running" && row.orderingKey !== undefined) row.position = 0;
     row.isUnserved = change.isUnserved;
     row.isSuperseded = record.isSuperseded;
     if (!(row.isSuperseded && isDead(row))) {

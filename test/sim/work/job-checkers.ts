@@ -116,7 +116,7 @@ export class OneLease implements Watcher {
     for (const sequence of this.#ledger.turn.touched) {
       const live = this.#ledger.job(demand, sequence)?.live ?? false;
       const state = demand.queue.job(sequence)?.state;
-      if (state !== undefined && live !== (state === "leased")) {
+      if (state !== undefined && live !== (state === "running")) {
         const what = `job ${String(sequence)} of ${demand.id} is ${state}`;
         throw new Violation(this.name, `${what}, but its lease is ${live ? "live" : "over"}`);
       }

@@ -41,7 +41,7 @@ class JobFilter(TypedDict, total=False):
     that a missing value cannot select more jobs.
     """
 
-    state: Literal["ready", "delayed", "leased", "done", "dead", "cancelled", "expired"] | None
+    state: Literal["ready", "delayed", "running", "done", "dead", "cancelled", "expired"] | None
     """See `JobStatus.state`."""
     kind: str | None
     """An empty string selects the jobs without a kind."""

@@ -64,7 +64,7 @@ class JobStatus(Generic[Request, Result]):
 
     Attributes:
         id: The id of its ticket.
-        state: `ready` while it waits for a worker, `delayed` while it waits for its time, `leased`
+        state: `ready` while it waits for a worker, `delayed` while it waits for its time, `running`
             while it runs, and then `done`, `dead`, `cancelled` or `expired`.
         kind: As in its add.
         batch_id: The batch that has added it.
@@ -113,7 +113,7 @@ class JobCounts:
     """The number of jobs in each state. Jobs that have ended count while they are retained."""
 
     ready: int
-    leased: int
+    running: int
     delayed: int
     done: int
     dead: int
@@ -169,7 +169,7 @@ class BatchStatus(BatchResult):
     """A batch at the moment of its lookup. It has ended when it is sealed and no job is open.
 
     Attributes:
-        open: The jobs that are ready, delayed or leased.
+        open: The jobs that are ready, delayed or running.
         is_sealed: No page follows.
     """
 

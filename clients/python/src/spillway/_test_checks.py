@@ -19,7 +19,7 @@ _FORMS = {
 }
 _STATES = {
     "count": tuple(pb.JobCounts.DESCRIPTOR.fields_by_name),
-    "cancel": ("ready", "delayed", "leased"),
+    "cancel": ("ready", "delayed", "running"),
     "redrive": ("dead", "delayed"),
     "discard": ("dead",),
 }

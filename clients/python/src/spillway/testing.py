@@ -146,7 +146,7 @@ class Environment:
                 self._queues.move_clock(job._wake_epoch_ms)
             if job.outcome is not None:
                 return
-            if job.state == "leased":
+            if job.state == "running":
                 raise TimeoutError(f"The job of the Demand {name} is already running.")
             if name in self._queues.paused:
                 raise TimeoutError(f"The Demand {name} is paused, so the outcome would never come.")
@@ -221,7 +221,7 @@ class _Runner(_WorkStream):
 
     def begin(self, environment: Environment, job: AddedJob) -> Attempt:
         self._environment, self._job, add = environment, job, job._add
-        job.state, job.attempts = "leased", job.attempts + 1
+        job.state, job.attempts = "running", job.attempts + 1
         self._max_attempts = add.options.max_attempts or environment.max_attempts or math.inf
         self._first_checkpoint = job._checkpoint
         sent = pb.Job(

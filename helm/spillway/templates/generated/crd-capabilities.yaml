@@ -291,7 +291,7 @@ spec:
                       description: Most replicas.
                       format: int32
                     jobsPerReplica:
-                      description: One replica is started for this many ready and leased jobs.
+                      description: One replica is started for this many ready and running jobs.
                       type: integer
                       minimum: 1
                       maximum: 100000

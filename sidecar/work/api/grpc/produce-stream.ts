@@ -277,7 +277,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
 const maxNumber = BigInt(Number.MAX_SAFE_INTEGER);
 
-const openStates: ReadonlySet<string> = new Set(["ready", "delayed", "leased"]);
+const openStates: ReadonlySet<string> = new Set(["ready", "delayed", "running"]);
 
 const invalidTicket: Refusal = {
   code: "INVALID_ARGUMENT",

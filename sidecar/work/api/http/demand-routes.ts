@@ -72,7 +72,7 @@ const demandSchema = {
       type: "array",
       items: {
         type: "object",
-        properties: { id: text, rttMs: number, leased: number, credit: number },
+        properties: { id: text, rttMs: number, running: number, credit: number },
       },
     },
     progress: {

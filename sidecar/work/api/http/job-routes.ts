@@ -78,7 +78,7 @@ function waitForOutcome(
 }
 
 /** If an add returns any other state, its idempotency key belongs to a job that has ended. */
-const pendingStates: ReadonlySet<JobState> = new Set(["ready", "leased", "delayed"]);
+const pendingStates: ReadonlySet<JobState> = new Set(["ready", "running", "delayed"]);
 
 const addRefusals = problemResponses(
   "UNKNOWN_DEMAND",

@@ -2,7 +2,7 @@
 
 -- The open states come first. A `dropped` row has only its keys left. An add with a unique key is
 -- `unmerged` at first. Then it becomes a job, or is `merged` into one.
-create type spillway.state as enum ('unmerged', 'ready', 'delayed', 'blocked', 'leased',
+create type spillway.state as enum ('unmerged', 'ready', 'delayed', 'blocked', 'running',
   'done', 'dead', 'cancelled', 'expired', 'merged', 'dropped');
 
 create sequence spillway.ids;
@@ -119,7 +119,7 @@ create index by_ended_order on spillway.jobs (demand, ordering_key, position)
 create index by_unique_key on spillway.jobs (demand, unique_key, state, position)
   where unique_key is not null;
 create index by_deadline on spillway.jobs (demand, deadline_at)
-  where deadline_at is not null and state < 'leased';
+  where deadline_at is not null and state < 'running';
 create index by_kind on spillway.jobs (demand, kind, state)
   where kind is not null and state between 'ready' and 'expired';
 -- With a plain `id`, the planner could take the order from the primary key, and scan all rows. With

@@ -22,7 +22,7 @@ begin
   loop
     last_job := null;
     for r in select job.*
-      from unnest('{ready, delayed, blocked, leased, dead}'::spillway.state[]) s, lateral (
+      from unnest('{ready, delayed, blocked, running, dead}'::spillway.state[]) s, lateral (
         select * from spillway.loaded
         where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
           and state = s and position > 0 offset 0) job
@@ -36,7 +36,7 @@ begin
       where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
         and state = 'unmerged' order by position limit key.adds
     loop
-      if last_job.state = 'leased' or last_job.released_at > r.added_at then
+      if last_job.state = 'running' or last_job.released_at > r.added_at then
         r.running_id := last_job.id;
       end if;
       return next r;

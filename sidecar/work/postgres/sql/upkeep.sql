@@ -118,7 +118,7 @@ end $$;
 
 -- The row that another one waits for because of its ordering key, or null.
 create function spillway.row_before(wanted bigint) returns bigint language sql
-return (select case when ordering_key is not null and state < 'leased'
+return (select case when ordering_key is not null and state < 'running'
     then nullif(spillway.first_of_key(demand, ordering_key), id) end
   from spillway.jobs where id = wanted);
 

@@ -49,9 +49,9 @@ end $$;
 create function spillway.start_rows(d int, outcomes int, max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 begin
-  return query select * from spillway.loaded where demand = d and state = 'leased';
+  return query select * from spillway.loaded where demand = d and state = 'running';
   return query select l.* from spillway.records r
-    join spillway.loaded l on l.id = any (array[r.job]) where r.demand = d and l.state < 'leased';
+    join spillway.loaded l on l.id = any (array[r.job]) where r.demand = d and l.state < 'running';
   return query select l.* from (
     select id, state_at, sum(size) over (order by state_at desc, id) as total from (
       (select id, state_at, size from spillway.loaded where demand = d and state = 'done'
@@ -201,17 +201,17 @@ begin
       unserved_kind = case when c.move = 'unserved' then coalesce(i.kind, '*') end,
       state_at = case when c.move = 'superseded' and i.state = 'dead' then i.state_at
         else t + spillway.ms(coalesce(c.due_ms, 0)) end,
-      released_at = case when i.unique_key is not null and i.state = 'leased'
+      released_at = case when i.unique_key is not null and i.state = 'running'
         then t else i.released_at end,
       since_at = case when c.state < 'done'
         then coalesce(t - spillway.ms(c.failed_ms), i.since_at, i.recorded_at) end,
       record = substr(records, c.start, c.length),
-      request = case when c.state <= 'leased' or c.state = 'dead' then i.request end,
+      request = case when c.state <= 'running' or c.state = 'dead' then i.request end,
       ready_at = case when c.move is null then i.ready_at
         else t + spillway.ms(coalesce(c.due_ms, 0)) end,
       position = case when i.position is null or c.move = 'superseded' then null
         when c.move = 'redriven' or i.state = 'unmerged' then nextval('spillway.ids')
-        when c.state = 'leased' and i.ordering_key is not null then 0
+        when c.state = 'running' and i.ordering_key is not null then 0
         else i.position end,
       deadline_at = case when c.move = 'redriven'
         then t + spillway.ms(c.deadline_ms) else i.deadline_at end
@@ -351,7 +351,7 @@ begin
       order by priority desc limit 1),
     (select true from spillway.jobs where demand = d and state = 'unmerged'
       order by state_at limit 1),
-    (select true from spillway.jobs where demand = d and deadline_at <= t and state < 'leased'
+    (select true from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
       order by deadline_at limit 1),
     -- Rows of unserved kinds are last in this order, and only a survey knows which are probed.
     (select unserved_kind is not null or exists (select from generate_series(0, 9) p, lateral (
@@ -415,7 +415,7 @@ begin
   end loop;
   return jsonb_build_object('lanes', lanes, 'addIds', adds,
     'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueIds', array(
-      select id from spillway.jobs where demand = d and deadline_at <= t and state < 'leased'
+      select id from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
       order by deadline_at limit 500),
     'tookMs', spillway.in_ms(clock_timestamp() - t));
 end $$;

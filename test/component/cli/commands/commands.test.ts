@@ -74,7 +74,7 @@ test.each([
   [["cancel", "a", "b", "--kind", ""], "--all"],
   [["discard", "a", "b", "--kind", "mail", "--fairness-key", ""], "--all"],
   [["cancel", "a", "b", "--all", "--with-batches"], "ticket"],
-  [["cancel", "a", "b", "--state", "dead"], facts("dead", "ready", "leased")],
+  [["cancel", "a", "b", "--state", "dead"], facts("dead", "ready", "running")],
   [["jobs", "a", "--older-than", "soon"], "--older-than"],
   [["console", "."], 'nothing runs in "."'],
   [["jobs", ".", "b"], 'nothing runs in "."'],

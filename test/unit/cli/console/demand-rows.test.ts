@@ -11,11 +11,11 @@ import {
 import type { SourceDemand } from "../../../../cli/console/source.ts";
 import type { ObservedSidecar, ReportedActivity } from "../../../../cli/inspect/index.ts";
 
-const counts = { ready: 3, leased: 1, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+const counts = { ready: 3, running: 1, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 const route = { request: "A", response: "B" };
 const queue = {
   ...{ name: "d", ...route, counts, oldestReadySeconds: 5, desiredProviders: 1, maxProviders: 2 },
-  workers: [{ id: "id-w1", leased: 1, credit: 0, rttMs: 1 }],
+  workers: [{ id: "id-w1", running: 1, credit: 0, rttMs: 1 }],
 };
 const demand: SourceDemand = {
   ...queue,
@@ -76,14 +76,14 @@ function queuesWith(...reports: readonly object[]): PodQueue[] {
   return queuesByDemand(pods).get("d") ?? [];
 }
 
-const kind = (name: string, ready = 0) => ({ name, counts: { ...counts, ready, leased: 0 } });
+const kind = (name: string, ready = 0) => ({ name, counts: { ...counts, ready, running: 0 } });
 
 test("kinds are summed over the queues, and the jobs without one have a row", () => {
   const second = { kinds: [kind("b", 2), kind("a", 1)], unknownKinds: ["b"] };
   expect(kindRows(queuesWith({ kinds: [kind("b", 1)] }, second))).toMatchObject([
     { name: "a", isUnknown: false, counts: { ready: 1 } },
     { name: "b", isUnknown: true, counts: { ready: 3 } },
-    { name: "(none)", counts: { ready: 2, leased: 2 } },
+    { name: "(none)", counts: { ready: 2, running: 2 } },
   ]);
   expect(kindRows(queues)).toEqual([]);
 });

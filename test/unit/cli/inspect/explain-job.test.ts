@@ -167,7 +167,7 @@ describe("a job with steps", () => {
       { name: "charge", durationMs: 34, failure },
     ];
     const attempts = [{ ...attempt, end: "running", step: "ship" }];
-    const { text } = await explain(steps, { state: "leased", attempts });
+    const { text } = await explain(steps, { state: "running", attempts });
     expect(text).toMatch(/Müller.*done.*12 ms\n.*charge.*failed.*34 ms.*REFUSED.*no money/);
     expect(text).toMatch(/running.*"ship"/);
   });
@@ -178,7 +178,7 @@ describe("a job with steps", () => {
     [{ name: "ship", failure: { ...failure, endedRun: 1 } }, true],
   ] as const)("has a running step only until that is saved (%#)", async ([saved, isRunning]) => {
     const attempts = [{ ...attempt, end: "running", step: "ship" }];
-    const { found } = await explain([saved], { state: "leased", attempts });
+    const { found } = await explain([saved], { state: "running", attempts });
     expect(found?.unsavedStep?.isRunning).toBe(isRunning);
   });
 

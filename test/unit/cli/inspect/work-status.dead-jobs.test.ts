@@ -4,7 +4,7 @@ import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts"
 import { facts } from "../../../support/message-facts.ts";
 
 function told(name: string, ticket: string): string | undefined {
-  const counts = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 1 };
+  const counts = { ready: 0, running: 0, delayed: 0, done: 0, dead: 1 };
   const queue = { name, counts, lastDead: { ticket, code: "INVALID", ageSeconds: 1 } };
   return deadProblems(name, [queue as DemandReport], "-n shop")[0]?.text;
 }

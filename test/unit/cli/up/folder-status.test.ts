@@ -10,7 +10,7 @@ import { withFacts } from "../../../support/message-facts.ts";
 const route = { request: "a.Q", response: "a.R" };
 const address = { host: "127.0.0.1", port: 1_234 };
 const record = { folder: "demo", warnings: [], notInEffect: [] };
-const none = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0 };
+const none = { ready: 0, running: 0, delayed: 0, done: 0, dead: 0 };
 
 interface Parts {
   readonly demands?: object[];
@@ -56,14 +56,14 @@ function demand(over: object = {}): object {
     paused: false,
     desiredProviders: 1,
     maxProviders: 5,
-    workers: [{ id: "p", leased: 0, credit: 1 }],
+    workers: [{ id: "p", running: 0, credit: 1 }],
     ...over,
   };
 }
 
 test("the queues of a Demand are summed, with the oldest job and the slowest round trip", () => {
-  const counts = { ready: 1, leased: 2, delayed: 3, done: 4, dead: 0 };
-  const workers = (rttMs: number) => [{ id: "p", rttMs, leased: 1, credit: 2 }];
+  const counts = { ready: 1, running: 2, delayed: 3, done: 4, dead: 0 };
+  const workers = (rttMs: number) => [{ id: "p", rttMs, running: 1, credit: 2 }];
   const status = folderStatus(record, [
     observed("a", {
       demands: [demand({ counts, oldestReadySeconds: 7, workers: workers(1) })],
@@ -75,12 +75,12 @@ test("the queues of a Demand are summed, with the oldest job and the slowest rou
   expect(status.demands).toEqual([
     {
       name: "thumbs",
-      counts: { ready: 2, leased: 4, delayed: 6, done: 8, dead: 0 },
+      counts: { ready: 2, running: 4, delayed: 6, done: 8, dead: 0 },
       oldestReadySeconds: 7,
       desiredProviders: 1,
       maxProviders: 5,
       connectedWorkers: 1,
-      workers: [{ id: "p", rttMs: 5, leased: 2, credit: 4 }],
+      workers: [{ id: "p", rttMs: 5, running: 2, credit: 4 }],
     },
   ]);
   expect(status.problems).toEqual([]);
@@ -222,7 +222,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
             droppedInSeconds: 500,
             workers: [],
             lastDead: { ticket: "t", code: "E", ageSeconds: 1 },
-            counts: { ready: 1, leased: 2, delayed: 3, done: 10, dead: 4 },
+            counts: { ready: 1, running: 2, delayed: 3, done: 10, dead: 4 },
           }),
         ],
       }),
@@ -387,7 +387,7 @@ test("the text output shows each section and the problems", () => {
       web-0     pid 10       -  sidecar 20  /run/web-0.sock
       worker-0  not running  -  sidecar 20  /run/worker-0.sock
     demands
-      thumbs  0 ready  0 leased  0 delayed  0 done  0 dead  0 of 1 workers
+      thumbs  0 ready  0 running  0 delayed  0 done  0 dead  0 of 1 workers
     capabilities
       thumber  0 of 1 slots in use  not connected
     tiers
@@ -432,7 +432,7 @@ test("a worker that has exited does not count as a worker, and is reported as a 
   const worker = observed("worker", {
     capabilities: [{ ...capability, notDelivering: "the application does not pull" }],
   });
-  const workers = [{ id: worker.recorded.nodeId, leased: 0, credit: 0 }];
+  const workers = [{ id: worker.recorded.nodeId, running: 0, credit: 0 }];
   const web = observed("web", { demands: [demand({ workers })] });
   const lastEnd = "exit code 0";
   const recorded = { ...worker.recorded, isFinished: true, lastEnd };
@@ -445,7 +445,7 @@ test("a worker that has exited does not count as a worker, and is reported as a 
 });
 
 test("more workers than desired are shown as `2 workers, 1 desired`, not `2 of 1`", () => {
-  const workers = ["p", "q"].map((id) => ({ id, leased: 0, credit: 1 }));
+  const workers = ["p", "q"].map((id) => ({ id, running: 0, credit: 1 }));
   const textOf = (desiredProviders: number): string => {
     const web = observed("web", { demands: [demand({ workers, desiredProviders })] });
     return formatStatus(folderSections(folderStatus(record, [web])));
@@ -464,7 +464,7 @@ function replicated(...views: [replication: object, more?: object][]) {
 }
 
 const pair = { term: 2, primary: "a-0.abc", backup: "b-0.abc" };
-const served = { counts: { ...none, ready: 7 }, workers: [{ id: "p", leased: 0, credit: 1 }] };
+const served = { counts: { ...none, ready: 7 }, workers: [{ id: "p", running: 0, credit: 1 }] };
 
 test("a replicated queue shows its primary's numbers, and forwarders are not a problem", () => {
   const limited = { jobs: 5, by: ["rateLimit.demand"] };

@@ -70,12 +70,12 @@ describe("the scaler of a route", () => {
 describe("the work of a route", () => {
   const limits = { maxJobs: 100, maxProviders: 10 };
   const busy: QueuePod = {
-    ...reporting("a", queue({ jobs: jobs({ ready: 3, leased: 2, delayed: 9, dead: 1 }) })),
+    ...reporting("a", queue({ jobs: jobs({ ready: 3, running: 2, delayed: 9, dead: 1 }) })),
     ...limits,
   };
   const nowMs = startMs + 100_000;
 
-  test("is the sum of ready and leased jobs", () => {
+  test("is the sum of ready and running jobs", () => {
     const work = workOfRoute([busy], nowMs);
     expect(work).toMatchObject({
       jobs: 5,
@@ -90,7 +90,7 @@ describe("the work of a route", () => {
   });
 
   test("caps a pod's reported jobs at the capacity of its queue", () => {
-    const liar = reporting("b", queue({ jobs: jobs({ ready: 9_000, leased: 9_000 }) }));
+    const liar = reporting("b", queue({ jobs: jobs({ ready: 9_000, running: 9_000 }) }));
     expect(workOfRoute([busy, { ...liar, ...limits }], nowMs).jobs).toBe(105);
   });
 

@@ -52,7 +52,7 @@ describe("the status of a node", () => {
     const [demand] = nodeStatus(producer.node, facts()).demands;
     expect(demand).toMatchObject({
       name: "echo",
-      counts: { ready: 1, leased: 1 },
+      counts: { ready: 1, running: 1 },
       pendingBytes: 4,
       workers: [{ id: "worker" }],
     });

@@ -102,7 +102,7 @@ describe("a node", () => {
     worker.configure({ ...spec, capabilities: [{ ...capability, version: 3 }] });
     await cluster.add(producer, "echo");
     await cluster.pull(worker, "echo");
-    expect(producer.node.demands.demands()[0]?.counts).toMatchObject({ done: 2, leased: 1 });
+    expect(producer.node.demands.demands()[0]?.counts).toMatchObject({ done: 2, running: 1 });
   });
 
   it("reports each peer with an incompatible contract once, on both sides", async () => {

@@ -46,7 +46,7 @@ test.each<[string, string, Story]>([
   ["a missing outcome", "disk", { outcomes: [] }],
   ["two outcomes", "disk", { outcomes: ["a", "a"] }],
   ["an outcome that has changed", "disk", { stored: { t1: "b" } }],
-  ["a job that is stuck", "disk", { outcomes: [], stored: { t1: "leased" }, killed: "program" }],
+  ["a job that is stuck", "disk", { outcomes: [], stored: { t1: "running" }, killed: "program" }],
   ["a loss", "disk", { ...lost, killed: "sidecar" }],
   ["a loss without a kill", "memory", lost],
   ["a doubled add", "memory", { stored: { t1: "a", t2: "b" }, killed: "sidecar" }],

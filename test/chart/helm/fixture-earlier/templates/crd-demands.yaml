@@ -277,7 +277,7 @@ spec:
                       minimum: 0
                       maximum: 1000000000000
                       format: int64
-                    leased:
+                    running:
                       type: integer
                       minimum: 0
                       maximum: 1000000000000

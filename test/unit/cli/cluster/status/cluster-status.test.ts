@@ -25,7 +25,7 @@ import { facts, withFacts } from "../../../../support/message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21, 12);
 const route = { request: "a.Q", response: "a.R" };
-const none = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0 };
+const none = { ready: 0, running: 0, delayed: 0, done: 0, dead: 0 };
 
 function condition(type: string, status: string, reason: string, message: string): object {
   const lastTransitionTime = "2026-11-21T11:00:00Z";
@@ -91,7 +91,7 @@ const liveDemand = {
 
 const busyDemand = {
   ...liveDemand,
-  workers: ["a", "b"].map((id) => ({ id, leased: 1, credit: 0 })),
+  workers: ["a", "b"].map((id) => ({ id, running: 1, credit: 0 })),
 };
 
 function report(over: object = {}): ObservedPod["report"] {
@@ -101,7 +101,7 @@ function report(over: object = {}): ObservedPod["report"] {
 test("status sums the sidecars' reports, and adds the resource's conditions", () => {
   const link = { demand: "thumbs", node: "uid-web-0", state: "joined" };
   const part = { name: "thumber", ...route, running: 1, slots: 3, demands: [link] };
-  const worker = { id: "uid-worker-0", leased: 1, credit: 2 };
+  const worker = { id: "uid-worker-0", running: 1, credit: 2 };
   const held = { ...liveDemand, workers: [worker, { ...worker, id: "other" }] };
   const status = clusterStatus(
     observed({
@@ -263,7 +263,7 @@ test("status shows the operator's last numbers, and why, if it may not query sid
     "pods
       web-0  Running  ready  not asked
     demands
-      thumbs  7 ready  0 leased  0 delayed  0 done  1 dead  3 workers, 2 desired
+      thumbs  7 ready  0 running  0 delayed  0 done  1 dead  3 workers, 2 desired
     capabilities
       thumber  1 of 6 slots in use  connected to 4 queues
     problems

@@ -4,7 +4,7 @@ import { type JobFilter, RejectError } from "../../../../../clients/typescript/i
 import { testApp } from "../../../../support/test-app.ts";
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
-const zero = { ready: 0, leased: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
+const zero = { ready: 0, running: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 
 /** The jobs of the kind `bad` are dead, those of `good` are done, and those of `late` wait. */
 async function mixed() {
@@ -45,7 +45,7 @@ test("a test can look at a job and cancel it while runDue has not finished", asy
   const { id } = await photos.add(1);
   const running = app.environment.runDue();
   await begun.promise;
-  expect(await photos.lookup(id)).toMatchObject({ state: "leased" });
+  expect(await photos.lookup(id)).toMatchObject({ state: "running" });
   expect(await photos.cancel(id)).toBe(true);
   await running;
   expect(await photos.cancel(id)).toBe(true);

@@ -445,11 +445,11 @@ describe("calls", () => {
     for (const { number } of link.calls) {
       link.send({
         case: "called",
-        value: { number, kind: { case: "job", value: { state: "leased" } } },
+        value: { number, kind: { case: "job", value: { state: "running" } } },
       });
       await tick();
     }
-    expect((await found).map((it) => it?.state)).toEqual(Array(33).fill("leased"));
+    expect((await found).map((it) => it?.state)).toEqual(Array(33).fill("running"));
   });
 
   test("keep their order across a reconnect, but one with a limit is not repeated", async () => {

@@ -107,7 +107,7 @@ const report: fc.Arbitrary<ReportInit> = fc
   .record({
     counts: fc.record({
       ready: uint32,
-      leased: uint32,
+      running: uint32,
       delayed: uint32,
       done: uint32,
       dead: uint32,
@@ -143,7 +143,7 @@ test("every status is writable, whatever numbers a sidecar reports", () => {
 test("statuses stay writable if the maximum number of sidecars report the largest numbers", () => {
   const most = 2n ** 64n - 1n;
   const many = 0xffff_ffff;
-  const counts = { ready: many, leased: many, delayed: many, done: many, dead: many };
+  const counts = { ready: many, running: many, delayed: many, done: many, dead: many };
   const table = { entries: most, capacity: most, hits: most, misses: most, evictions: most };
   const all: ReportInit = {
     demands: [{ resource: { uid: demand.uid }, counts }],
@@ -155,12 +155,12 @@ test("statuses stay writable if the maximum number of sidecars report the larges
 });
 
 test("an out-of-range number is clamped and reported to its sidecar, and the stream stays open", () => {
-  const counts = { ready: 2 ** 31, leased: 3 };
+  const counts = { ready: 2 ** 31, running: 3 };
   const { state, ended, answers } = afterReport({
     demands: [{ resource: { uid: demand.uid }, counts }],
   });
   expect(ended.size).toBe(0);
-  expect(state.report?.demands[0]?.counts).toMatchObject({ ready: 10_000_000, leased: 3 });
+  expect(state.report?.demands[0]?.counts).toMatchObject({ ready: 10_000_000, running: 3 });
   const { code, message } = only(answers, "refusal");
   expect(code).toBe(RefusalCode.OUT_OF_BOUNDS);
   expect(message).toMatch(/demands\.counts\.ready 2147483648 .* 0 … 10000000\./);

@@ -43,7 +43,7 @@ describe("a sidecar's report", () => {
       demands: [
         {
           resource: { uid },
-          counts: { ready: 2, leased: 1, dead: 5 },
+          counts: { ready: 2, running: 1, dead: 5 },
           blockedJobs: 1,
           isPausedByCall: true,
           connectedWorkers: ["p1"],
@@ -58,7 +58,7 @@ describe("a sidecar's report", () => {
       quiesced: false,
       multicast: { finding: "some", heard: 1, known: 2 },
       part: {
-        jobs: expect.objectContaining({ ready: 2, delayed: 0, leased: 1, dead: 5 }),
+        jobs: expect.objectContaining({ ready: 2, delayed: 0, running: 1, dead: 5 }),
         blockedJobs: 1,
         isPausedByCall: true,
         workers: ["p1"],

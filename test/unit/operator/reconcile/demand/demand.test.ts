@@ -312,7 +312,7 @@ describe("the counts of a Demand", () => {
       reporting(
         "a",
         queue({
-          jobs: jobs({ ready: 2, leased: 1 }),
+          jobs: jobs({ ready: 2, running: 1 }),
           workers: ["p1", "p2"],
           deficit: 1,
           oldestReadyMs: 5_000,
@@ -325,7 +325,7 @@ describe("the counts of a Demand", () => {
     expect(status).toMatchObject({
       selectedPods: 3,
       queues: 2,
-      jobs: { ready: 5, delayed: 0, leased: 1, done: 0, dead: 4, cancelled: 0, expired: 0 },
+      jobs: { ready: 5, delayed: 0, running: 1, done: 0, dead: 4, cancelled: 0, expired: 0 },
       connectedWorkers: 2,
       workerDeficit: 3,
       oldestReadySince: "2025-12-31T23:59:56Z",

@@ -24,8 +24,8 @@ const nowMs = startMs + 60_000;
 
 /** The work of queues with so many ready jobs. */
 function workOf(...queues: readonly SomeQueue[]) {
-  const pods = queues.map(({ ready, leased = 0, maxProviders = 10, ...rest }, index) => ({
-    ...reporting(`web-${index}`, queue({ jobs: jobs({ ready, leased }), ...rest })),
+  const pods = queues.map(({ ready, running = 0, maxProviders = 10, ...rest }, index) => ({
+    ...reporting(`web-${index}`, queue({ jobs: jobs({ ready, running }), ...rest })),
     maxJobs: 10_000,
     maxProviders,
   }));
@@ -34,7 +34,7 @@ function workOf(...queues: readonly SomeQueue[]) {
 
 interface SomeQueue {
   readonly ready: number;
-  readonly leased?: number;
+  readonly running?: number;
   readonly blockedJobs?: number;
   readonly maxProviders?: number;
   readonly workers?: readonly string[];
@@ -192,7 +192,7 @@ describe("the scale target of a Capability", () => {
     ["one job in each of several queues", 1, times(8, { ready: 1 })],
     ["a queue that other Capabilities serve too", 4, [{ ...backlog, workers: strangers(6) }]],
     ["a queue that other Capabilities fill", 0, [{ ...backlog, workers: strangers(10) }]],
-    ["a backlog of three ordering keys", 3, [{ ...backlog, leased: 1, blockedJobs: 998 }]],
+    ["a backlog of three ordering keys", 3, [{ ...backlog, running: 1, blockedJobs: 998 }]],
     ["a paused queue", 0, [{ ...backlog, blockedJobs: 1_000 }]],
   ])("for %s goes from 0 to %d in one step", (_, replicas, queues) => {
     const scaling = { work: workOf(...queues), target: target(0, []) };

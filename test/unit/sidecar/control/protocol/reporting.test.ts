@@ -154,13 +154,13 @@ describe("a sidecar's reports", () => {
 
   it("carry counts, ages and the quiesced flag under the applied resource", () => {
     const status = nodeStatus({
-      demands: [{ ...demandStatus({ ready: 2, leased: 1 }, ["p"]), oldestReadySeconds: 1.5 }],
+      demands: [{ ...demandStatus({ ready: 2, running: 1 }, ["p"]), oldestReadySeconds: 1.5 }],
       capabilities: [capabilityStatus({ running: 1, credit: 2 })],
     });
     const report = reportOf(status, resourceOf, new Set(["work"]));
     expect(report.demands[0]).toMatchObject({
       resource: { uid: "Demand-jobs", generation: 3n },
-      counts: { ready: 2, leased: 1 },
+      counts: { ready: 2, running: 1 },
       oldestReady: { seconds: 1n, nanos: 500_000_000 },
       connectedWorkers: ["p"],
     });

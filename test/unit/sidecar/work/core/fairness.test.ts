@@ -66,7 +66,7 @@ test("a key has at most maxJobsPerKey open jobs, and is refused only then", {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer({ queue: { maxJobsPerKey: 3 } });
     const count = (key: string | undefined): number =>
-      player.inState("ready", "delayed", "leased").filter((it) => it.options.fairnessKey === key)
+      player.inState("ready", "delayed", "running").filter((it) => it.options.fairnessKey === key)
         .length;
     for (const step of steps) {
       const isFull = step.is === "add" && count(step.options.fairnessKey) === 3;

@@ -40,7 +40,7 @@ test("progress is cleared when its attempt ends", () => {
   worker.release(first);
   expect(rig.job(sequences[0])).toMatchObject({ state: "ready", progress: undefined });
   worker.credit(1);
-  expect(rig.job(sequences[0])).toMatchObject({ state: "leased", progress: undefined });
+  expect(rig.job(sequences[0])).toMatchObject({ state: "running", progress: undefined });
 });
 
 test("progress text is one line of limited length, whatever a peer sends", () => {
@@ -55,7 +55,7 @@ test("an explanation shows the progress, its age and the running time", () => {
   rig.elapse(300);
   expect(rig.queue.explain(sequences[0], rig.nowMs)?.reasons).toEqual([
     {
-      code: "LEASED",
+      code: "RUNNING",
       worker: "worker-0",
       runningMs: 310,
       progress: { text: "half", ageMs: 300 },

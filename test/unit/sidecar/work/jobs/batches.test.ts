@@ -116,8 +116,8 @@ describe("the counts", () => {
         const queue = new FailingOver({ retry: { maxAttempts: 2 } });
         for (const step of steps) {
           step(queue);
-          const { ready, delayed, leased, ...ended } = queue.rig.bulk("count").counts;
-          const [open, added] = [ready + delayed + leased, queue.rig.list().length];
+          const { ready, delayed, running, ...ended } = queue.rig.bulk("count").counts;
+          const [open, added] = [ready + delayed + running, queue.rig.list().length];
           expect(look(queue.rig)).toMatchObject({ open, added, ...ended });
         }
         queue.rig.bulk("cancel");

@@ -152,9 +152,9 @@ describe("progress", () => {
       if (failsOver) queue.failOver();
       queue.worker.save("a", wire, 9);
       queue.rig.elapse(1_999);
-      expect(queue.rig.job(1).state).toBe("leased");
+      expect(queue.rig.job(1).state).toBe("running");
       queue.rig.elapse(1);
-      expect(queue.rig.job(1).state).not.toBe("leased");
+      expect(queue.rig.job(1).state).not.toBe("running");
     },
   );
 
@@ -207,7 +207,7 @@ describe("progress", () => {
       queue,
       Array.from({ length: 999 }, (_, index) => [String(index)]),
     );
-    expect(queue.rig.job(1).state).toBe("leased");
+    expect(queue.rig.job(1).state).toBe("running");
     failuresAfter(queue, [["last"]]);
     expect(queue.rig.redrive(1)?.kind).toBe("redriven");
     expect(queue.take()).toMatchObject({ attempt: 1 });
@@ -284,7 +284,7 @@ describe("a sleep", () => {
       const release = { case: "release", value: { lease, delayMs: 9_000, cause } } as const;
       queue.worker.send(release);
       queue.worker.send(release);
-      expect(queue.rig.job(second).state).toBe(isReturned ? "leased" : "ready");
+      expect(queue.rig.job(second).state).toBe(isReturned ? "running" : "ready");
       expect(queue.rig.job(third).state).toBe("ready");
     });
   });

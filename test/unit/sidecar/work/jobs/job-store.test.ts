@@ -34,7 +34,7 @@ class Model {
   readonly #passedOver = new Map<number, number>();
 
   pending(): number {
-    return this.jobs.filter(({ state }) => ["ready", "leased", "delayed"].includes(state)).length;
+    return this.jobs.filter(({ state }) => ["ready", "running", "delayed"].includes(state)).length;
   }
 
   add(fields: { priority: number; delayMs: number; deadlineMs: number }, nowMs: number): void {
@@ -78,7 +78,7 @@ class Model {
       }
       this.#passedOver.delete(best.priority);
       this.credit -= 1;
-      best.state = "leased";
+      best.state = "running";
       best.acquired += 1;
       best.untilMs = nowMs + durationMs;
       best.runtimeMs = Infinity;
@@ -99,7 +99,7 @@ class Model {
   #due(job: ModelJob): number {
     if (job.state === "ready") return job.deadlineMs;
     if (job.state === "delayed") return Math.min(job.deadlineMs, job.untilMs);
-    if (job.state !== "leased") return Infinity;
+    if (job.state !== "running") return Infinity;
     return Math.min(job.deadlineMs, job.untilMs, job.runtimeMs);
   }
 
@@ -218,11 +218,11 @@ function act(
 ): void {
   const job = model.jobs[action.which];
   if (job === undefined) return;
-  const live = job.state === "leased";
+  const live = job.state === "running";
   const lease = leaseOf(worker, job.sequence);
   if (action.kind === "cancel") {
     rig.cancel(job.sequence);
-    if (["ready", "leased", "delayed"].includes(job.state)) job.state = "cancelled";
+    if (["ready", "running", "delayed"].includes(job.state)) job.state = "cancelled";
     return;
   }
   // Verbs on what is not held are other tests' business.

@@ -44,7 +44,7 @@ test("through failovers, a job is granted exactly if no limit forbids it", () =>
     let earlierGrants = 0;
     const allows = (scope: "demand" | "perKey", key: string, more: readonly string[]): boolean => {
       const counts = (it: string): boolean => scope === "demand" || it === key;
-      const running = [...player.inState("leased").map(keyOf), ...more].filter(counts).length;
+      const running = [...player.inState("running").map(keyOf), ...more].filter(counts).length;
       // A queue begins as if a whole burst had just been granted.
       const times = [
         ...Array<number>(rateLimit[scope]?.burst ?? 0).fill(beganAtMs),
@@ -140,7 +140,7 @@ test("a key that was evicted by a flood of other keys gets no new burst", { tags
   rig.elapse(999_998);
   expect([rig.job(again).state, rig.job(unknown).state]).toEqual(["ready", "ready"]);
   rig.elapse(1);
-  expect(rig.job(again).state).toBe("leased");
+  expect(rig.job(again).state).toBe("running");
 });
 
 test("new limits apply at once, and so does their removal", () => {
@@ -235,7 +235,7 @@ describe("fail with holdKey", () => {
   test("does not retry a job whose error is not retryable", () => {
     const { rig, worker } = held({ retryable: false });
     worker.credit(9);
-    expect([1, 2, 3].map((it) => rig.job(it).state)).toEqual(["dead", "ready", "leased"]);
+    expect([1, 2, 3].map((it) => rig.job(it).state)).toEqual(["dead", "ready", "running"]);
   });
 
   test("is not shortened by a later one", () => {
@@ -260,7 +260,7 @@ describe("fail with holdKey", () => {
     next.elapse(5_999);
     expect(next.job(later).state).toBe("ready");
     next.elapse(1);
-    expect(next.job(later).state).toBe("leased");
+    expect(next.job(later).state).toBe("running");
   });
 });
 

@@ -20,7 +20,7 @@ test("a pause stops grants, changes no job, and says whether it has changed anyt
     by: "call",
   });
   expect(setPaused(queue, false)).toMatchObject({ response: { value: true } });
-  expect(rig.job(waiting).state).toBe("leased");
+  expect(rig.job(waiting).state).toBe("running");
 });
 
 test("a pause and its time survive lift-holds and a failover, and so does its end", () => {

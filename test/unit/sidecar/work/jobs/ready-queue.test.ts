@@ -67,7 +67,7 @@ describe("priority", () => {
     rig.add({ priority: 0 });
     const urgent = rig.add({ priority: 9 });
     worker.credit(1);
-    expect(rig.job(urgent).state).toBe("leased");
+    expect(rig.job(urgent).state).toBe("running");
   });
 
   test("a requeued job keeps its priority and its original order", () => {
@@ -90,10 +90,10 @@ describe("ordering key", () => {
     const other = rig.add({ orderingKey: "b" });
     const states = (): string[] =>
       [first, second, third, other].map((sequence) => rig.job(sequence).state);
-    expect(states()).toEqual(["leased", "ready", "ready", "leased"]);
+    expect(states()).toEqual(["running", "ready", "ready", "running"]);
     const [lease] = worker.deliveries().map((delivery) => delivery.lease);
     worker.complete(lease);
-    expect(states()).toEqual(["done", "leased", "ready", "leased"]);
+    expect(states()).toEqual(["done", "running", "ready", "running"]);
   });
 
   test("a job in backoff blocks only its key, and a dead job unblocks it", () => {
@@ -103,14 +103,14 @@ describe("ordering key", () => {
     const second = rig.add({ orderingKey: "a" });
     worker.fail();
     const other = rig.add();
-    expect(rig.job(other).state).toBe("leased");
+    expect(rig.job(other).state).toBe("running");
     expect([first, second].map((sequence) => rig.job(sequence).state)).toEqual([
       "delayed",
       "ready",
     ]);
     rig.elapse(1_000);
     worker.fail();
-    expect([first, second].map((sequence) => rig.job(sequence).state)).toEqual(["dead", "leased"]);
+    expect([first, second].map((sequence) => rig.job(sequence).state)).toEqual(["dead", "running"]);
   });
 
   test("a job with a start time is not overtaken by a later one of its key", () => {
@@ -129,6 +129,6 @@ describe("ordering key", () => {
     const sequences = [1, 2, 3].map(() => rig.add({ orderingKey: "a" }));
     rig.cancel(sequences[1] ?? 0);
     worker.complete();
-    expect(rig.job(sequences[2] ?? 0).state).toBe("leased");
+    expect(rig.job(sequences[2] ?? 0).state).toBe("running");
   });
 });

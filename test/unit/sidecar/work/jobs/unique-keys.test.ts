@@ -39,7 +39,7 @@ function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
   const ofKey = (key: string | undefined, ...states: JobState[]) =>
     player.inState(...states).filter((it) => nameOf(it.options) === key);
   const play = (step: Step): void => {
-    const open = player.inState("ready", "delayed", "leased").map((it) => it.ticket);
+    const open = player.inState("ready", "delayed", "running").map((it) => it.ticket);
     const job = player.play(step);
     const model = models.get(nameOf(step.is === "add" ? step.options : job?.options));
     const ticket = player.adds.at(-1)?.ticket ?? "";
@@ -51,15 +51,15 @@ function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
       model.lastGranted = request;
     }
     for (const [key, it] of models) {
-      const line = ofKey(key, "ready", "delayed", "leased");
+      const line = ofKey(key, "ready", "delayed", "running");
       const isGone = !line.some(({ ticket }) => ticket === it.newest?.ticket);
       if (step.is === "cancel" && isGone && open.includes(it.newest?.ticket ?? ""))
         it.newest = undefined;
       expect(line.length).toBeLessThanOrEqual(2);
-      expect(ofKey(key, "leased").length).toBeLessThanOrEqual(1);
+      expect(ofKey(key, "running").length).toBeLessThanOrEqual(1);
       // No retry holds up a newer request.
       const [first, second] = line.map((seen) => player.rig.job(player.sequenceOf(seen)));
-      if (second?.state === "ready" && first?.state !== "leased") expect(first?.failed).toBe(0);
+      if (second?.state === "ready" && first?.state !== "running") expect(first?.failed).toBe(0);
     }
   };
   for (const step of steps) play(step);
@@ -226,7 +226,7 @@ test("a job that fails gives way to a newer request that is ready", () => {
   const [older, newer] = [rig.add(x), rig.add(x)];
   worker.fail(worker.lease(), { delayMs: hourMs });
   expect(rig.job(older).outcome).toMatchObject({ system: { code: "SUPERSEDED" } });
-  expect(rig.job(newer).state).toBe("leased");
+  expect(rig.job(newer).state).toBe("running");
 });
 
 test("a job that adds its next run first is retried until then, and never forks or ends", () => {
@@ -276,7 +276,7 @@ test("a newer request of another kind does not keep a job dead", () => {
   rig.add({ ...x, kind: "parcel" });
   worker.complete();
   rig.bulk("redrive");
-  expect([rig.sequences({ state: "leased" }), rig.sequences({ state: "dead" })]).toEqual([
+  expect([rig.sequences({ state: "running" }), rig.sequences({ state: "dead" })]).toEqual([
     [receipt],
     [parcel],
   ]);
@@ -300,7 +300,7 @@ describe("an add that keeps an existing job", () => {
     const again = () => rig.tryAdd({ ...keep, delayMs: 9 }, Uint8Array.of(2));
     expect(again()).toMatchObject({ ticket, created: false, state: "ready" });
     const worker = rig.worker("worker-0", 1);
-    expect(again()).toMatchObject({ ticket, created: false, state: "leased" });
+    expect(again()).toMatchObject({ ticket, created: false, state: "running" });
     expect(worker.deliveries()).toMatchObject([{ request: Uint8Array.of(1) }]);
     worker.complete();
     expect(again()).toMatchObject({ created: true });

@@ -101,7 +101,7 @@ describe("a dead job", () => {
     rig.elapse(4_000);
     expect(rig.job(old).state).toBe("ready");
     worker.credit(1);
-    expect(rig.job(waiting).state).toBe("leased");
+    expect(rig.job(waiting).state).toBe("running");
     rig.elapse(1_000);
     expect(rig.job(old).state).toBe("expired");
   });

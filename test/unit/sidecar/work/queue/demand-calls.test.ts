@@ -54,7 +54,7 @@ describe("a full queue", () => {
     rig.add({}, new Uint8Array(40));
   });
 
-  test("counts leased and delayed jobs, but not finished ones", () => {
+  test("counts running and delayed jobs, but not finished ones", () => {
     const rig = new DemandRig({ queue: { maxJobs: 2 } });
     const worker = rig.worker("worker-0", 1);
     rig.add();
@@ -131,7 +131,7 @@ describe("an idempotency key", () => {
     expect(rig.tryAdd({ idempotencyKey: "k" })).toEqual({
       ...first,
       created: false,
-      state: "leased",
+      state: "running",
     });
     worker.complete();
     expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ state: "done", created: false });

@@ -302,12 +302,12 @@ describe("the queue's snapshot", () => {
     rig.add({ delayMs: 100 });
     rig.elapse(50);
     expect(rig.queue.snapshot(rig.nowMs)).toMatchObject({
-      counts: { ready: 3, leased: 1, delayed: 1, done: 1 },
+      counts: { ready: 3, running: 1, delayed: 1, done: 1 },
       pendingJobs: 5,
       pendingBytes: 5,
       oldestReadySeconds: 0.05,
       deficit: 2,
-      workers: [{ id: "worker-0", rttMs: 0.4, leased: 1, credit: 0 }],
+      workers: [{ id: "worker-0", rttMs: 0.4, running: 1, credit: 0 }],
     });
   });
 });

@@ -74,7 +74,9 @@ describe("workers in an explanation", () => {
     rig.worker("worker-0", 1);
     rig.open("worker-1").hello({ capacity: 2 });
     rig.add();
-    expect(why(rig, rig.add())).toEqual([{ code: "NO_CREDIT", connected: 2, slots: 6, leased: 1 }]);
+    expect(why(rig, rig.add())).toEqual([
+      { code: "NO_CREDIT", connected: 2, slots: 6, running: 1 },
+    ]);
   });
 
   test("are named if they are not ready, and otherwise counted", () => {
@@ -86,7 +88,7 @@ describe("workers in an explanation", () => {
     const notReady = { kind: NotReadyKind.NOT_LISTENING, port: 8_080, detail };
     pushing.send({ case: "notReady", value: notReady });
     expect(why(rig, sequence)).toEqual([
-      { code: "NO_CREDIT", connected: 1, slots: 4, leased: 0 },
+      { code: "NO_CREDIT", connected: 1, slots: 4, running: 0 },
       {
         code: "APPLICATION_NOT_LISTENING",
         worker: "worker-0",
@@ -177,15 +179,15 @@ describe("a type mismatch", () => {
   });
 });
 
-describe("the explanation of a leased job", () => {
+describe("the explanation of a running job", () => {
   test("names its worker, before and after the start", () => {
     const rig = new DemandRig();
     const worker = rig.worker("worker-0", 1);
     const sequence = rig.add();
-    expect(why(rig, sequence)).toEqual([{ code: "LEASED", worker: "worker-0" }]);
+    expect(why(rig, sequence)).toEqual([{ code: "RUNNING", worker: "worker-0" }]);
     worker.started();
     rig.elapse(400);
-    expect(why(rig, sequence)).toEqual([{ code: "LEASED", worker: "worker-0", runningMs: 400 }]);
+    expect(why(rig, sequence)).toEqual([{ code: "RUNNING", worker: "worker-0", runningMs: 400 }]);
   });
 
   test("shows how long a disconnected worker retains the lease", () => {

@@ -123,7 +123,7 @@ describe("a retry", () => {
   test("stops waiting when the other worker is lost", () => {
     const { rig, good, retry } = retryWaits();
     good.lost();
-    expect(rig.job(retry).state).toBe("leased");
+    expect(rig.job(retry).state).toBe("running");
   });
 
   test("waits for a worker between two pulls, but not for one that has stopped pulling", () => {
@@ -147,7 +147,7 @@ describe("a retry", () => {
     const only = rig.worker("only", 100);
     const sequence = rig.add();
     for (let count = 0; count < 10; count++) only.fail(undefined, atOnce);
-    expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 10 });
+    expect(rig.job(sequence)).toMatchObject({ state: "running", failed: 10 });
   });
 
   test("does not wait while all workers fail, and hardly when one has recovered", () => {
@@ -182,7 +182,7 @@ describe("a retry", () => {
     const { rig, retry } = retryWaits();
     expect(rig.queue.explain(retry, rig.nowMs)?.reasons).toEqual([
       { code: "WORKER_FAILING", worker: "broken", failedInARow: 1 },
-      { code: "NO_CREDIT", connected: 1, slots: 4, leased: 1 },
+      { code: "NO_CREDIT", connected: 1, slots: 4, running: 1 },
     ]);
   });
 });

@@ -138,7 +138,7 @@ describe("the slices of a bulk call", () => {
     const queue = new FailingOver();
     queue.rig.add();
     queue.take();
-    expect(queue.rig.bulk("cancel").counts.leased).toBe(1);
+    expect(queue.rig.bulk("cancel").counts.running).toBe(1);
     expect(queue.worker.received().at(-1)?.case).toBe("cancel");
   });
 

@@ -37,8 +37,8 @@ const localFields: readonly string[] = [
 const onlyIn: Readonly<Record<string, readonly JobState[]>> = {
   delayedUntilMs: ["delayed"],
   // A job that fails over during its backoff starts its waiting time again.
-  readySinceMs: ["ready", "leased"],
-  position: ["ready", "leased", "delayed"],
+  readySinceMs: ["ready", "running"],
+  position: ["ready", "running", "delayed"],
   outcomeNumber: ["done", "dead", "cancelled", "expired"],
   startedAtMs: ["done"],
 };

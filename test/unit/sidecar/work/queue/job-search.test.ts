@@ -22,19 +22,19 @@ test("each filter finds its jobs, including finished ones, newest first", () => 
   const delayed = rig.add();
   second.credit(1);
   second.fail(undefined, { delayMs: 60_000 });
-  const leased = rig.add({ orderingKey: "order-1" });
+  const running = rig.add({ orderingKey: "order-1" });
   first.credit(1);
   first.started();
   const ready = rig.add();
   const found = (query: Partial<JobSearch>) => search(rig, query).found;
-  expect(found({})).toEqual([ready, leased, delayed, dead, done]);
-  for (const [state, sequence] of Object.entries({ ready, leased, delayed, dead, done })) {
+  expect(found({})).toEqual([ready, running, delayed, dead, done]);
+  for (const [state, sequence] of Object.entries({ ready, running, delayed, dead, done })) {
     expect(found({ state: state as JobSearch["state"] })).toEqual([sequence]);
   }
-  expect(found({ key: "order-1" })).toEqual([leased, dead]);
+  expect(found({ key: "order-1" })).toEqual([running, dead]);
   expect(found({ code: "BAD" })).toEqual([delayed, dead]);
   expect(found({ search: "BAD" })).toEqual([delayed, dead, done]);
-  expect(found({ worker: "first" })).toEqual([leased, done]);
+  expect(found({ worker: "first" })).toEqual([running, done]);
   expect(found({ worker: "second", key: "order-1" })).toEqual([dead]);
 });
 
@@ -56,13 +56,13 @@ test("a search stops after 10,000 jobs, but finds a rare state beyond them at on
   const worker = rig.worker("worker", 2);
   const dead = rig.add({ idempotencyKey: "old" });
   worker.reject();
-  const leased = rig.add();
+  const running = rig.add();
   for (let index = 0; index < 9_999; index++) rig.add();
   const first = search(rig, { key: "old" });
-  expect(first).toMatchObject({ found: [], next: { sequence: leased } });
+  expect(first).toMatchObject({ found: [], next: { sequence: running } });
   expect(search(rig, { key: "old", after: first.next })).toEqual({ found: [dead] });
   expect(search(rig, { state: "dead" })).toEqual({ found: [dead] });
-  expect(search(rig, { state: "leased" })).toEqual({ found: [leased] });
+  expect(search(rig, { state: "running" })).toEqual({ found: [running] });
 });
 
 test("after a failover, jobs are listed by their age, whichever has ended first", () => {

@@ -53,7 +53,7 @@ describe("counting failed attempts", () => {
     rig.elapse(5_000);
     worker.renew();
     rig.elapse(4_900);
-    expect(rig.job(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("running");
     rig.elapse(200);
     expect(rig.job(sequence)).toMatchObject({ state: "ready", failed: 1 });
   });
@@ -64,9 +64,9 @@ describe("counting failed attempts", () => {
     worker.renew(undefined, true);
     rig.elapse(5_000);
     worker.renew();
-    expect(rig.job(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("running");
     rig.elapse(2_999);
-    expect(rig.job(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("running");
     rig.elapse(1);
     expect(rig.job(sequence)).toMatchObject({ state: "delayed", failed: 1 });
   });
@@ -109,7 +109,7 @@ describe("counting failed attempts", () => {
       value: { renewed: [{ sequence: 1n, delivery: 1 }] },
     });
     rig.elapse(10_000);
-    expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 1 });
+    expect(rig.job(sequence)).toMatchObject({ state: "running", failed: 0, acquired: 1 });
     expect(back.complete(lease)).toEqual({ status: ACCEPTED, state: "done" });
   });
 
@@ -143,7 +143,7 @@ describe("a stale lease token", () => {
       const { rig, worker, sequence } = leased(true);
       const other = rig.worker("worker-1");
       expect(other[verb](worker.lease()).status).toBe(STALE_LEASE);
-      expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0 });
+      expect(rig.job(sequence)).toMatchObject({ state: "running", failed: 0 });
     },
   );
 
@@ -154,9 +154,9 @@ describe("a stale lease token", () => {
       const old = worker.lease();
       rig.elapse(15_000);
       rig.worker("worker-1", 1);
-      expect(rig.job(sequence).state).toBe("leased");
+      expect(rig.job(sequence).state).toBe("running");
       expect(worker[verb](old).status).toBe(STALE_LEASE);
-      expect(rig.job(sequence)).toMatchObject({ state: "leased", failed: 0, acquired: 2 });
+      expect(rig.job(sequence)).toMatchObject({ state: "running", failed: 0, acquired: 2 });
     },
   );
 
@@ -227,8 +227,8 @@ describe("repeated settlements", () => {
     const lease = worker.lease();
     worker.fail(lease, { delayMs: 0 });
     worker.credit(1);
-    expect(rig.job(sequence).state).toBe("leased");
-    expect(worker.fail(lease)).toEqual({ status: ACCEPTED, state: "leased" });
+    expect(rig.job(sequence).state).toBe("running");
+    expect(worker.fail(lease)).toEqual({ status: ACCEPTED, state: "running" });
     expect(rig.job(sequence).failed).toBe(1);
   });
 

@@ -85,7 +85,7 @@ describe("maxProviders", () => {
     const sequence = rig.add();
     expect(rig.job(sequence).state).toBe("ready");
     back.credit(1);
-    expect(rig.job(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("running");
   });
 
   test("a lost worker raises the deficit at once, even while its leases are retained", () => {
@@ -95,7 +95,7 @@ describe("maxProviders", () => {
     worker.lost();
     expect(rig.queue.snapshot(rig.nowMs).deficit).toBe(1);
     expect(rig.open("worker-1").hello()).toMatchObject({ case: "admit" });
-    expect(rig.job(sequence).state).toBe("leased");
+    expect(rig.job(sequence).state).toBe("running");
   });
 
   test("a returning worker that gets FULL may settle its leases, but gets no jobs", () => {

@@ -60,7 +60,7 @@ describe("the next primary", () => {
         "delayed",
         "delayed",
         "done",
-        "leased",
+        "running",
         "ready",
       ]);
       expect(view()).toEqual(before);
@@ -128,7 +128,7 @@ describe("an expired lease", () => {
     event(rig);
     rig.wait(16_000);
     const job = rig.queue.job(Number(leases[0]?.sequence));
-    expect(job?.state).not.toBe("leased");
+    expect(job?.state).not.toBe("running");
     return job?.failed;
   }
 

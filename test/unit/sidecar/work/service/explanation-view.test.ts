@@ -180,11 +180,11 @@ describe("an explanation", () => {
 
 it("shows that the worker has not started the job", () => {
   const reasons = [
-    { code: "LEASED", worker: "worker-0", runningMs: undefined, progress: undefined },
+    { code: "RUNNING", worker: "worker-0", runningMs: undefined, progress: undefined },
   ] as const;
-  expect(explanationViewOf({ state: "leased", reasons }, 0).reasons).toEqual([
+  expect(explanationViewOf({ state: "running", reasons }, 0).reasons).toEqual([
     {
-      code: "LEASED",
+      code: "RUNNING",
       message: expect.stringContaining("worker-0"),
       facts: { worker: "worker-0", started: false },
     },
@@ -203,7 +203,7 @@ it("shows the same progress as the job and its demand", async () => {
   const { reasons } = await explain(producer, ticket);
   expect(reasons).toEqual([
     {
-      code: "LEASED",
+      code: "RUNNING",
       message: expect.stringMatching(/worker worker .* 8s; .* 3s ago: 120 of 500 pages$/),
       facts: {
         worker: "worker",

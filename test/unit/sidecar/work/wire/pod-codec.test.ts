@@ -21,7 +21,17 @@ const numbers = [
   Infinity,
   NaN,
 ];
-const states = ["ready", "leased", "delayed", "done", "dead", "receipt", "hold", "key", "schedule"];
+const states = [
+  "ready",
+  "running",
+  "delayed",
+  "done",
+  "dead",
+  "receipt",
+  "hold",
+  "key",
+  "schedule",
+];
 const error = { code: "BAD", message: "it failed", retryable: true };
 
 /** Every place in a message that holds a value. */
@@ -115,7 +125,16 @@ test("pods accept all messages of healthy pods", () => {
     kind.case === "changes" ? (kind.value.records?.records ?? []) : [],
   );
   expect([...new Set(jobs.map(({ job }) => job?.state))]).toEqual(
-    expect.arrayContaining(["ready", "leased", "delayed", "done", "dead", "key", "batch", "pause"]),
+    expect.arrayContaining([
+      "ready",
+      "running",
+      "delayed",
+      "done",
+      "dead",
+      "key",
+      "batch",
+      "pause",
+    ]),
   );
 });
 

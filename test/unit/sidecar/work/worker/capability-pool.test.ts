@@ -219,7 +219,7 @@ describe("the pool's snapshot", () => {
     const rig = new CapabilityRig({ concurrency: 2 });
     expect(rig.snapshot().notDelivering).toBe("no Demand with the same contract is known");
     const demand = rig.connect("web-0");
-    expect(rig.snapshot().demands).toMatchObject([{ state: "asking", leased: 0 }]);
+    expect(rig.snapshot().demands).toMatchObject([{ state: "asking", running: 0 }]);
     demand.admit();
     expect(rig.snapshot().notDelivering).toBe("the application does not pull");
     rig.handle({ type: "rtt", nodeId: "web-0", rttMs: 0.3 });

@@ -79,8 +79,8 @@ describe("a settlement", () => {
   test("is refused if the demand reports it stale", () => {
     const { rig, demand, lease } = working();
     const call = rig.leaseAction(lease, complete);
-    demand.settled(1, "leased", SettledStatus.STALE_LEASE);
-    expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE", value: "leased" } });
+    demand.settled(1, "running", SettledStatus.STALE_LEASE);
+    expect(rig.reply(call)).toMatchObject({ refusal: { code: "STALE_LEASE", value: "running" } });
   });
 
   test("in flight when the lease is lost waits for its response, as the result may count", () => {
@@ -221,7 +221,7 @@ describe("a lease", () => {
     const { rig, demand, lease } = working();
     rig.elapse(10_000);
     expect(rig.reply(rig.leaseAction(lease, { kind: "heartbeat" }))).toMatchObject({
-      state: "leased",
+      state: "running",
     });
     expect(demand.received("renew")).toMatchObject([
       { leases: [{ sequence: 1n }], progress: true },
@@ -331,7 +331,7 @@ describe("a checkpoint", () => {
       confirm(demand, number, undefined, 2);
       expect(rig.reply(call)).toBeUndefined();
       confirm(demand, number);
-      expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "leased" });
+      expect(rig.reply(call)).toMatchObject({ kind: "settled", state: "running" });
     }
     expect(rig.snapshot().running).toBe(1);
   });

@@ -26,7 +26,7 @@ async function rig(count: number, more: object = {}) {
       for (const { lease, attempt } of pulled.ok ? pulled.value : []) {
         starts.push({ worker, attempt, atMs: time.nowMs() });
         const demand = queue.node.demands.demand("echo");
-        seen.mostLeased = Math.max(seen.mostLeased, demand.ok ? demand.value.counts.leased : 0);
+        seen.mostLeased = Math.max(seen.mostLeased, demand.ok ? demand.value.counts.running : 0);
         seen.mostRunning = Math.max(seen.mostRunning, ++running);
         const action = ++nth === holdsAt ? hold : complete;
         time.after(runMs(nth), () => {

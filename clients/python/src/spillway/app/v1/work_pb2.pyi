@@ -266,22 +266,22 @@ class BulkSlice(_message.Message):
     def __init__(self, counts: _Optional[_Union[JobCounts, _Mapping]] = ..., skipped: _Optional[int] = ..., is_full: bool = ..., next: _Optional[str] = ...) -> None: ...
 
 class JobCounts(_message.Message):
-    __slots__ = ("ready", "leased", "delayed", "done", "dead", "cancelled", "expired")
+    __slots__ = ("ready", "running", "delayed", "done", "dead", "cancelled", "expired")
     READY_FIELD_NUMBER: _ClassVar[int]
-    LEASED_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
     DELAYED_FIELD_NUMBER: _ClassVar[int]
     DONE_FIELD_NUMBER: _ClassVar[int]
     DEAD_FIELD_NUMBER: _ClassVar[int]
     CANCELLED_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     ready: int
-    leased: int
+    running: int
     delayed: int
     done: int
     dead: int
     cancelled: int
     expired: int
-    def __init__(self, ready: _Optional[int] = ..., leased: _Optional[int] = ..., delayed: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ...) -> None: ...
+    def __init__(self, ready: _Optional[int] = ..., running: _Optional[int] = ..., delayed: _Optional[int] = ..., done: _Optional[int] = ..., dead: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ...) -> None: ...
 
 class BatchCall(_message.Message):
     __slots__ = ("id", "page", "is_saved", "unpins")

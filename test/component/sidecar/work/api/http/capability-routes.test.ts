@@ -80,7 +80,7 @@ describe("pull", () => {
     const fixture = await apiFixture();
     for (let job = 0; job < 5; job++) await fixture.node.add("pictures", escapedPayload(), {});
     expect((await pull(fixture, { max: 5 })).json().jobs).toHaveLength(2);
-    expect(fixture.node.demands()[0]?.counts).toMatchObject({ leased: 2, ready: 3 });
+    expect(fixture.node.demands()[0]?.counts).toMatchObject({ running: 2, ready: 3 });
   });
 
   test("returns one job as protobuf with metadata in headers, or 204 if there is none", async () => {
@@ -158,7 +158,7 @@ describe("pull", () => {
     await app.inject({ method: "POST", url: "/v1/demands/pictures/jobs", payload: {} });
     const path = "/v1/capabilities/resizer/pull";
     const call = open(socketPath, { method: "POST", path, headers: json, body: "{}" });
-    await eventually(() => node.demands()[0]?.counts.leased === 1);
+    await eventually(() => node.demands()[0]?.counts.running === 1);
     call.abort();
     // The server sees the end of the connection before it gets the jobs.
     await socketCall(socketPath, { path: "/v1/demands" });
@@ -186,7 +186,7 @@ describe("pull", () => {
     await once(client, "data");
     client.destroy();
     await eventually(async () => (await connections(fixture)) === 0);
-    expect(fixture.node.demands()[0]?.counts.leased).toBe(1);
+    expect(fixture.node.demands()[0]?.counts.running).toBe(1);
   });
 });
 

@@ -126,7 +126,7 @@ describe("fail, reject, release, heartbeat", () => {
   test("release and heartbeat need no body", async () => {
     const fixture = await apiFixture();
     const lease = await leased(fixture);
-    expect((await verb(fixture, lease, "heartbeat")).json()).toMatchObject({ state: "leased" });
+    expect((await verb(fixture, lease, "heartbeat")).json()).toMatchObject({ state: "running" });
     await verb(fixture, lease, "heartbeat", { progress: "50 %" });
     expect((await verb(fixture, lease, "release")).json()).toMatchObject({ state: "ready" });
     expect(fixture.node.settled.map(({ verb: settled }) => settled)).toEqual([
@@ -191,7 +191,7 @@ describe("a checkpoint", () => {
     const fixture = await apiFixture();
     const lease = await leased(fixture);
     expect((await fixture.app.inject(`/v1/leases/${lease}/checkpoint`)).statusCode).toBe(204);
-    expect((await save(fixture, lease, checkpoint)).json()).toMatchObject({ state: "leased" });
+    expect((await save(fixture, lease, checkpoint)).json()).toMatchObject({ state: "running" });
     expect(fixture.node.settled.map((it) => it.verb.kind)).toEqual(["heartbeat", "save"]);
     await verb(fixture, lease, "release");
     const [job] = (await pull(fixture, "application/json")).json().jobs;

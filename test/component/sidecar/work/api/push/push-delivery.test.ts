@@ -257,7 +257,7 @@ describe("a delivery", () => {
     const { node, delivery } = deliverTo(app.port, { concurrency: 3 });
     for (let n = 0; n < 5; n++) await node.add("pictures", encoded, {});
     await eventually(() => open.length === 3);
-    expect(node.demands()[0]?.counts).toMatchObject({ leased: 3, ready: 2 });
+    expect(node.demands()[0]?.counts).toMatchObject({ running: 3, ready: 2 });
     expect(delivery.runningCount).toBe(3);
     open[0]?.end();
     await eventually(() => open.length === 4);
@@ -283,7 +283,7 @@ describe("the memory budget", () => {
     const { node, budget } = deliverTo(port, { concurrency: 12 });
     for (let n = 0; n < 12; n++) await node.add("pictures", large, {});
     await eventually(() => requests.length === 4);
-    expect(node.demands()[0]?.counts).toMatchObject({ leased: 4, ready: 8 });
+    expect(node.demands()[0]?.counts).toMatchObject({ running: 4, ready: 8 });
     // Who works on a request for long holds no memory of the sidecar with it.
     await eventually(() => {
       for (const [request] of requests) request.resume();
@@ -321,7 +321,7 @@ describe("the memory budget", () => {
     };
     for (let n = 0; n < 4; n++) void node.add("pictures", escapedPayload(), {});
     const turns = recordDecodeTicks(node);
-    await eventually(() => node.demands()[0]?.counts.leased === 4);
+    await eventually(() => node.demands()[0]?.counts.running === 4);
     for (let n = 0; n < 5; n++) await new Promise(setImmediate);
     other.resize(budget.requests.limitBytes - 10 * 2 ** 20);
     await eventually(() => requests[0]);
