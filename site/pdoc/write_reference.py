@@ -12,7 +12,7 @@ import pdoc
 
 MODULES = ["spillway", "spillway.testing"]
 # These come before the others, which follow the alphabet.
-FIRST = ["Demand", "AsyncDemand", "Ticket", "Worker", "current_attempt", "Attempt", "Environment"]
+FIRST = ["Demand", "AsyncDemand", "JobHandle", "Worker", "current_attempt", "Attempt", "Environment"]
 
 
 def is_bare(member: pdoc.doc.Doc) -> bool:

@@ -191,15 +191,15 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(seen).toEqual([{ deadlineMs: 60_000, traceparent, ticket: await ticket.id }]);
   });
 
-  test("reports progress by heartbeat; long text is truncated and does not abort the work", async () => {
+  test("reports progress; long text is truncated and does not abort the work", async () => {
     const goOn = Promise.withResolvers<void>();
     const said = Promise.withResolvers<void>();
     let aborted = false;
-    capability(async (job, { heartbeat, signal }) => {
-      await heartbeat("120 of 500 pages");
+    capability(async (job, { progress, signal }) => {
+      await progress("120 of 500 pages");
       said.resolve();
       await goOn.promise;
-      await heartbeat("x".repeat(300));
+      await progress("x".repeat(300));
       aborted = signal.aborted;
       return job;
     });

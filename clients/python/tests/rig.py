@@ -156,8 +156,8 @@ class Rig:
         self.stack.callback(proxy.close)
         return proxy
 
-    def explain(self, ticket: str) -> str:
-        return subprocess.check_output(cli_command("explain", str(self.folder), ticket), text=True)
+    def explain(self, handle: str) -> str:
+        return subprocess.check_output(cli_command("explain", str(self.folder), handle), text=True)
 
 
 def next_line(process: "subprocess.Popen[str]") -> str:

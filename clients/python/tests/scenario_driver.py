@@ -63,7 +63,7 @@ def fields_of(fields: dict[str, Any]) -> Any:
 
 
 def fail_as_told(task: Any, attempt: spillway.Attempt) -> None:
-    if attempt.number <= task.get("failures", 0):
+    if attempt.attempt <= task.get("failures", 0):
         seconds = task["retryMs"] / 1000 if "retryMs" in task else None
         raise spillway.RetryableError("NOT_YET", "Try again.", delay_seconds=seconds)
     if "holdKeyMs" in task:
@@ -125,7 +125,7 @@ class Driver:
         attempt = spillway.current_attempt()
         names = ("holds", "kind", "batch_id", "scheduled_at", "traceparent")
         seen = {it: getattr(attempt, it) for it in names} | {"name": task.get("name")}
-        self.report("started", attempt.ticket, attempt=attempt.number, **seen)
+        self.report("started", attempt.ticket, attempt=attempt.attempt, **seen)
         while "hang" in task and attempt.ticket not in self.finished:
             if attempt.cancelled.wait(0.02):
                 self.report("cancelled", attempt.ticket)
@@ -139,7 +139,7 @@ class Driver:
         def function(key: str) -> Any:
             self.report("step", attempt.ticket, name=it["step"])
             fail_as_told(it, attempt)
-            return {"key": key, "attempt": attempt.number}
+            return {"key": key, "attempt": attempt.attempt}
 
         if "sleep" in it:
             attempt.sleep(it["sleep"], it["durationMs"] / 1000)

@@ -41,8 +41,8 @@ def test_more_jobs_than_the_window_keep_their_order(rig: Rig) -> None:
     rig.work(work, concurrency=1)
     demand, numbers = rig.demand(), list(range(_MAX_IN_FLIGHT + 50))
     assert demand.add_many([]) == []
-    tickets = demand.add_many(iter(numbers))
-    assert [ticket.result() for ticket in tickets] == seen == numbers
+    handles = demand.add_many(iter(numbers))
+    assert [handle.result() for handle in handles] == seen == numbers
 
 
 @pytest.mark.demand(queue={"maxJobs": 5})
@@ -160,14 +160,14 @@ def test_a_refusal_says_whether_the_queue_may_have_the_job(
 def test_the_options_of_one_job_override_the_common_ones(rig: Rig) -> None:
     demand = rig.demand()
     own: dict[str, spillway.AddOptions] = {"low": {"priority": 1}, "common": {}}
-    tickets = [
+    handles = [
         demand.add("default"),
         *demand.add_many(own.keys(), each=own.__getitem__, priority=9),
     ]
     seen: list[str] = []
     rig.work(seen.append, concurrency=1)
-    for ticket in tickets:
-        ticket.result()
+    for handle in handles:
+        handle.result()
     assert seen == ["common", "default", "low"]
 
 

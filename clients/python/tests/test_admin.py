@@ -72,10 +72,10 @@ def test_a_paused_demand_starts_no_job(queue: Queue) -> None:
     demand = queue.demand
     queue.work(str.upper)
     assert (demand.add_and_wait("a"), demand.pause(), demand.pause()) == ("A", True, False)
-    ticket = demand.add("b")
+    handle = demand.add("b")
     with pytest.raises(TimeoutError):
-        ticket.result(0.2)
-    assert (demand.resume(), demand.resume(), ticket.result()) == (True, False, "B")
+        handle.result(0.2)
+    assert (demand.resume(), demand.resume(), handle.result()) == (True, False, "B")
 
 
 def test_a_bulk_call_covers_all_its_slices_and_reports_each(rig: Rig) -> None:

@@ -63,13 +63,13 @@ def test_a_parent_passes_its_children_through_one_slot_and_a_small_queue(
         return counts_of(await current_attempt().batch_async("all", demand, own, kind="child"))
 
     rig.work({"parent": parent_async if is_async else parent, "child": child}, concurrency=1)
-    ticket = demand.add(None, kind="parent", max_attempts=1)
-    assert ticket.result(WAIT_SECONDS) == [12, 11, 1, 0, False]
-    id = f"1.{ticket.id}.0.all"
+    handle = demand.add(None, kind="parent", max_attempts=1)
+    assert handle.result(WAIT_SECONDS) == [12, 11, 1, 0, False]
+    id = f"1.{handle.id}.0.all"
     assert sorted(seen) == [(number, id) for number in range(12)]
     assert demand.lookup_batch(id) == BatchStatus(id, 12, 11, 1, 0, 0, False, 0, True)
     assert demand.lookup_batch(f"{id}2") is None
-    status = demand.lookup(ticket.id)
+    status = demand.lookup(handle.id)
     assert status and status.batches == (JobBatch("all", demand.name, id),)
 
 
@@ -81,11 +81,11 @@ def test_a_parent_ends_without_children_and_with_cancelled_ones(rig: Rig) -> Non
 
     rig.work(parent)
     assert demand.add_and_wait([], timeout=WAIT_SECONDS) == [0, 0, 0, 0, False]
-    ticket = demand.add([1, 2])
-    id = f"1.{ticket.id}.0.all"
+    handle = demand.add([1, 2])
+    id = f"1.{handle.id}.0.all"
     eventually(lambda: demand.counts(batch_id=id).delayed == 2)
     assert demand.cancel_many(batch_id=id).changed == 2
-    assert ticket.result(WAIT_SECONDS) == [2, 0, 0, 2, True]
+    assert handle.result(WAIT_SECONDS) == [2, 0, 0, 2, True]
 
 
 def test_a_page_that_can_never_be_added_makes_the_parent_dead(rig: Rig) -> None:
@@ -221,10 +221,10 @@ def test_a_parent_can_catch_the_loss_of_its_batch(environment: Environment) -> N
             return error.code
 
     work(environment, parent)
-    ticket = jobs.add(None, kind="parent")
+    handle = jobs.add(None, kind="parent")
     environment.run()
     environment._queues._batches.clear()
-    assert ticket.result() == "BATCH_LOST"
+    assert handle.result() == "BATCH_LOST"
 
 
 def test_a_parent_looks_less_often_as_its_batch_ages(environment: Environment) -> None:
@@ -247,26 +247,24 @@ def test_a_parent_looks_less_often_as_its_batch_ages(environment: Environment) -
         batch_of(lambda _: current_attempt().sleep("inside", 1)),
         batch_of("text"),
         lambda _: current_attempt().step("outer", batch_of([])),
-        lambda _: batch_of([1], Demand(f"jobs-{current_attempt()._job.HasField('checkpoint')}"))(
-            0
-        ),
+        lambda _: batch_of([1], Demand(f"jobs-{current_attempt()._job.HasField('checkpoint')}"))(0),
     ],
 )
 def test_a_mistake_makes_the_parent_dead(environment: Environment, parent: Any) -> None:
     work(environment, parent)
-    ticket = jobs.add(None, kind="parent")
+    handle = jobs.add(None, kind="parent")
     with pytest.raises(SpillwayError, match="INVALID_STEP"):
         environment.advance(1)
     with pytest.raises(WorkerError, match="INVALID_STEP"):
-        ticket.result()
+        handle.result()
 
 
 def test_batches_nest_four_deep(environment: Environment) -> None:
     work(environment, batch_of([0]), batch_of([0]))
-    ticket = jobs.add(None, kind="parent")
+    handle = jobs.add(None, kind="parent")
     with pytest.raises(SpillwayError, match="INVALID_STEP"):
-        ticket.result()
-    ticket.result()
+        handle.result()
+    handle.result()
     added = environment.added(jobs)
     assert [(it.batch_id or "0")[0] for it in added] == list("01234")
     assert [it.state for it in added] == ["done"] * 4 + ["dead"]

@@ -65,6 +65,6 @@ def test_explain_shows_the_traceback_and_the_producer_does_not_get_it(rig: Rig) 
         return {"SE": 0.25}[country]
 
     rig.work(look_up_rate)
-    ticket = rig.demand().add("PL")
-    assert "look_up_rate" not in str(ticket.outcome().error)
-    assert rig.explain(ticket.id).count("in look_up_rate") == 1
+    handle = rig.demand().add("PL")
+    assert "look_up_rate" not in str(handle.outcome().error)
+    assert rig.explain(handle.id).count("in look_up_rate") == 1

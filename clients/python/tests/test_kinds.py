@@ -24,11 +24,11 @@ def test_a_job_of_another_kind_waits_for_a_worker_that_has_it(
 ) -> None:
     rig.work({"old": str.upper})
     demand = rig.demand()
-    tickets = [demand.add("a", kind="new"), demand.add("b", kind="new"), demand.add("c")]
+    handles = [demand.add("a", kind="new"), demand.add("b", kind="new"), demand.add("c")]
     eventually(lambda: len(caplog.records) >= 2)
     assert demand.add_and_wait("d", kind="old") == "D"
     rig.work(lambda _: current_attempt().kind)
-    assert [it.result(WAIT_SECONDS) for it in tickets] == ["new", "new", None]
+    assert [it.result(WAIT_SECONDS) for it in handles] == ["new", "new", None]
     assert len(caplog.records) == 2
 
 
@@ -52,7 +52,7 @@ def test_an_add_sets_its_own_number_of_attempts(rig: Rig) -> None:
     numbers: list[int] = []
 
     def work(_: None) -> None:
-        numbers.append(current_attempt().number)
+        numbers.append(current_attempt().attempt)
         raise ConnectionError
 
     rig.work(work)

@@ -20,17 +20,17 @@ def test_another_producer_follows_a_job_by_its_ticket(rig: Rig) -> None:
         may_end.wait(WAIT_SECONDS)
         return 2 * number
 
-    ticket, other = rig.demand().add(21), rig.demand()
-    assert facts(other.lookup(ticket.id)) == ("ready", 0, 0, None, None)
+    handle, other = rig.demand().add(21), rig.demand()
+    assert facts(other.lookup(handle.id)) == ("ready", 0, 0, None, None)
     rig.work(work)
-    eventually(lambda: facts(other.lookup(ticket.id)) == ("running", 1, 0, "half", None))
+    eventually(lambda: facts(other.lookup(handle.id)) == ("running", 1, 0, "half", None))
     may_end.set()
-    done = ("done", 1, 0, None, ticket.outcome())
+    done = ("done", 1, 0, None, handle.outcome())
 
     async def many() -> list[object]:
         async with rig.async_demand() as demand:
             return [
-                *map(facts, await asyncio.gather(*(demand.lookup(ticket.id) for _ in range(100))))
+                *map(facts, await asyncio.gather(*(demand.lookup(handle.id) for _ in range(100))))
             ]
 
     assert asyncio.run(many()) == [done] * 100
@@ -44,10 +44,10 @@ def test_no_text_of_a_visitor_is_an_error(rig: Rig) -> None:
 def test_a_lookup_whose_response_was_lost_is_sent_again(rig: Rig) -> None:
     proxy = rig.proxy(rig.producer_socket)
     demand = rig.demand(socket=proxy.path)
-    ticket = demand.add(None)
+    handle = demand.add(None)
     proxy.drops_responses = True
     with ThreadPoolExecutor(1) as pool:
-        found = pool.submit(demand.lookup, ticket.id)
+        found = pool.submit(demand.lookup, handle.id)
         eventually(lambda: demand._producer()._sent_calls)
         proxy.cut()
         assert found.result() is not None

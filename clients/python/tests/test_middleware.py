@@ -23,7 +23,7 @@ def test_a_middleware_runs_around_each_attempt_in_its_thread(rig: Rig, kind: str
 
     @contextmanager
     def around(request: str, attempt: Attempt) -> Iterator[None]:
-        note((request, attempt.capability, attempt.number))
+        note((request, attempt.capability, attempt.attempt))
         try:
             yield
         except KeyError as error:

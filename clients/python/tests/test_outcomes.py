@@ -1,4 +1,4 @@
-"""Which tickets are watched, and what a program can do with an id alone."""
+"""Which handles are watched, and what a program can do with an id alone."""
 
 import asyncio
 import gc
@@ -38,12 +38,12 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return kinds
 
 
-def test_a_ticket_is_watched_only_when_the_program_asks(rig: Rig, sent: list[str]) -> None:
+def test_a_job_is_watched_only_when_the_program_asks(rig: Rig, sent: list[str]) -> None:
     rig.work(echo)
     demand = rig.demand()
-    ticket = demand.add(1)
+    handle = demand.add(1)
     assert not demand._producer()._entries
-    assert ticket.result() == ticket.result() == 1
+    assert handle.result() == handle.result() == 1
     assert sent == ["unwatched add", "watch"]
 
 
@@ -71,15 +71,15 @@ def test_the_timeout_of_add_and_wait_limits_the_add_too(rig: Rig) -> None:
 
 
 def test_done_is_true_for_a_job_that_ended_unwatched(rig: Rig) -> None:
-    async def add() -> spillway.AsyncTicket[Any]:
+    async def add() -> spillway.AsyncJobHandle[Any]:
         return await async_demand.add(2)
 
     demand, async_demand = rig.demand(), rig.async_demand()
     first, second = demand.add(1), asyncio.run(add())
     assert not first.done() and not asyncio.run(second.done())
     rig.work(echo)
-    for ticket in (first, second):
-        rig.demand().result(ticket.id)
+    for handle in (first, second):
+        rig.demand().result(handle.id)
     assert first.done() and asyncio.run(second.done())
 
 
@@ -119,28 +119,28 @@ def test_waits_for_one_id_share_a_watch_that_outlives_a_reconnect(
     monkeypatch.setattr("spillway._producer._LINGER_SECONDS", TOMORROW)
     proxy = rig.proxy(rig.producer_socket)
     demand = rig.demand(socket=proxy.path)
-    ticket = demand.add(7)
+    handle = demand.add(7)
     for _ in range(20):
         with pytest.raises(TimeoutError):
-            demand.result(ticket.id, timeout=0)
-    assert not ticket.done()
+            demand.result(handle.id, timeout=0)
+    assert not handle.done()
     eventually(lambda: "watch" in sent)
     assert sent.count("watch") == len(demand._producer()._entries) == 1
     proxy.cut()
     rig.work(echo)
-    assert demand.result(ticket.id) == 7
+    assert demand.result(handle.id) == 7
 
 
 @pytest.mark.demand(queue={"maxJobs": 1, "overflow": "Wait"})
 def test_adds_that_wait_for_a_full_queue_hold_up_no_watch(rig: Rig) -> None:
     demand = rig.demand()
-    producer, ticket = demand._producer(), demand.add(None)
-    assert ticket.cancel()
+    producer, handle = demand._producer(), demand.add(None)
+    assert handle.cancel()
     with ThreadPoolExecutor(1) as pool:
         pool.submit(demand.add_many, range(10_000))
         eventually(lambda: len(producer._unanswered) == producer._window.window_commands)
         with pytest.raises(SpillwayError, match=r"^CANCELLED"):
-            ticket.result()
+            handle.result()
         demand.close()
 
 
@@ -156,9 +156,9 @@ def test_a_watch_ends_with_its_last_wait_and_can_begin_again(rig: Rig, sent: lis
     with ThreadPoolExecutor(1) as pool:
         staying = pool.submit(shared.result)
         eventually(lambda: "watch" in sent)
-        for ticket in (promised, shared, left):
+        for handle in (promised, shared, left):
             with pytest.raises(TimeoutError):
-                ticket.result(timeout=0)
+                handle.result(timeout=0)
         with pytest.raises(TimeoutError):
             demand.add_and_wait(5, timeout=0.1, idempotency_key="never cancelled")
         eventually(lambda: not async_demand._producer()._entries and "unwatch" in sent)
@@ -183,13 +183,13 @@ def test_on_outcome_gets_only_its_own_adds_and_each_in_a_fresh_context(rig: Rig)
     tenant: ContextVar[str] = ContextVar("tenant")
     seen: SimpleQueue[tuple[str, str]] = SimpleQueue()
 
-    def handle(outcome: spillway.Outcome[str]) -> None:
+    def on_outcome(outcome: spillway.Outcome[str]) -> None:
         seen.put((outcome.result(), tenant.get()))
         tenant.set(outcome.result())
 
     rig.work(echo)
     tenant.set("at creation")
-    demand = rig.demand(on_outcome=handle)
+    demand = rig.demand(on_outcome=on_outcome)
     tenant.set("at the add")
     demand.result(rig.demand().add("foreign").id)
     with demand._producer().lock:
@@ -209,7 +209,7 @@ def test_close_does_not_wait_for_outcomes_that_nobody_wants(rig: Rig) -> None:
 
 def test_close_waits_for_a_wanted_outcome(rig: Rig) -> None:
     demand = rig.demand()
-    producer, ticket = demand._producer(), demand.add(7, watch=True)
+    producer, handle = demand._producer(), demand.add(7, watch=True)
 
     def work(request: int) -> int:
         eventually(lambda: producer._is_closed)
@@ -217,7 +217,7 @@ def test_close_waits_for_a_wanted_outcome(rig: Rig) -> None:
 
     rig.work(work)
     demand.close(TOMORROW)
-    assert ticket.result() == 7
+    assert handle.result() == 7
 
 
 @pytest.mark.demand(queue={"maxJobs": 1, "overflow": "Wait"})

@@ -10,7 +10,7 @@ PATCHES = {"threads": "", "gevent": "from gevent import monkey; monkey.patch_all
 
 
 @pytest.mark.parametrize("model", PATCHES)
-def test_a_child_that_is_forked_at_any_moment_uses_the_demand_and_tickets_of_its_parent(
+def test_a_child_that_is_forked_at_any_moment_uses_the_demand_and_handles_of_its_parent(
     rig: Rig, model: str
 ) -> None:
     rig.work(lambda request: request)
@@ -38,9 +38,9 @@ def test_a_child_that_is_forked_at_any_moment_uses_the_demand_and_tickets_of_its
         is_done, busy = False, threading.Thread(target=keep_adding, daemon=True)
         busy.start()
         for number in range(8):
-            ticket = demand.add(number, delay_seconds=0.02)
-            fork(lambda: add("child") and ticket.result() == number)
-            assert ticket.result() == number
+            handle = demand.add(number, delay_seconds=0.02)
+            fork(lambda: add("child") and handle.result() == number)
+            assert handle.result() == number
         is_done = True
         busy.join()
         with demand._producer().lock, demand._lock():
@@ -124,11 +124,11 @@ def test_a_child_that_outlives_its_worker_keeps_no_lease(rig: Rig) -> None:
         worker.run()
         """,
     )
-    ticket = rig.demand().add(None)
+    handle = rig.demand().add(None)
     rig.stack.callback(os.kill, int(next_line(program)), signal.SIGKILL)
     program.kill()
     rig.work(lambda _: "second worker")
-    assert ticket.result() == "second worker"
+    assert handle.result() == "second worker"
 
 
 def test_greenlets_add_and_work_at_once_although_gevent_patches_late(rig: Rig) -> None:
@@ -162,8 +162,8 @@ def test_no_thread_is_left_while_uwsgi_loads_the_application(rig: Rig) -> None:
         import sys, threading, types
         sys.modules["uwsgi"] = types.SimpleNamespace(worker_id=lambda: 0, mule_id=lambda: 0)
         demand = spillway.Demand(NAME, CONTRACT)
-        ticket = demand.add(7, delay_seconds=0.1)
-        print(threading.active_count(), ticket.result(), threading.active_count())
+        handle = demand.add(7, delay_seconds=0.1)
+        print(threading.active_count(), handle.result(), threading.active_count())
         """,
     )
     assert next_line(program) == "1 7 1"

@@ -106,7 +106,7 @@ def test_every_option_reaches_the_queue(rig: Rig) -> None:
     expired = demand.add("expired", delay_seconds=0.05, deadline_seconds=0.1)
     with pytest.raises(SpillwayError, match=r"^DEADLINE_EXCEEDED"):
         expired.result()
-    tickets = [
+    handles = [
         demand.add("first of key", ordering_key="k", priority=1),
         demand.add("second of key", ordering_key="k", priority=9),
         demand.add("urgent", priority=8, idempotency_key="once"),
@@ -114,8 +114,8 @@ def test_every_option_reaches_the_queue(rig: Rig) -> None:
     ]
     seen: list[str] = []
     rig.work(seen.append, concurrency=1)
-    for ticket in tickets:
-        ticket.result()
+    for handle in handles:
+        handle.result()
     assert seen == ["urgent", "first of key", "second of key"]
     with pytest.raises(TimeoutError):
         delayed.result(timeout=0)
@@ -144,7 +144,7 @@ def test_an_add_to_a_full_queue_says_that_it_waits_and_ends_with_its_task(
     asyncio.run(main())
 
 
-def test_an_add_whose_response_was_lost_is_not_doubled_and_tickets_survive(rig: Rig) -> None:
+def test_an_add_whose_response_was_lost_is_not_doubled_and_handles_survive(rig: Rig) -> None:
     proxy = rig.proxy(rig.producer_socket)
     demand = rig.demand(socket=proxy.path)
     earlier, cancelled = demand.add("earlier"), demand.add("cancelled", delay_seconds=3600)
@@ -198,9 +198,9 @@ def test_an_add_without_a_sidecar_logs_why_and_is_given_up(
 
 def test_close_wakes_who_waits_and_refuses_later_adds(rig: Rig) -> None:
     demand = rig.demand()
-    ticket = demand.add(1)
+    handle = demand.add(1)
     threading.Thread(target=demand.close).start()
-    for call in (ticket.result, lambda: demand.add(2)):
+    for call in (handle.result, lambda: demand.add(2)):
         with pytest.raises(SpillwayError, match=r"^DEMAND_CLOSED"):
             call()
 
@@ -209,11 +209,11 @@ def test_on_outcome_goes_on_after_it_has_raised(rig: Rig) -> None:
     rig.work(echo)
     handled: SimpleQueue[str] = SimpleQueue()
 
-    def handle(outcome: spillway.Outcome[str]) -> None:
+    def on_outcome(outcome: spillway.Outcome[str]) -> None:
         handled.put(outcome.result())
         assert outcome.result() != "failed"
 
-    demand = rig.demand(on_outcome=handle)
+    demand = rig.demand(on_outcome=on_outcome)
     for text in ("failed", "handled"):
         demand.add(text)
         assert handled.get() == text
@@ -244,13 +244,13 @@ def test_giving_up_on_an_add_cancels_no_job_that_another_add_shares(rig: Rig, ke
     asyncio.run(main())
 
 
-def test_a_task_that_only_its_ticket_refers_to_gets_the_result(rig: Rig) -> None:
+def test_a_task_that_only_its_handle_refers_to_gets_the_result(rig: Rig) -> None:
     async def main() -> None:
         async with rig.async_demand() as demand:
             results: asyncio.Queue[int] = asyncio.Queue()
 
-            async def wait(ticket: spillway.AsyncTicket[int]) -> None:
-                results.put_nowait(await ticket.result())
+            async def wait(handle: spillway.AsyncJobHandle[int]) -> None:
+                results.put_nowait(await handle.result())
 
             asyncio.create_task(wait(await demand.add(7)))  # noqa: RUF006
             await demand.add(None, delay_seconds=3600)
@@ -284,7 +284,7 @@ def test_an_asynchronous_on_outcome_is_awaited_however_it_is_wrapped(rig: Rig) -
 
 def test_a_wrong_option_is_refused_by_its_name(rig: Rig) -> None:
     demand, contract = rig.demand(), spillway.JsonContract("work")
-    ticket = demand.add(None)
+    handle = demand.add(None)
     cases: list[tuple[Any, dict[str, list[Any]]]] = [
         (
             partial(demand.add, None),
@@ -300,7 +300,7 @@ def test_a_wrong_option_is_refused_by_its_name(rig: Rig) -> None:
             },
         ),
         (partial(demand.add_many, [None]), {"each": [{}], "unique_key": [7]}),
-        (ticket.result, {"timeout": ["5"]}),
+        (handle.result, {"timeout": ["5"]}),
         (demand.close, {"grace_seconds": ["5"]}),
         (partial(spillway.Demand, "work"), {"contract": ["work"]}),
         (partial(spillway.Demand, "work", contract), {"socket": [7], "on_outcome": ["print"]}),

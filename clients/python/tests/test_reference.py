@@ -36,8 +36,8 @@ def test_an_example_runs(place: str) -> None:
         mailer.capability("mails")(given["send"])
     with Environment(mailer, worker) as environment:
         mails: spillway.Demand = spillway.Demand("mails")
-        ticket = mails.add({"to": "ann@example.com"})
-        exec(code, given | {"mails": mails, "worker": worker, "ticket": ticket})
+        handle = mails.add({"to": "ann@example.com"})
+        exec(code, given | {"mails": mails, "worker": worker, "handle": handle})
         for name in queues:
             spillway.Demand(name).add({"to": "ann@example.com"})
         environment.advance(2 * 86_400)

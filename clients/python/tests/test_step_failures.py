@@ -340,7 +340,7 @@ def test_a_sleep_gives_no_retry_to_a_rejection_or_a_last_attempt(
         raise RejectError("NO", "Never.") if is_rejection else ConnectionError()
 
     async def work(_: None) -> None:
-        if not is_rejection and current_attempt().number < 3:
+        if not is_rejection and current_attempt().attempt < 3:
             raise ConnectionError
         await fail_beside_sleep(bad)
 

@@ -495,7 +495,7 @@ def test_a_closing_worker_repeats_nothing(rig: Rig) -> None:
         worker.run()
         """,
     )
-    ticket = rig.demand().add(None)
+    handle = rig.demand().add(None)
     assert next_line(program) == "running"
     program.send_signal(signal.SIGTERM)
     assert program.wait() == 0
@@ -505,7 +505,7 @@ def test_a_closing_worker_repeats_nothing(rig: Rig) -> None:
         return [await attempt.step_async(it, lambda _: "new") for it in ("first", "second")]
 
     rig.work(work)
-    assert ticket.result(WAIT_SECONDS) == ["old", "new"]
+    assert handle.result(WAIT_SECONDS) == ["old", "new"]
 
 
 def test_saved_steps_outlast_a_sleep_a_failure_and_a_lost_stream(rig: Rig) -> None:

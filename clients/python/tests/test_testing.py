@@ -38,7 +38,7 @@ def worker_of(contract: spillway.Contract, function: Any, **options: Any) -> spi
 
 def test_adds_are_recorded_and_wait_for_a_run(environment: Environment) -> None:
     environment.workers.append(worker_of(MAIL, lambda _: threading.get_ident()))
-    ticket = mails.add(("a",), delay_seconds=60, priority=None)
+    handle = mails.add(("a",), delay_seconds=60, priority=None)
     mails.add_many(["b"], each=lambda it: {"ordering_key": it})
     orders.add("no worker")
     assert [(it.request, it.options) for it in environment.added(mails)] == [
@@ -46,9 +46,9 @@ def test_adds_are_recorded_and_wait_for_a_run(environment: Environment) -> None:
         ("b", {"ordering_key": "b"}),
     ]
     environment.run()
-    assert not ticket.done()
+    assert not handle.done()
     environment.advance(60)
-    assert ticket.done() and ticket.result() == threading.get_ident()
+    assert handle.done() and handle.result() == threading.get_ident()
     assert [it.state for it in environment.added("orders")] == ["ready"]
 
 
@@ -74,7 +74,7 @@ def test_a_failure_is_raised_after_the_other_jobs_and_tried_again(
     def send(request: str) -> str:
         if request == "bad":
             raise spillway.RejectError("BAD", "It is bad.")
-        if request == "flaky" and spillway.current_attempt().number == 1:
+        if request == "flaky" and spillway.current_attempt().attempt == 1:
             raise ConnectionError
         return request
 
@@ -97,12 +97,12 @@ def test_the_last_attempt_makes_a_job_dead(environment: Environment) -> None:
 
     environment.workers.append(worker_of(MAIL, send))
     environment.max_attempts = 2
-    ticket = mails.add(None)
+    handle = mails.add(None)
     for is_last in ("False", "True"):
         with pytest.raises(ConnectionError, match=is_last):
             environment.run()
     with pytest.raises(spillway.WorkerError, match="ConnectionError"):
-        ticket.result()
+        handle.result()
 
 
 def test_calls_by_id_work_as_with_a_sidecar(environment: Environment) -> None:
@@ -152,8 +152,8 @@ def test_a_function_can_wait_for_another_job(environment: Environment) -> None:
         return [mails.add(request).result(), await (await async_mails.add(request)).result()]
 
     environment.workers += [worker_of(MAIL, send), worker_of(ORDER, order)]
-    ticket = orders.add("a")
-    assert ticket.result() == ["A", ticket.id]
+    handle = orders.add("a")
+    assert handle.result() == ["A", handle.id]
     environment.workers[1] = worker_of(ORDER, async_order)
     assert orders.add("b").result() == ["B", "B"]
     with pytest.raises(LookupError):
@@ -161,10 +161,10 @@ def test_a_function_can_wait_for_another_job(environment: Environment) -> None:
 
 
 def test_a_wait_that_could_never_end_raises(environment: Environment) -> None:
-    ticket = mails.add(1)
+    handle = mails.add(1)
     with pytest.raises(TimeoutError):
-        ticket.result()
-    environment.workers.append(worker_of(MAIL, lambda _: ticket.result()))
+        handle.result()
+    environment.workers.append(worker_of(MAIL, lambda _: handle.result()))
     with pytest.raises(TimeoutError):
         environment.run()
 
@@ -233,9 +233,9 @@ def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environmen
         close = cursor
 
     environment.workers.append(worker_of(MAIL, str.upper))
-    ticket = mails.add_in_transaction(Unused(), "a", priority=7)
+    handle = mails.add_in_transaction(Unused(), "a", priority=7)
     assert [(it.request, it.options) for it in environment.added(mails)] == [("a", {"priority": 7})]
-    assert ticket.result() == "A"
+    assert handle.result() == "A"
     with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
         mails.add_in_transaction(Unused(), "b", unique_key="u", ordering_key="o")
 
@@ -254,7 +254,7 @@ def test_sleeps_and_batches_follow_the_clock(environment: Environment, runs_asyn
         )
 
     environment.workers += [worker_of(MAIL, str.upper), worker_of(ORDER, order)]
-    ticket, began_at = orders.add(["a", "b"]), environment.now
+    handle, began_at = orders.add(["a", "b"]), environment.now
     advance(3600)
     assert [it.state for it in environment.added(orders)] == ["delayed"]
     assert [(it.state, it.options) for it in environment.added(mails)] == [
@@ -262,7 +262,7 @@ def test_sleeps_and_batches_follow_the_clock(environment: Environment, runs_asyn
         ("done", {"fairness_key": "b"}),
     ]
     advance(1)
-    assert ticket.done() and ticket.result() == 2
+    assert handle.done() and handle.result() == 2
     assert (environment.now - began_at).total_seconds() == 3601
     assert orders.add(["c"]).result() == 1
 
@@ -274,14 +274,14 @@ def test_a_test_can_end_an_attempt_after_a_step(environment: Environment) -> Non
         attempt = spillway.current_attempt()
         for name in ("charge", "mail"):
             attempt.step(name, lambda key: ran.append(key.split(".")[-1]))
-        return attempt.number
+        return attempt.attempt
 
     environment.workers.append(worker_of(MAIL, send))
     crash, never = environment.crash_after_step("charge"), environment.crash_after_step("other")
-    ticket = mails.add(None)
+    handle = mails.add(None)
     environment.run()
     assert (ran, crash.has_happened, never.has_happened) == (["charge"], True, False)
-    assert (ticket.result(), ran) == (2, ["charge", "mail"])
+    assert (handle.result(), ran) == (2, ["charge", "mail"])
 
 
 @pytest.mark.parametrize("place", ["step", "middleware", "function"])
@@ -312,7 +312,7 @@ def test_a_job_polls_until_a_time_after_its_add(environment: Environment) -> Non
         attempt = spillway.current_attempt()
         if (environment.now - attempt.created_at).total_seconds() < 1_000:
             attempt.snooze(1)
-        return attempt.number
+        return attempt.attempt
 
     environment.workers.append(worker_of(MAIL, poll))
     assert (mails.add(None).result(), environment.added(mails)[0].attempts) == (1, 1_001)

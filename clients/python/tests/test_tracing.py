@@ -18,15 +18,15 @@ def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> N
     tracer = trace.get_tracer("test")
 
     def work(_: None) -> None:
-        if current_attempt().number == 1:
+        if current_attempt().attempt == 1:
             raise RetryableError("LATER", "not now")
         tracer.start_span("query").end()
 
     rig.work(work)
     demand = rig.demand()
     with tracer.start_as_current_span("request"):
-        ticket = demand.add(None)
-    ticket.result()
+        handle = demand.add(None)
+    handle.result()
     with pytest.raises(SpillwayError):
         demand.add(None, priority=10)
 
@@ -48,15 +48,15 @@ def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> N
             "messaging.destination.name": rig.name,
             "messaging.operation.name": operation,
             "messaging.operation.type": operation,
-            "messaging.message.id": ticket.id,
+            "messaging.message.id": handle.id,
         }
     for span, code in [(failed, "LATER"), (refused, "INVALID_ARGUMENT")]:
         assert span.status.status_code == StatusCode.ERROR
         assert (span.attributes or {})["error.type"] == code
 
     exporter.clear()
-    for ticket in demand.add_many([1, 2]):
-        ticket.result()
+    for handle in demand.add_many([1, 2]):
+        handle.result()
     spans = exporter.get_finished_spans()
     (batch,) = [span for span in spans if span.kind == SpanKind.PRODUCER]
     assert (batch.attributes or {})["messaging.batch.message_count"] == 2

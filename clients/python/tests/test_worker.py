@@ -44,8 +44,8 @@ def test_what_a_function_raises_reaches_the_producer(rig: Rig) -> None:
     rig.work(work)
     demand = rig.demand()
     ends = {}
-    for name, ticket in [(name, demand.add(name)) for name in [*raised, "huge", "no JSON"]]:
-        error = ticket.outcome().error
+    for name, handle in [(name, demand.add(name)) for name in [*raised, "huge", "no JSON"]]:
+        error = handle.outcome().error
         assert isinstance(error, WorkerError)
         ends[name] = (error.code, error.retryable, error.details, attempts.count(name))
     assert ends == {
@@ -63,30 +63,30 @@ def test_what_a_function_raises_reaches_the_producer(rig: Rig) -> None:
 def test_a_retry_comes_after_its_own_delay(rig: Rig) -> None:
     async def work(_: None) -> list[Any]:
         attempt = current_attempt()
-        if attempt.number == 1:
+        if attempt.attempt == 1:
             raise RetryableError("LATER", "not now", delay_seconds=0.01)
-        return [attempt.ticket, attempt.number, attempt.deadline_seconds]
+        return [attempt.ticket, attempt.attempt, attempt.deadline_seconds]
 
     rig.work(work)
-    ticket = rig.demand().add(None, deadline_seconds=100)
-    assert ticket.result(WAIT_SECONDS) == [ticket.id, 2, pytest.approx(70, abs=30)]
+    handle = rig.demand().add(None, deadline_seconds=100)
+    assert handle.result(WAIT_SECONDS) == [handle.id, 2, pytest.approx(70, abs=30)]
 
 
 def test_the_manifest_sets_how_many_jobs_run_at_once(rig: Rig) -> None:
     together = threading.Barrier(8, timeout=WAIT_SECONDS)
     rig.work(lambda _: together.wait())
     demand = rig.demand()
-    tickets = [demand.add(None) for _ in range(8)]
-    assert sorted(ticket.result() for ticket in tickets) == list(range(8))
+    handles = [demand.add(None) for _ in range(8)]
+    assert sorted(handle.result() for handle in handles) == list(range(8))
 
 
 def test_a_worker_follows_a_change_of_the_manifest(rig: Rig) -> None:
     together = threading.Barrier(12, timeout=WAIT_SECONDS)
     rig.work(lambda _: together.wait())
-    tickets = rig.demand().add_many([None] * 12)
+    handles = rig.demand().add_many([None] * 12)
     eventually(lambda: together.n_waiting == 8)
     rig.set_concurrency(12)
-    assert sorted(ticket.result() for ticket in tickets) == list(range(12))
+    assert sorted(handle.result() for handle in handles) == list(range(12))
 
 
 @pytest.mark.parametrize("concurrency", [8, 9])
@@ -149,10 +149,10 @@ def test_a_plain_function_reports_progress_and_sees_a_cancellation(rig: Rig) -> 
 
     rig.work(work, concurrency=1)
     demand = rig.demand()
-    ticket = demand.add(True)
+    handle = demand.add(True)
     running.get()
-    eventually(lambda: "page 3 of 7" in rig.explain(ticket.id))
-    ticket.cancel()
+    eventually(lambda: "page 3 of 7" in rig.explain(handle.id))
+    handle.cancel()
     demand.add(False).result()
 
 
@@ -206,9 +206,9 @@ def test_a_cancellation_cancels_an_async_function(rig: Rig) -> None:
 
     rig.work(work, concurrency=1)
     demand = rig.demand()
-    ticket = demand.add(3600)
+    handle = demand.add(3600)
     started.wait()
-    ticket.cancel()
+    handle.cancel()
     demand.add(0).result()
 
 
@@ -219,21 +219,21 @@ def test_a_function_of_a_lost_stream_keeps_its_slot_and_settles_nothing(rig: Rig
     def work(_: None) -> list[int]:
         attempt = current_attempt()
         running.put(attempt)
-        if attempt.number == 1:
+        if attempt.attempt == 1:
             may_return.wait()
-        return [attempt.number, may_return.is_set()]
+        return [attempt.attempt, may_return.is_set()]
 
     proxy = rig.proxy(rig.worker_socket)
     rig.work(work, socket=proxy.path, concurrency=1)
-    ticket = rig.demand().add(None)
+    handle = rig.demand().add(None)
     first = running.get()
     proxy.cut()
     first.cancelled.wait()
     eventually(
-        lambda: " is ready" in rig.explain(ticket.id) and cast(_WorkStream, first._stream)._is_open
+        lambda: " is ready" in rig.explain(handle.id) and cast(_WorkStream, first._stream)._is_open
     )
     may_return.set()
-    assert ticket.result() == [2, True]
+    assert handle.result() == [2, True]
 
 
 @pytest.mark.demand(retry={"maxAttempts": 1})
@@ -255,15 +255,15 @@ def test_sigterm_finishes_jobs_and_releases_those_that_outlast_the_grace(rig: Ri
         """,
     )
     demand = rig.demand()
-    tickets = []
+    handles = []
     for name in ("short", "endless"):
-        tickets.append(demand.add(name))
+        handles.append(demand.add(name))
         assert next_line(program) == name
-    tickets.append(demand.add("waiting"))
+    handles.append(demand.add("waiting"))
     program.send_signal(signal.SIGTERM)
     assert program.wait() == 0
     rig.work(lambda _: "second worker")
-    assert [it.result() for it in tickets] == ["first worker", "second worker", "second worker"]
+    assert [it.result() for it in handles] == ["first worker", "second worker", "second worker"]
 
 
 def test_sigterm_ends_a_worker_that_has_no_sidecar(rig: Rig) -> None:
@@ -297,7 +297,7 @@ def test_an_encoder_converts_requests_and_results(rig: Rig, encoder: Any) -> Non
 async def sleep(seconds: float) -> int:
     current_attempt().progress("asleep")
     await asyncio.sleep(seconds)
-    return current_attempt().number
+    return current_attempt().attempt
 
 
 class Sleeper:
@@ -327,9 +327,9 @@ def test_an_async_function_runs_and_is_cancelled_however_it_is_wrapped(rig: Rig,
     )
     rig.work(WRAPPED[name], concurrency=1)
     demand = rig.demand()
-    ticket = demand.add(3600)
+    handle = demand.add(3600)
     started.wait()
-    ticket.cancel()
+    handle.cancel()
     assert demand.add(0).result() == 1
 
 
@@ -359,11 +359,11 @@ def test_a_worker_whose_slots_are_all_hung_warns_and_exits_with_an_error(
         worker.run()
         """,
     )
-    ticket = rig.demand().add(None)
+    handle = rig.demand().add(None)
     assert next_line(program) == "started"
-    ticket.cancel()
+    handle.cancel()
     warning = next_line(program)
-    assert warning.startswith("WARNING") and ticket.id in warning
+    assert warning.startswith("WARNING") and handle.id in warning
     assert "WORKER_STUCK" in program.communicate()[0]
     assert program.returncode == 1
 
@@ -379,8 +379,8 @@ def test_a_worker_with_a_free_slot_is_not_stuck(rig: Rig, monkeypatch: pytest.Mo
 
     rig.work(work, concurrency=2)
     rig.stack.callback(may_return.set)
-    tickets = {it.id: it for it in rig.demand().add_many([None, None])}
+    handles = {it.id: it for it in rig.demand().add_many([None, None])}
     for attempt, is_stuck in [(running.get(), False), (running.get(), True)]:
-        tickets[attempt.ticket].cancel()
+        handles[attempt.ticket].cancel()
         attempt.cancelled.wait()
         assert (cast(_WorkStream, attempt._stream).check_for_hangs() is not None) == is_stuck

@@ -37,7 +37,7 @@ export interface JobStatus<Res, Req = unknown> {
   readonly attempts: number;
   /** How many of them have failed since the last one that saved a new checkpoint. */
   readonly failedAttempts: number;
-  /** The text of the running attempt's last `heartbeat`. */
+  /** The text of the running attempt's last `progress`. */
   readonly progress: string | undefined;
   /** A list has it for open and dead jobs, and a lookup for dead ones, if it can be decoded. */
   readonly request: Req | undefined;

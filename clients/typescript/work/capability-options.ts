@@ -83,11 +83,11 @@ export interface WorkContext {
   /** W3C trace context of the job. Undefined if it has none. */
   readonly traceparent: string | undefined;
   /**
-   * Says that the work continues. You need it only if the Demand has a `progressTimeout`.
-   * @param progress how far the work is, such as `120 of 500 pages`. `spillway explain` and
+   * Reports how far the work is. It is optional, unless the Demand has a `progressTimeout`.
+   * @param text for example `120 of 500 pages`. `spillway explain` and
    *   `spillway status` show it. One line, at most 256 characters.
    */
-  readonly heartbeat: (progress?: string) => Promise<void>;
+  readonly progress: (text?: string) => Promise<void>;
   /** The value of the last `save` in any attempt, as it is after JSON. Undefined at first. */
   readonly cursor: unknown;
   /**

@@ -355,8 +355,7 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     ticket,
     deadlineMs,
     traceparent,
-    heartbeat: (progress) =>
-      attempt.heartbeat(progress && truncate(progress, apiLimits.progressLength)),
+    progress: (text) => attempt.heartbeat(text && truncate(text, apiLimits.progressLength)),
     kind: attempt.job.kind,
     batchId: attempt.job.batch,
     save: (cursor) => stepsOf().save(cursor),

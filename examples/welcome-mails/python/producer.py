@@ -10,12 +10,12 @@ NEW_USERS = [
 
 mails = spillway.Demand("welcome-mails")
 
-# Adding a mail does not wait for a worker: it returns a ticket.
-# Both replicas of this program add every mail. With the same key they get the same ticket.
-tickets = [mails.add(user, idempotency_key=user["to"]) for user in NEW_USERS]
+# Adding a mail does not wait for a worker: it returns a handle.
+# Both replicas of this program add every mail. With the same key they get the same job.
+jobs = [mails.add(user, idempotency_key=user["to"]) for user in NEW_USERS]
 
-for ticket in tickets:
+for job in jobs:
     try:
-        print("sent:", ticket.result()["subject"])
+        print("sent:", job.result()["subject"])
     except spillway.SpillwayError as error:
         print("not sent:", error)

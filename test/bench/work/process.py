@@ -106,7 +106,7 @@ def run_spillway():
         demand = spillway.Demand("work", contract, socket=producer_socket)
 
         def call_all(payloads):
-            return [ticket.result() for ticket in demand.add_many(payloads, watch=True)]
+            return [job.result() for job in demand.add_many(payloads, watch=True)]
 
         if system.endswith("add_many"):
             produce(lambda *plan: run_batches(call_all, *plan))

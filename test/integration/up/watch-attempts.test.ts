@@ -33,7 +33,7 @@ import threading, spillway
 worker = spillway.Worker()
 @worker.capability("jobs")
 def work(request):
-    print("attempt", spillway.current_attempt().number, flush=True)
+    print("attempt", spillway.current_attempt().attempt, flush=True)
     threading.Event().wait()
 worker.run()`,
 };

@@ -13,9 +13,9 @@ from spillway._connections import Connection
 from spillway._contract import Contract, JsonContract, ProtobufContract
 from spillway._demand import (
     AsyncDemand,
-    AsyncTicket,
+    AsyncJobHandle,
     Demand,
-    Ticket,
+    JobHandle,
 )
 from spillway._errors import (
     AcceptedAdd,
@@ -47,7 +47,7 @@ __all__ = [
     "AddManyError",
     "AddOptions",
     "AsyncDemand",
-    "AsyncTicket",
+    "AsyncJobHandle",
     "Attempt",
     "BatchResult",
     "BatchStatus",
@@ -62,6 +62,7 @@ __all__ = [
     "JobBatch",
     "JobCounts",
     "JobFilter",
+    "JobHandle",
     "JobPage",
     "JobStatus",
     "JsonContract",
@@ -72,7 +73,6 @@ __all__ = [
     "RetryableError",
     "SpillwayError",
     "StepError",
-    "Ticket",
     "Worker",
     "WorkerError",
     "current_attempt",

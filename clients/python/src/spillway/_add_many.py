@@ -12,20 +12,20 @@ from spillway._producer import Entry, Producer
 _MAX_IN_FLIGHT = 1_000
 _MAX_IN_FLIGHT_BYTES = 8 * 2**20
 
-AnyTicket = TypeVar("AnyTicket")
+AnyHandle = TypeVar("AnyHandle")
 
 
-class ManyAdds(Generic[AnyTicket]):
+class ManyAdds(Generic[AnyHandle]):
     """Sends the requests, and yields each entry whose response the caller must wait for."""
 
     def __init__(
         self,
         producer: Producer,
         entry_of: Callable[[Any], Entry],
-        ticket_of: Callable[[Entry], AnyTicket],
+        handle_of: Callable[[Entry], AnyHandle],
     ) -> None:
-        self.producer, self._entry_of, self._ticket_of = producer, entry_of, ticket_of
-        self.tickets: list[AnyTicket] = []
+        self.producer, self._entry_of, self._handle_of = producer, entry_of, handle_of
+        self.handles: list[AnyHandle] = []
         self.read_count = 0
         self._in_flight: deque[tuple[int, Any, Entry]] = deque()
         self._in_flight_bytes = 0
@@ -71,10 +71,10 @@ class ManyAdds(Generic[AnyTicket]):
             first = SpillwayError("ITERATION_FAILED", f"The iterable has raised {self._cause!r}.")
         else:
             return
-        count = f"{len(self.tickets)} of the {self.read_count} requests that were read are added."
+        count = f"{len(self.handles)} of the {self.read_count} requests that were read are added."
         error = AddManyError(first.code, f"{count} {first.message}")
         indexes = (index for index in range(self.read_count) if index not in self._failed)
-        error.added = list(map(AcceptedAdd, indexes, self.tickets))
+        error.added = list(map(AcceptedAdd, indexes, self.handles))
         error.refused = [it for it in failed if not it.error.may_be_added]
         error.unknown = [it for it in failed if it.error.may_be_added]
         error.read_count = self.read_count
@@ -111,7 +111,7 @@ class ManyAdds(Generic[AnyTicket]):
             index, request, entry = self._in_flight.popleft()
             self._in_flight_bytes -= entry.size_bytes
             if entry.ticket:
-                self.tickets.append(self._ticket_of(entry))
+                self.handles.append(self._handle_of(entry))
             else:
                 self._failed[index] = FailedAdd(index, request, cast(SpillwayError, entry.end))
 

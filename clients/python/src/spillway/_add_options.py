@@ -30,9 +30,9 @@ class AddOptions(TypedDict, total=False):
     """Within a priority, keys such as tenants take turns. At most 256 characters."""
     unique_key: str | None
     """Replaces the request and delay of a job with this key and kind that waits, also for a
-    retry, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters."""
+    retry, and gets its handle. If it runs, one more may wait behind it. At most 256 characters."""
     if_exists: Literal["keep", "replace"] | None
-    """With `keep`, an add gets the ticket of the job with its `unique_key` that waits or runs, and
+    """With `keep`, an add gets the handle of the job with its `unique_key` that waits or runs, and
     changes nothing. Default: `replace`."""
     priority: int | None
     """From 0 to 9, and 9 is the most urgent. Default: 4."""
@@ -46,7 +46,7 @@ class AddOptions(TypedDict, total=False):
     traceparent: str | None
     """W3C trace context for the worker. Default: that of the current OpenTelemetry span."""
     watch: bool | None
-    """Requests the outcome with the add, so it reaches the ticket even if the queue does not retain
+    """Requests the outcome with the add, so it reaches the handle even if the queue does not retain
     it for long enough. The sidecars need memory for that until the job ends. Default: False."""
 
 

@@ -60,7 +60,7 @@ class JobFilter(TypedDict, total=False):
     older_than_seconds: float | None
     """The least time since the job ended, or else last failed, or else was added."""
     ids: Collection[str] | None
-    """The ids of 1 to 1,000 tickets."""
+    """The ids of 1 to 1,000 jobs."""
     all: bool | None
     """True confirms an empty filter, `kind` or `fairness_key` in a call that changes jobs."""
 

@@ -59,11 +59,11 @@ class Attempt:
         kind: The `kind` of its add, or None.
         batch_id: The batch that has added it, or None.
         capability: The name of the Capability.
-        number: From 1.
+        attempt: The number of the attempt, from 1.
         is_last_attempt: If this attempt fails and has saved nothing new, the job is dead,
             because it has no attempt left. Once a last attempt has saved the failure of a step,
             this stays true, and no save renews the attempts.
-        holds: How often the job was failed with `hold_key_seconds`. `number` does not count those.
+        holds: How often the job was failed with `hold_key_seconds`. `attempt` does not count those.
         created_at: When the job was added, in UTC. It is the same in every attempt.
         scheduled_at: The time of the job's schedule, or its `run_at`, in UTC. Otherwise None.
         deadline_seconds: The time that the job had left when it arrived, if it has a deadline.
@@ -79,7 +79,7 @@ class Attempt:
         self.kind = job.kind or None
         self.batch_id = job.batch or None
         self.capability: str = stream._name
-        self.number = job.attempt
+        self.attempt = job.attempt
         self.is_last_attempt = job.is_last_attempt
         self.holds = job.holds
         self.created_at = datetime.fromtimestamp(job.created_epoch_ms / 1000, UTC)

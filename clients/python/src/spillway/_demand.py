@@ -1,4 +1,4 @@
-"""What a producer uses: Demands and tickets."""
+"""What a producer uses: Demands and handles."""
 
 import asyncio
 import threading
@@ -34,7 +34,7 @@ from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
 
 
-class _Ticket(Generic[Result]):
+class _JobHandle(Generic[Result]):
     def __init__(
         self,
         demand: "_Demand[Any, Result]",
@@ -42,7 +42,7 @@ class _Ticket(Generic[Result]):
         id: str,
         entry: Entry | None = None,
     ) -> None:
-        """Only a Demand makes a ticket. @private."""
+        """Only a Demand makes a handle. @private."""
         self._demand, self._own_producer, self._id = demand, producer, id
         self._entry = entry if entry and entry.is_watched else None
 
@@ -77,8 +77,8 @@ class _Ticket(Generic[Result]):
         return Outcome(self.id, 0, None, entry.end)
 
 
-class Ticket(_Ticket[Result]):
-    """A job that the queue has accepted. You need not wait for it, and may drop the ticket."""
+class JobHandle(_JobHandle[Result]):
+    """A job that the queue has accepted. You need not wait for it, and may drop the handle."""
 
     def result(self, timeout: float | None = None) -> Result:
         """Waits for the result, for at most `timeout` seconds.
@@ -110,11 +110,11 @@ class Ticket(_Ticket[Result]):
         return run(self._demand._cancel(self.id))
 
 
-class AsyncTicket(_Ticket[Result]):
-    """A `Ticket` for asyncio. Limit a wait with `asyncio.timeout`, which leaves the job alone."""
+class AsyncJobHandle(_JobHandle[Result]):
+    """A `JobHandle` for asyncio. Limit a wait with `asyncio.timeout`, which leaves the job alone."""
 
     async def result(self) -> Result:
-        """Waits for the result. It raises what `Ticket.result` raises."""
+        """Waits for the result. It raises what `JobHandle.result` raises."""
         return (await self.outcome()).result()
 
     async def outcome(self) -> Outcome[Result]:
@@ -124,7 +124,7 @@ class AsyncTicket(_Ticket[Result]):
         return self._outcome(entry)
 
     async def done(self) -> bool:
-        """Returns whether the job has ended, like `Ticket.done`."""
+        """Returns whether the job has ended, like `JobHandle.done`."""
         return self._has_outcome() or await run_async(self._demand._has_ended(self.id))
 
     async def cancel(self) -> bool:
@@ -143,7 +143,7 @@ def _job_of(response: pb.Called | SpillwayError, *absent_codes: str) -> pb.JobSt
 
 def _safe_id(id: str) -> str:
     """Ids come from visitors, and an overlong one would end the stream for all jobs."""
-    check_option("id", id, isinstance(id, str), "the id of a ticket")
+    check_option("id", id, isinstance(id, str), "the id of a job")
     return cut(id, 512)
 
 
@@ -152,7 +152,7 @@ def _check_timeout(timeout: float | None) -> None:
     check_option("timeout", timeout, is_valid, "a number of seconds, or None")
 
 
-_AnyTicket = TypeVar("_AnyTicket", bound=_Ticket[Any])
+_AnyHandle = TypeVar("_AnyHandle", bound=_JobHandle[Any])
 
 
 class _Demand(Generic[Request, Result]):
@@ -297,8 +297,8 @@ class _Demand(Generic[Request, Result]):
         requests: object,
         each: Callable[[Request], AddOptions] | None,
         options: AddOptions,
-        ticket_class: type[_AnyTicket],
-    ) -> Iterator[ManyAdds[_AnyTicket]]:
+        handle_class: type[_AnyHandle],
+    ) -> Iterator[ManyAdds[_AnyHandle]]:
         """The block sends the adds, and waits for their responses."""
         if isinstance(requests, str | Mapping):
             raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
@@ -321,7 +321,7 @@ class _Demand(Generic[Request, Result]):
         with span("send", self.name, pop_traceparent(options)) as traced:
             producer = self._producer()
             adds = ManyAdds(
-                producer, entry_of, lambda it: ticket_class(self, producer, it.ticket, it)
+                producer, entry_of, lambda it: handle_class(self, producer, it.ticket, it)
             )
             with self._sending(producer, adds.unanswered):
                 yield adds
@@ -357,15 +357,15 @@ class Demand(_Demand[Request, Result]):
     ```
     """
 
-    def add(self, request: Request, **options: Unpack[AddOptions]) -> Ticket[Result]:
+    def add(self, request: Request, **options: Unpack[AddOptions]) -> JobHandle[Result]:
         """Adds a job, and returns when the queue has stored it as the `durability` requires.
 
         If the call is interrupted, the job is cancelled. But one that was sent with an
         `idempotency_key` or a `unique_key` continues, because other adds may share it.
 
         ```python
-        ticket = mails.add({"to": "ann@example.com"}, delay_seconds=60)
-        print(ticket.id)
+        handle = mails.add({"to": "ann@example.com"}, delay_seconds=60)
+        print(handle.id)
         ```
 
         Raises:
@@ -375,15 +375,15 @@ class Demand(_Demand[Request, Result]):
         """
         with self._adding(request, options) as (producer, entry):
             producer.wait(entry, entry.is_answered, None)
-        return Ticket(self, producer, entry.ticket, entry)
+        return JobHandle(self, producer, entry.ticket, entry)
 
     def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
-    ) -> Ticket[Result]:
+    ) -> JobHandle[Result]:
         """Adds a job as a part of the program's own transaction.
 
         It runs if that commits, and never if that rolls back. The Demand must have `durability:
-        Postgres`, on the same database. The call needs no sidecar. The ticket is unknown until the
+        Postgres`, on the same database. The call needs no sidecar. The job is unknown until the
         commit, and `on_outcome` does not get the outcome.
 
         Args:
@@ -400,12 +400,12 @@ class Demand(_Demand[Request, Result]):
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.ticket is None:
                 traced.ticket = select_id(connection, STATEMENT, parameters)
-        return Ticket(self, None, traced.ticket)
+        return JobHandle(self, None, traced.ticket)
 
     def add_and_wait(
         self, request: Request, *, timeout: float | None = None, **options: Unpack[AddOptions]
     ) -> Result:
-        """Adds a job and returns its result. It raises what `add` and `Ticket.result` raise.
+        """Adds a job and returns its result. It raises what `add` and `JobHandle.result` raise.
 
         ```python
         receipt = mails.add_and_wait({"to": "ann@example.com"}, timeout=30)
@@ -422,7 +422,7 @@ class Demand(_Demand[Request, Result]):
             if not producer.wait(entry, entry.is_answered, timeout):
                 raise TimeoutError(f"The queue has not accepted the job within {timeout} s.")
         left = timeout and max(0, began_at + timeout - time.monotonic())
-        return Ticket(self, producer, entry.ticket, entry).result(left)
+        return JobHandle(self, producer, entry.ticket, entry).result(left)
 
     def add_many(
         self,
@@ -430,8 +430,8 @@ class Demand(_Demand[Request, Result]):
         *,
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
-    ) -> list[Ticket[Result]]:
-        """Adds a job for each request, in order, and returns their tickets in that order.
+    ) -> list[JobHandle[Result]]:
+        """Adds a job for each request, in order, and returns their handles in that order.
 
         It is several times faster than a loop of `add`, because the jobs travel together. It is
         not a transaction: the queue accepts or refuses each job separately. If the call is
@@ -439,7 +439,7 @@ class Demand(_Demand[Request, Result]):
 
         ```python
         requests = [{"to": "ann@example.com"}, {"to": "bob@example.com"}]
-        tickets = mails.add_many(requests, each=lambda mail: {"idempotency_key": mail["to"]})
+        handles = mails.add_many(requests, each=lambda mail: {"idempotency_key": mail["to"]})
         ```
 
         Args:
@@ -452,18 +452,18 @@ class Demand(_Demand[Request, Result]):
             AddManyError: An add has failed, or the iterable has raised. The call has stopped
                 reading and has waited for the adds in flight. The error lists every request.
         """
-        with self._adding_many(requests, each, options, Ticket) as adds:
+        with self._adding_many(requests, each, options, JobHandle) as adds:
             for entry in adds.send(requests):
                 adds.producer.wait(entry, entry.is_answered, None)
-        return adds.tickets
+        return adds.handles
 
     def result(self, id: str, timeout: float | None = None) -> Result:
-        """Waits like `Ticket.result` for a job of this Demand, whichever pod has added it.
+        """Waits like `JobHandle.result` for a job of this Demand, whichever pod has added it.
 
         Raises:
             SpillwayError: Also `UNKNOWN_TICKET`, for any text that is not such a job's id.
         """
-        return Ticket(self, self._producer(), _safe_id(id)).result(timeout)
+        return JobHandle(self, self._producer(), _safe_id(id)).result(timeout)
 
     def cancel(self, id: str) -> bool:
         """Cancels a job of this Demand, whichever process or pod has added it.
@@ -480,7 +480,7 @@ class Demand(_Demand[Request, Result]):
         """Reads a job of this Demand, whichever process or pod has added it, without waiting.
 
         ```python
-        status = mails.lookup(ticket.id)
+        status = mails.lookup(handle.id)
         print("unknown" if status is None else status.state)
         ```
 
@@ -598,27 +598,27 @@ class AsyncDemand(_Demand[Request, Result]):
     mails = spillway.AsyncDemand("mails")
 
     async def main():
-        ticket = await mails.add({"to": "ann@example.com"})
-        print(await ticket.result())
+        handle = await mails.add({"to": "ann@example.com"})
+        print(await handle.result())
 
     asyncio.run(main())
     ```
     """
 
-    async def add(self, request: Request, **options: Unpack[AddOptions]) -> AsyncTicket[Result]:
+    async def add(self, request: Request, **options: Unpack[AddOptions]) -> AsyncJobHandle[Result]:
         """Adds a job like `Demand.add`. Cancelling this call interrupts it."""
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
-        return AsyncTicket(self, producer, entry.ticket, entry)
+        return AsyncJobHandle(self, producer, entry.ticket, entry)
 
     async def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
-    ) -> AsyncTicket[Result]:
+    ) -> AsyncJobHandle[Result]:
         """Adds a job like `Demand.add_in_transaction`, with asyncpg, psycopg or SQLAlchemy."""
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.ticket is None:
                 traced.ticket = await select_id_async(connection, STATEMENT, parameters)
-        return AsyncTicket(self, None, traced.ticket)
+        return AsyncJobHandle(self, None, traced.ticket)
 
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
         """Adds a job and returns its result. Limit the call with `asyncio.timeout`."""
@@ -626,7 +626,7 @@ class AsyncDemand(_Demand[Request, Result]):
         with self._adding(request, options) as (producer, entry):
             entry.is_promised = False
             await producer.wait_async(entry, entry.is_answered)
-        return await AsyncTicket(self, producer, entry.ticket, entry).result()
+        return await AsyncJobHandle(self, producer, entry.ticket, entry).result()
 
     async def add_many(
         self,
@@ -634,16 +634,16 @@ class AsyncDemand(_Demand[Request, Result]):
         *,
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
-    ) -> list[AsyncTicket[Result]]:
+    ) -> list[AsyncJobHandle[Result]]:
         """Adds jobs like `Demand.add_many`, also from an asynchronous iterable."""
-        with self._adding_many(requests, each, options, AsyncTicket) as adds:
+        with self._adding_many(requests, each, options, AsyncJobHandle) as adds:
             async for entry in adds.send_async(requests):
                 await adds.producer.wait_async(entry, entry.is_answered)
-        return adds.tickets
+        return adds.handles
 
     async def result(self, id: str) -> Result:
         """Waits like `Demand.result`. Limit the wait with `asyncio.timeout`."""
-        return await AsyncTicket(self, self._producer(), _safe_id(id)).result()
+        return await AsyncJobHandle(self, self._producer(), _safe_id(id)).result()
 
     async def cancel(self, id: str) -> bool:
         """Cancels a job like `Demand.cancel`."""

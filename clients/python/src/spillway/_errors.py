@@ -71,7 +71,7 @@ class WorkerError(SpillwayError):
 
 @dataclass(frozen=True)
 class AcceptedAdd:
-    """A request of `add_many` that the queue has: its position from 0, and its ticket."""
+    """A request of `add_many` that the queue has: its position from 0, and its handle."""
 
     index: int
     job: Any
@@ -79,7 +79,7 @@ class AcceptedAdd:
 
 @dataclass(frozen=True)
 class FailedAdd:
-    """A request of `add_many` without a ticket: its position from 0, and what `add` would raise."""
+    """A request of `add_many` without a handle: its position from 0, and what `add` would raise."""
 
     index: int
     request: Any
@@ -89,7 +89,7 @@ class FailedAdd:
 class AddManyError(SpillwayError):
     """`add_many` has stopped. Each request that it has read is in one of three ordered lists.
 
-    `code` is that of the first request without a ticket. If there is none, the iterable has raised
+    `code` is that of the first request without a handle. If there is none, the iterable has raised
     the exception in `__cause__`, and the code is `ITERATION_FAILED`.
 
     Attributes:

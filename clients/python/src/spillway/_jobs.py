@@ -63,7 +63,7 @@ class JobStatus(Generic[Request, Result]):
     """A job at the moment of its lookup or its list.
 
     Attributes:
-        id: The id of its ticket.
+        id: The id of the job.
         state: `ready` while it waits for a worker, `delayed` while it waits for its time, `running`
             while it runs, and then `done`, `dead`, `cancelled` or `expired`.
         kind: As in its add.

@@ -2,8 +2,8 @@
 
 An entry waits in the backlog until the window has space, and is pending until the sidecar responds.
 Then the producer forgets it, unless it is watched: such an entry stays until its outcome arrives.
-An add is watched only if the program wants its outcome. A later wait for a ticket makes an entry
-that is sent as `watch`, and all waits for that ticket share it. Soon after its last wait was given
+An add is watched only if the program wants its outcome. A later wait for a job makes an entry
+that is sent as `watch`, and all waits for that job share it. Soon after its last wait was given
 up, an entry is dropped with an `unwatch`, unless `on_outcome` or the option `watch` needs it.
 
 When the stream ends, every entry returns to the backlog. One with a ticket is then sent as `watch`.
@@ -69,7 +69,7 @@ class Entry:
         self.is_watched = add is None or not add.without_outcome
         # A close waits for a wanted outcome. One whose last wait was given up is not wanted.
         self.is_wanted = self.is_watched
-        # The option `watch` promises the outcome to a ticket, whether or not anybody waits.
+        # The option `watch` promises the outcome to a handle, whether or not anybody waits.
         self.is_promised = add is not None and self.is_watched
         self.is_dropped = False
         self.goes_to_handler = self.is_abandoned = False
@@ -177,14 +177,14 @@ class Producer(Stream):
             self._unanswered[self._register(entry)] = entry
             self._backlog.append(entry)
 
-    def watch(self, ticket: str, known: Entry | None) -> Entry:
-        """Returns an entry that gets the ticket's outcome. It is `known`, if that one does."""
+    def watch(self, job_id: str, known: Entry | None) -> Entry:
+        """Returns an entry that gets the outcome of the job. It is `known`, if that one does."""
         with self.lock:
             if known and (known.has_ended() or self._entries.get(known.number) is known):
                 return known
-            if (entry := self._watched_by_ticket.get(ticket)) is None:
+            if (entry := self._watched_by_ticket.get(job_id)) is None:
                 entry = Entry(None)
-                entry.ticket = ticket
+                entry.ticket = job_id
                 self._begin_watch(entry)
             return entry
 
@@ -197,7 +197,7 @@ class Producer(Stream):
             self._sendable.notify()
 
     def abandon(self, entries: list[Entry]) -> None:
-        """Cancels the jobs of a caller that will never have their tickets.
+        """Cancels the jobs of a caller that will never have their handles.
 
         An add with an idempotency key or a unique key continues once it was sent. Its job may be
         that of an earlier add, or become that of a later one, such as the caller's own repeat.
@@ -268,7 +268,7 @@ class Producer(Stream):
         self._thread.join(1)
 
     def retire(self) -> bool:
-        """Ends the threads, unless they have work. The tickets then behave as in a forked child."""
+        """Ends the threads, unless they have work. The handles then behave as in a forked child."""
         with self.lock:
             is_awaited = any(entry.waiters for entry in self._entries.values())
             if self._handler is not None or is_awaited or not self._has_all_responses():
@@ -383,18 +383,18 @@ class Producer(Stream):
         if self._is_closed:
             self._settled.notify_all()
 
-    def _take_ticket(self, entry: Entry, ticket: str) -> None:
+    def _take_ticket(self, entry: Entry, job_id: str) -> None:
         entry.is_accepted = True
         if entry.is_answered():
             return  # A watch has its ticket already.
-        entry.ticket = ticket
+        entry.ticket = job_id
         self._step(entry)
         if entry.is_watched:
-            self._watched_by_ticket[ticket] = entry
+            self._watched_by_ticket[job_id] = entry
         else:
             del self._entries[entry.number]
         if entry.is_abandoned:
-            self._unsent_calls.append(Call(pb.Call(cancel=ticket)))
+            self._unsent_calls.append(Call(pb.Call(cancel=job_id)))
 
     def _take_refusal(self, entry: Entry, sent: pb.AddRefused) -> None:
         error = _error_of(sent.refusal)
@@ -406,7 +406,7 @@ class Producer(Stream):
 
     def _take_outcome(self, outcome: pb.Outcome) -> None:
         if entry := self._entries.get(outcome.number):
-            # A part of a message retains all of it, with the results of the other tickets.
+            # A part of a message retains all of it, with the results of the other jobs.
             own = pb.Outcome()
             own.CopyFrom(outcome)
             self._end(entry, own)
@@ -550,5 +550,5 @@ def _error_of(refusal: Refusal) -> SpillwayError:
 
 
 def closed_error() -> SpillwayError:
-    """The end of every add and ticket of a closed Demand."""
+    """The end of every add and handle of a closed Demand."""
     return SpillwayError("DEMAND_CLOSED", "The program closed the Demand before the response came.")

@@ -137,8 +137,8 @@ class Queues:
         job._wait(now_epoch_ms, round(delay_seconds * 1000))
         return job
 
-    def find(self, name: str, ticket: str) -> AddedJob | None:
-        job = next((it for it in reversed(self.jobs) if it.ticket == ticket), None)
+    def find(self, name: str, job_id: str) -> AddedJob | None:
+        job = next((it for it in reversed(self.jobs) if it.ticket == job_id), None)
         return job if job and job._demand.name == name and not job._is_discarded else None
 
     def move_clock(self, epoch_ms: int) -> None:

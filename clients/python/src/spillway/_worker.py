@@ -138,7 +138,7 @@ class _WorkStream(Stream):
                 frame = sys._current_frames().get(attempt._thread_id)
                 stack = "" if frame is None else "\n" + "".join(traceback.format_stack(frame, 8))
                 log.warning(
-                    f"Attempt {attempt.number} at job {attempt.ticket} of the {self.title} was "
+                    f"Attempt {attempt.attempt} at job {attempt.ticket} of the {self.title} was "
                     f"cancelled {age_seconds:.0f} s ago, but its function still runs. Such "
                     f"functions hold {len(ages)} of {self._slots} slots. {_HANG_ADVICE}{stack}"
                 )
@@ -217,9 +217,9 @@ class _WorkStream(Stream):
                 case "saved":
                     self._take_saved(event.saved)
                 case "refused":
-                    ticket, refusal = event.refused.ticket, event.refused.refusal
+                    job_id, refusal = event.refused.ticket, event.refused.refusal
                     message = "The outcome of job %s was refused. %s: %s"
-                    log.warning(message, ticket, refusal.code, refusal.message)
+                    log.warning(message, job_id, refusal.code, refusal.message)
                 case "suspended":
                     message = "The %s gets no jobs for now. %s: %s"
                     log.warning(message, self.title, event.suspended.code, event.suspended.message)
@@ -432,7 +432,7 @@ class _WorkStream(Stream):
         if not (settle.HasField("sleep") or stands_for(error, RejectError, RetryableError)):
             message = "Attempt %d at job %s of the %s failed.%s"
             end = f" The job is dead: {settle.reject.message}" if settle.HasField("reject") else ""
-            log.error(message, attempt.number, attempt.ticket, self.title, end, exc_info=raised)
+            log.error(message, attempt.attempt, attempt.ticket, self.title, end, exc_info=raised)
         return settle
 
     def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:

@@ -321,8 +321,8 @@ class _Recorder:
         except SpillwayError as refusal:
             entry.end = refusal
 
-    def watch(self, ticket: str, known: Entry | None) -> Entry:
-        if job := self._queues.find(self._demand.name, ticket):
+    def watch(self, job_id: str, known: Entry | None) -> Entry:
+        if job := self._queues.find(self._demand.name, job_id):
             return job._entry
         entry = Entry(None)
         entry.end = unknown_error()
