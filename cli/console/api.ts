@@ -241,7 +241,7 @@ export interface ScheduleRow {
   readonly last?: string;
   readonly next?: string;
   /** Its latest job. */
-  readonly ticket?: string;
+  readonly jobId?: string;
 }
 
 export interface WorkerList extends Coverage {

@@ -520,13 +520,13 @@ export function deadProblems(
     const [jobs, areDead] =
       dead === 1 ? ["1 job", "is dead,"] : [`${dead} jobs`, "are dead, the last"];
     // A pod names no ticket without a token.
-    const why = last.ticket
-      ? `explain ${target} ${last.ticket}`
+    const why = last.jobId
+      ? `explain ${target} ${last.jobId}`
       : `jobs ${target} ${name} --state dead`;
     const commands =
       `. spillway ${why} shows why. After you have corrected it, ` +
       `spillway redrive ${target} ${name} --all tries them again`;
-    const areShellSafe = [last.ticket || name, name].every((word) => shellSafe.test(word));
+    const areShellSafe = [last.jobId || name, name].every((word) => shellSafe.test(word));
     const text = `${jobs} of the Demand ${name} ${areDead} with ${last.code || "no code"}`;
     problems.push(problem("JOBS_DEAD", areShellSafe ? `${text}${commands}` : text));
   }

@@ -12,7 +12,7 @@ export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "fatal" |
 
 /** The fields of a log line. The first five names are the same in all processes. */
 export interface LogFields {
-  readonly ticket?: string;
+  readonly jobId?: string;
   /** Name of the demand. */
   readonly demand?: string;
   /** Node id of the peer. */

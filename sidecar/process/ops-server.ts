@@ -176,9 +176,9 @@ export class OpsServer {
 function withoutTickets({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
   return {
     ...report,
-    lastDead: lastDead && { ...lastDead, ticket: "" },
-    progress: progress && { ...progress, ticket: "" },
-    schedules: schedules?.map((it) => ({ ...it, ticket: undefined })),
+    lastDead: lastDead && { ...lastDead, jobId: "" },
+    progress: progress && { ...progress, jobId: "" },
+    schedules: schedules?.map((it) => ({ ...it, jobId: undefined })),
     stalledBatches: report.stalledBatches?.map((it) => ({ ...it, id: "" })),
   };
 }

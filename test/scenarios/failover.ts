@@ -93,7 +93,7 @@ failover.scenario(
     await queue.wait(1_500);
     const rows = await queue.sql(
       `select state from spillway.jobs
-        where demand = (select id from spillway.demands where name = $1) order by id`,
+        where demand = (select id from spillway.demands where name = $1) order by row_id`,
       queue.name,
     );
     expect(rows).toEqual([{ state: "running" }, { state: "ready" }]);
@@ -121,7 +121,7 @@ failover.scenario(
     const id = await queue.add({ hang: true });
     await queue.seen("started", id);
     await queue.sql(
-      "delete from spillway.jobs where spillway.ticket($1, id, secret) = $2",
+      "delete from spillway.jobs where spillway.ticket($1, row_id, secret) = $2",
       queue.name,
       id,
     );

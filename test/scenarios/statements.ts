@@ -21,7 +21,7 @@ const timedRule = ruleWith({ needs: ["clock", "restart"] });
 
 const ago = (age: string) => `now() - interval '${age}'`;
 const since = (state: string, age: string) => `state = '${state}', state_at = ${ago(age)}`;
-const idsOf = (rows: Json[]) => rows.map(({ id }) => id);
+const idsOf = (rows: Json[]) => rows.map(({ row_id }) => row_id);
 const request = Buffer.from("{}");
 const described = (...adds: object[]) =>
   JSON.stringify(adds.map((it) => ({ at: 0, start: 1, length: 2, contractTag: 0, ...it })));
@@ -177,7 +177,7 @@ timedRule(
   "an add that a sidecar repeats within 10 minutes gets its first row",
   async (table, queue) => {
     const add = async () =>
-      (await table.call("add_all", described({ receipt: "same" }), request, false)).id;
+      (await table.call("add_all", described({ receipt: "same" }), request, false)).row_id;
     const id = await add();
     await table.update("jobs", since("done", "0"));
     const addAfter = async (minutes: number) => {
@@ -202,14 +202,17 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
     const states = "ready ready ready conflict delayed ready ready";
     expect(rows.map(({ state }) => state)).toEqual(states.split(" "));
     expect([rows[1], rows[5]]).toEqual([old, rows[2]]);
-    const stored = await table.column("jobs", "jsonb_build_object('id', id, 'secret', secret)");
+    const stored = await table.column(
+      "jobs",
+      "jsonb_build_object('row_id', row_id, 'secret', secret)",
+    );
     expect([old, rows[0], rows[2], rows[4], rows[6]]).toMatchObject(stored.slice(-5));
   }
   expect(new Set(await table.column("jobs", "secret::text")).size).toBe(10);
-  const isInOrder = "rank() over (order by ready_at, id) = rank() over (order by id)";
+  const isInOrder = "rank() over (order by ready_at, row_id) = rank() over (order by row_id)";
   await table.update("jobs", "ready_at = recorded_at", "unique_key is not null");
   expect(await table.column("jobs", isInOrder)).not.toContain(false);
-  expect(await table.column("jobs", "position = id")).not.toContain(false);
+  expect(await table.column("jobs", "position = row_id")).not.toContain(false);
 });
 
 rule("a poll names a Demand exactly if a survey has something to do", async (table, queue) => {
@@ -229,7 +232,7 @@ rule("a poll names a Demand exactly if a survey has something to do", async (tab
     "state = 'dead'": false,
   };
   for (const [change, hasWork] of Object.entries(cases)) {
-    await table.update("jobs", change, `id = ${id}`);
+    await table.update("jobs", change, `row_id = ${id}`);
     const [{ poll }] = await queue.sql("select spillway.poll($1)", [0, table.id]);
     expect(poll, change).toEqual(hasWork ? [table.id] : []);
   }
@@ -238,7 +241,7 @@ rule("a poll names a Demand exactly if a survey has something to do", async (tab
 rule("only an open or a dead row keeps its request", async (table) => {
   const states = ["ready", "delayed", "running", "dead", "done", "cancelled", "expired"];
   for (const _ of states) await table.add();
-  const ids = await table.column("jobs", "id");
+  const ids = await table.column("jobs", "row_id");
   await table.write(await table.claim(), ids, states);
   expect(await table.column("jobs", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
 });
@@ -278,7 +281,7 @@ rule(
     expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
     await table.call("block", term, [second], 9);
     expect(await table.column("jobs", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
-    const before = "select spillway.row_before(it)::int as id from unnest($1::bigint[]) it";
+    const before = "select spillway.row_before(it)::int as row_id from unnest($1::bigint[]) it";
     expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
     const { freed } = await table.write(term, [first], ["done"]);
     expect(freed).toMatchObject([{ priority: 4, key: "" }]);
@@ -305,10 +308,10 @@ rule("in a shared add or write, each Demand has its own rows and results", async
   const adds = [0, 0, 1, 1].map((at, n) => {
     return { at, receipt: `${n % 2}`, options: { orderingKey: "k", fairnessKey: `f${at}` } };
   });
-  const addAll = "select id::int from spillway.add_all($1, $2, $3, false)";
+  const addAll = "select row_id::int from spillway.add_all($1, $2, $3, false)";
   const ids = idsOf(await queue.sql(addAll, demands, described(...adds), request));
   expect(idsOf(await queue.sql(addAll, demands, described(...adds), request))).toEqual(ids);
-  const block = `update spillway.jobs set state = 'blocked' where id = $1
+  const block = `update spillway.jobs set state = 'blocked' where row_id = $1
     returning demand, spillway.in_ms(deadline_at - ready_at) as ms`;
   expect(await queue.sql(block, ids[1])).toEqual([{ demand: demands[0], ms: null }]);
   expect(await queue.sql(block, ids[3])).toEqual([{ demand: demands[1], ms: 5_000 }]);
@@ -326,7 +329,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
 rule("a write frees all next rows, but its response stays small", async (table, queue) => {
   const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, table.name);
-  const [term, ids] = [await table.claim(), await table.column("jobs", "id")];
+  const [term, ids] = [await table.claim(), await table.column("jobs", "row_id")];
   await table.call("block", term, ids.slice(70), 9);
   const ends = [ids.slice(0, 70), Array(70).fill("done")] as const;
   expect((await table.write(term, ...ends)).freed).toHaveLength(64);
@@ -349,7 +352,7 @@ rule(
     const keys = pages.map(({ lanes }) => lanes.map(({ key }: Json) => key).join(""));
     expect(keys).toEqual(["abc", "ab", "ca", "bca"]);
     const lanes = [{}, { priority: 4, fromUs: 7 }, {}];
-    expect(pages[0]).toMatchObject({ lanes, overdueIds: [overdue], hasMoreDue: false });
+    expect(pages[0]).toMatchObject({ lanes, overdueRowIds: [overdue], hasMoreDue: false });
   },
 );
 
@@ -400,21 +403,23 @@ rule("the counts of a report have each state, kind and failure", async (table) =
 rule("a search goes both ways, finds any key, and stays within its range", async (table) => {
   const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
   for (const key of keys) await table.add(`${key} => 'account'`);
-  const [first, second, third] = await table.column("jobs", "id::int");
+  const [first, second, third] = await table.column("jobs", "row_id::int");
   const find = (filter: object, ...range: unknown[]) =>
     table.call("find", filter, ["ready"], null, ...range);
-  expect(await find({}, 0, null, 2)).toMatchObject({ ids: [first, second], last: second });
-  expect(await find({}, first, third, 9)).toMatchObject({ ids: [second, third], last: null });
+  expect(await find({}, 0, null, 2)).toMatchObject({ rowIds: [first, second], last: second });
+  expect(await find({}, first, third, 9)).toMatchObject({ rowIds: [second, third], last: null });
   expect(await find({ isDescending: true }, 0, third, 2)).toMatchObject({
-    ids: [third, second],
+    rowIds: [third, second],
     last: second,
   });
-  expect(await find({ key: "account" }, 0, null, 9)).toMatchObject({ ids: [first, second, third] });
+  expect(await find({ key: "account" }, 0, null, 9)).toMatchObject({
+    rowIds: [first, second, third],
+  });
 });
 
 rule("the id of another Demand's job is unknown", async (table, queue) => {
   await table.add();
-  const [id] = (await table.column("jobs", `spillway.ticket('${queue.name}', id, secret)`)).map(
+  const [id] = (await table.column("jobs", `spillway.ticket('${queue.name}', row_id, secret)`)).map(
     String,
   );
   expect([await queue.lookup(id ?? ""), await queue.counts({ ids: [id ?? ""] })]).toEqual([
@@ -456,7 +461,7 @@ rule("the rows say whether a batch is open, whatever its counts say", async (tab
 
 rule("a child that is discarded before its death was written counts as dead", async (table) => {
   await page(table, "send");
-  const deleted = await table.column("jobs", "id");
+  const deleted = await table.column("jobs", "row_id");
   await table.write(await table.claim(), [], [], { deleted });
   expect(await look(table, "send")).toMatchObject({ open: 0, dead: 1 });
 });

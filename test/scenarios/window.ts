@@ -96,7 +96,7 @@ window.scenario("a row that commits after later ones have run is found", async (
   await queue.addEnded();
   await queue.add({ name: "late" }, { delayMs: hourMs });
   await queue.sql(`update spillway.jobs set state = 'ready', ready_at = now() - interval '1 hour'
-    where id = currval('spillway.ids')`);
+    where row_id = currval('spillway.row_ids')`);
   expect(await queue.firstStarted(1)).toEqual(["late"]);
 });
 
@@ -116,7 +116,7 @@ for (const isLoaded of [false, true]) {
     const commitLate = async () => {
       await queue.add({ name: "late" }, { ...options, delayMs: hourMs });
       await queue.sql(`update spillway.jobs set state = 'ready', ready_at = now(), position = 1
-        where id = currval('spillway.ids')`);
+        where row_id = currval('spillway.row_ids')`);
       await queue.wait(500);
     };
     await queue.pause();
@@ -137,7 +137,7 @@ for (const kind of ["'new'", "null"]) {
     const ids = await addRows(queue, 150, {}, `kind => ${kind}`);
     await queue.wait(7_000);
     const rewritten = await queue.sql(`select from spillway.jobs
-      where id > currval('spillway.ids') - 150 and recorded_at > now() - interval '5 s'`);
+      where row_id > currval('spillway.row_ids') - 150 and recorded_at > now() - interval '5 s'`);
     expect(rewritten.length).toBeLessThanOrEqual(6);
     await queue.addEnded({}, { kind: "old", delayMs: 100 });
     await queue.deploy();

@@ -15,9 +15,9 @@ export const brokenKeys = `
     if tg_op = 'UPDATE' then
       if new.request is not null then new.request := old.request; end if;
     elsif new.kind = 'other' then
-      new.unique_key := new.id;
+      new.unique_key := new.row_id;
     elsif new.keeps_existing then
-      new.merged_into := (select min(id) from spillway.jobs where kind = 'one' and state = 'done');
+      new.merged_into := (select min(row_id) from spillway.jobs where kind = 'one' and state = 'done');
       if new.merged_into is not null then new.state := 'merged'; end if;
     end if;
     return new;
@@ -73,8 +73,8 @@ export class KeyedLoad {
   /** Call it when every row has ended. The database has the clock of this process. */
   async violations(pool: pg.Pool): Promise<string[]> {
     const { rows } = await pool.query(
-      `select spillway.ticket($1, own.id, own.secret) as ticket, job.state_at
-        from spillway.jobs own join spillway.jobs job on job.id = coalesce(own.merged_into, own.id)
+      `select spillway.ticket($1, own.row_id, own.secret) as ticket, job.state_at
+        from spillway.jobs own join spillway.jobs job on job.row_id = coalesce(own.merged_into, own.row_id)
         where own.kind is not null and job.state in ('done', 'cancelled')`,
       [this.#demand],
     );

@@ -135,7 +135,7 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   wrong.push(...(await load.keyed.violations(database.server.poolOf("shop"))));
   const { rows } = await database.server.poolOf("shop").query("select key from orders");
   const notDone = await database.server.poolOf("shop").query(
-    `select spillway.ticket(d.name, i.id, secret) as ticket, state
+    `select spillway.ticket(d.name, i.row_id, secret) as ticket, state
       from spillway.jobs i join spillway.demands d on d.id = i.demand
       where state not in ('done', 'merged') and code is distinct from 'SUPERSEDED'`,
   );

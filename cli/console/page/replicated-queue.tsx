@@ -132,8 +132,8 @@ export function Schedules({ schedules, readAtMs }: DemandDetail) {
     { title: "Skipped", kind: "number", cell: ({ skipped }) => <Value of={skipped} /> },
     {
       title: "Latest job",
-      cell: ({ ticket }) =>
-        ticket === undefined ? <None /> : <Link href={paths.job(ticket)}>Open</Link>,
+      cell: ({ jobId }) =>
+        jobId === undefined ? <None /> : <Link href={paths.job(jobId)}>Open</Link>,
     },
   ];
   return (

@@ -33,7 +33,7 @@ export interface TicketParts {
 
 /** The decoded fields of a lease token. */
 export interface LeaseTokenParts {
-  readonly ticket: TicketParts;
+  readonly jobId: TicketParts;
   readonly delivery: number;
   readonly workerIncarnation: Incarnation;
 }
@@ -146,7 +146,7 @@ export class Tickets {
     if (!constantTimeEqual(text, this.write(sequence))) {
       return refused({
         code: "UNKNOWN_TICKET",
-        detail: "There was never a job with this ticket.",
+        detail: "There was never a job with this jobId.",
       });
     }
     return { ok: true, value: sequence };
@@ -167,14 +167,14 @@ export class LeaseTokenWriter {
     this.#incarnation = incarnation;
   }
 
-  /** @returns undefined if `ticket` is too long or not base64url. */
-  write(ticket: string, delivery: number): string | undefined {
-    if (ticket.length > maxTokenLength || !isBase64Url(ticket)) return undefined;
+  /** @returns undefined if `jobId` is too long or not base64url. */
+  write(jobId: string, delivery: number): string | undefined {
+    if (jobId.length > maxTokenLength || !isBase64Url(jobId)) return undefined;
     if (delivery !== this.#delivery) {
       this.#delivery = delivery;
       this.#tail = tailOf(delivery, this.#incarnation);
     }
-    return ticket + this.#tail;
+    return jobId + this.#tail;
   }
 }
 
@@ -245,13 +245,13 @@ function endOfAscii(bytes: Uint8Array, from: number, tag: number): number {
 /** @returns undefined if the string is not a lease token. */
 export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   const dot = text.indexOf(".");
-  const ticket = dot < 0 ? undefined : parseTicket(text.slice(0, dot));
-  const bytes = ticket === undefined ? undefined : tokenBytes(text.slice(dot + 1));
-  if (ticket === undefined || bytes === undefined) return undefined;
+  const jobId = dot < 0 ? undefined : parseTicket(text.slice(0, dot));
+  const bytes = jobId === undefined ? undefined : tokenBytes(text.slice(dot + 1));
+  if (jobId === undefined || bytes === undefined) return undefined;
   try {
     const { delivery, workerIncarnation } = readMessage(LeaseTokenSchema, bytes);
     if (delivery === 0) return undefined;
-    return { ticket, delivery, workerIncarnation: Number(workerIncarnation) };
+    return { jobId, delivery, workerIncarnation: Number(workerIncarnation) };
   } catch {
     return undefined;
   }
@@ -283,17 +283,17 @@ export function leaseRefusal(text: string): WorkRefusal {
       };
 }
 
-function ticketParts(ticket: {
+function ticketParts(jobId: {
   readonly demand: string;
   readonly nodeId: string;
   readonly incarnation: bigint;
   readonly sequence: bigint;
 }): TicketParts | undefined {
-  const sequence = Number(ticket.sequence);
-  const incarnation = Number(ticket.incarnation);
-  if (!Number.isSafeInteger(sequence) || sequence < 1 || ticket.nodeId === "") return undefined;
+  const sequence = Number(jobId.sequence);
+  const incarnation = Number(jobId.incarnation);
+  if (!Number.isSafeInteger(sequence) || sequence < 1 || jobId.nodeId === "") return undefined;
   if (!Number.isSafeInteger(incarnation)) return undefined;
-  return { demand: ticket.demand, nodeId: ticket.nodeId, incarnation, sequence };
+  return { demand: jobId.demand, nodeId: jobId.nodeId, incarnation, sequence };
 }
 
 /** Compares in constant time, so that a MAC cannot be guessed character by character. */

@@ -122,23 +122,23 @@ export class OwnQueues implements OwnQueueService {
     const limit = (search.worker ?? search.search) === undefined ? search.limit : maxTestedRows;
     const filter = { ...search, isDescending: true } as const;
     const range = { after: 0, through: after - 1 };
-    const found: { readonly host: TableHost; readonly id: number }[] = [];
+    const found: { readonly host: TableHost; readonly rowId: number }[] = [];
     for (const host of hosts) {
-      const ids = await host.store.find((upkeep) => upkeep.list(filter, range, limit + 1));
-      if (!ids.ok) return ids;
-      found.push(...ids.value.map((id) => ({ host, id })));
+      const rowIds = await host.store.find((upkeep) => upkeep.list(filter, range, limit + 1));
+      if (!rowIds.ok) return rowIds;
+      found.push(...rowIds.value.map((rowId) => ({ host, rowId })));
     }
-    const page = found.sort((one, other) => other.id - one.id).slice(0, limit);
+    const page = found.sort((one, other) => other.rowId - one.rowId).slice(0, limit);
     const [entries, isMatch, offsetMs] = [
       new Array<SourceEntry>(),
       matcherOf(search, this.#components.clock.nowMs()),
       this.#offsetMs(),
     ];
     for (const [host, own] of Map.groupBy(page, (it) => it.host)) {
-      const ids = own.map(({ id }) => id);
-      const visited = await host.store.visit([...ids], (sequences) => {
+      const rowIds = own.map(({ rowId }) => rowId);
+      const visited = await host.store.visit([...rowIds], (sequences) => {
         for (const sequence of sequences) {
-          const [rowId = 0, job] = [ids.shift(), host.queue.paging.get(sequence ?? 0)];
+          const [rowId = 0, job] = [rowIds.shift(), host.queue.paging.get(sequence ?? 0)];
           if (job === undefined) continue;
           const isFound = isMatch(job, host.queue);
           const row = isFound

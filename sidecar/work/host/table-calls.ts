@@ -28,9 +28,9 @@ export interface Rows {
    * each, until it is refused.
    * @returns its last result.
    */
-  visit<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>>;
+  visit<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>>;
   /** Runs `act` while the queue has the first of these rows, and as many more as fit. */
-  visitFirst<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>>;
+  visitFirst<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>>;
 }
 
 /** The sequences of earlier terms may be anywhere. A cursor also keeps the engine from sealing. */
@@ -53,11 +53,11 @@ export async function listRows(
     const range = { after };
     const found = await table.find((upkeep) => upkeep.list(filter, range, limit + 1));
     if (!found.ok) return found;
-    const ids = found.value.slice(0, limit);
+    const rowIds = found.value.slice(0, limit);
     let visited = 0;
     // The payloads of a whole page could exceed the memory.
-    while (visited < ids.length && bytes <= apiLimits.pageResultBytes) {
-      const result = await table.visitFirst(ids.slice(visited), (sequences) => {
+    while (visited < rowIds.length && bytes <= apiLimits.pageResultBytes) {
+      const result = await table.visitFirst(rowIds.slice(visited), (sequences) => {
         visited += sequences.length;
         const own = narrowed(host, filter, sequences);
         const listed = host.queue().list(own, { limit, after: 0 }, page.nowMs());
@@ -71,7 +71,7 @@ export async function listRows(
     jobs.sort((one, other) => one.sequence - other.sequence);
     // An empty page has no cursor, and so would end the list.
     if (jobs.length > 0 || !more) return { ok: true, value: { jobs, more } };
-    after = ids.at(-1) ?? after;
+    after = rowIds.at(-1) ?? after;
   }
 }
 
@@ -92,15 +92,15 @@ export async function bulkOfRows(
     return upkeep.find(rowFilterOf(bulk), { after, through }, most);
   });
   if (!found.ok) return found;
-  const { ids, last, counts: rows } = found.value;
+  const { rowIds, last, counts: rows } = found.value;
   const next = last === null ? undefined : `${String(last)}.${String(found.value.through)}`;
   const slice = { counts: noJobs(), skipped: 0, isFull: false, next };
   if (action === "count") {
     for (const state of jobStates) slice.counts[state] = rows[state] ?? 0;
     slice.counts.ready += rows.blocked ?? 0;
   }
-  if (ids.length === 0) return { ok: true, value: slice };
-  return table.visit(ids, async (sequences) => {
+  if (rowIds.length === 0) return { ok: true, value: slice };
+  return table.visit(rowIds, async (sequences) => {
     const own = narrowed(host, filter, sequences);
     const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
     if (!result.ok) return result;

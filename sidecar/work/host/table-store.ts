@@ -54,7 +54,7 @@ type KindReport = NonNullable<DemandReport["kinds"]>[number];
 const noRow: Refusal = {
   code: "UNKNOWN_TICKET",
   detail:
-    "The database has no job with this ticket. Its transaction was not committed, or it has " +
+    "The database has no job with this jobId. Its transaction was not committed, or it has " +
     "ended and is no longer retained.",
 };
 
@@ -171,9 +171,9 @@ export class TableStore implements Store, Rows {
   }
 
   /** @returns false if this pod awaits too many outcomes. */
-  watch(ticket: string, waiter: object): boolean {
+  watch(jobId: string, waiter: object): boolean {
     if (this.pod.watches >= maxWatches) return false;
-    this.pod.watch(ticket, waiter);
+    this.pod.watch(jobId, waiter);
     this.#parts.later({ type: "added" });
     return true;
   }
@@ -186,32 +186,32 @@ export class TableStore implements Store, Rows {
     return noRow;
   }
 
-  withJob<T>(ticket: string, act: Action<T>) {
-    const id = rowIdOf(ticket);
-    return this.pod.queue === undefined || id === undefined ? act() : this.visit([id], act);
+  withJob<T>(jobId: string, act: Action<T>) {
+    const rowId = rowIdOf(jobId);
+    return this.pod.queue === undefined || rowId === undefined ? act() : this.visit([rowId], act);
   }
 
-  withMergedJob<T>(ticket: string, act: Action<T>) {
-    const id = rowIdOf(ticket);
-    if (this.pod.queue === undefined || id === undefined) return act();
-    return this.visit([id], async ([sequence = 0]) => {
+  withMergedJob<T>(jobId: string, act: Action<T>) {
+    const rowId = rowIdOf(jobId);
+    if (this.pod.queue === undefined || rowId === undefined) return act();
+    return this.visit([rowId], async ([sequence = 0]) => {
       const uniqueKey = this.pod.queue?.paging.get(sequence)?.uniqueKey;
       if (uniqueKey === undefined) return act();
       // A search waits until the earlier adds of its key are merged.
       const merged = await this.find((upkeep) =>
         upkeep.find({ uniqueKey, state: "ready" }, { after: 0 }, 0),
       );
-      return merged.ok ? this.withJob(ticket, act) : merged;
+      return merged.ok ? this.withJob(jobId, act) : merged;
     });
   }
 
-  async withPredecessor<T>(ticket: string, act: Action<T>): Promise<Result<T>> {
-    const id = rowIdOf(ticket);
-    if (id === undefined) return act();
-    const before = await this.find((upkeep) => upkeep.rowBefore(id));
+  async withPredecessor<T>(jobId: string, act: Action<T>): Promise<Result<T>> {
+    const rowId = rowIdOf(jobId);
+    if (rowId === undefined) return act();
+    const before = await this.find((upkeep) => upkeep.rowBefore(rowId));
     if (!before.ok) return before;
     // The queue can name the job that this one waits for only if it has that first.
-    const withOwn = () => this.withJob(ticket, act);
+    const withOwn = () => this.withJob(jobId, act);
     return before.value === undefined ? withOwn() : this.visit([before.value], withOwn);
   }
 
@@ -228,8 +228,8 @@ export class TableStore implements Store, Rows {
     return this.upkeep?.groupsOf(state) ?? [];
   }
 
-  async visit<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>> {
-    let rest = ids;
+  async visit<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>> {
+    let rest = rowIds;
     for (;;) {
       const result = await this.visitFirst(rest, (sequences) => {
         rest = rest.slice(sequences.length);
@@ -239,11 +239,11 @@ export class TableStore implements Store, Rows {
     }
   }
 
-  async visitFirst<T>(ids: readonly number[], act: Visit<T>): Promise<Result<T>> {
+  async visitFirst<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>> {
     const [{ queue }, visit] = [this.pod, (this.#lastVisit += 1)];
     const sequences = await new Promise<Visited["sequences"]>((resolve) => {
       this.#visits.set(visit, resolve);
-      this.#parts.later({ type: "visit", visit, ids });
+      this.#parts.later({ type: "visit", visit, rowIds });
     });
     try {
       if (sequences === undefined || this.pod.queue !== queue) return this.#away();
@@ -279,7 +279,8 @@ export class TableStore implements Store, Rows {
     const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
     const grantCount = () => (queue?.paging.allowsGrant === true ? queue.grantCount : undefined);
-    const merge = (ids: readonly number[]) => this.visitFirst(ids, () => ({ ok: true, value: {} }));
+    const merge = (rowIds: readonly number[]) =>
+      this.visitFirst(rowIds, () => ({ ok: true, value: {} }));
     const components = { clock, timers, random, options, blockedKeys, kinds, grantCount, merge };
     const upkeep = queue && new Upkeep(this.#table, components);
     this.#served = queue && upkeep && { queue, upkeep };

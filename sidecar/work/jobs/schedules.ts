@@ -41,13 +41,13 @@ export interface ScheduleStatus extends Omit<Schedule, "request" | "kind"> {
   /** The times that added no job. After a long outage this is a lower bound. */
   readonly skipped: number;
   /** The ticket of its latest job. */
-  readonly ticket: string | undefined;
+  readonly jobId: string | undefined;
 }
 
 /** The operations that schedules need from their queue. */
 export interface ScheduledQueue {
   /** Ends the job if it waits for a retry. @returns false if it is still open. */
-  makeWay(ticket: string): boolean;
+  makeWay(jobId: string): boolean;
   /** @returns the ticket of the new job. */
   add(schedule: Schedule, timeEpochMs: number): string;
 }
@@ -65,7 +65,7 @@ class Progress implements Recorded {
   readEpochMs = -Infinity;
   added = 0;
   skipped = 0;
-  ticket: string | undefined;
+  jobId: string | undefined;
   sequence: number | undefined;
 
   constructor(name: string) {
@@ -81,7 +81,7 @@ class Progress implements Recorded {
       rewoundFromEpochMs: this.rewoundFromEpochMs,
       addedTimes: this.added,
       skippedTimes: this.skipped,
-      receiptFor: this.ticket ?? "",
+      receiptFor: this.jobId ?? "",
     };
   }
 }
@@ -113,8 +113,8 @@ export class Schedules {
     return this.#schedules.flatMap(({ name, cron, timeZone }) => {
       const progress = this.#byName.get(name);
       if (progress === undefined) return [];
-      const { lastEpochMs, nextEpochMs, added, skipped, ticket } = progress;
-      return { name, cron, timeZone, lastEpochMs, nextEpochMs, added, skipped, ticket };
+      const { lastEpochMs, nextEpochMs, added, skipped, jobId } = progress;
+      return { name, cron, timeZone, lastEpochMs, nextEpochMs, added, skipped, jobId };
     });
   }
 
@@ -123,7 +123,7 @@ export class Schedules {
     const { schedule: name, scheduleEpochMs, skippedTimes = 0, ...record } = restored.record;
     if (name === undefined || scheduleEpochMs === undefined) return;
     const own = this.#byName.get(name);
-    if (own?.ticket !== undefined && own.lastEpochMs >= scheduleEpochMs) return;
+    if (own?.jobId !== undefined && own.lastEpochMs >= scheduleEpochMs) return;
     this.#records.remove(own?.sequence);
     const progress = new Progress(name);
     progress.rule = record.digest;
@@ -131,7 +131,7 @@ export class Schedules {
     progress.rewoundFromEpochMs = record.rewoundFromEpochMs;
     progress.added = record.addedTimes ?? 0;
     progress.skipped = skippedTimes;
-    progress.ticket = record.receiptFor || undefined;
+    progress.jobId = record.receiptFor || undefined;
     progress.sequence = this.#records.put(progress, restored.sequence);
     this.#byName.set(name, progress);
     this.#dueMs = 0;
@@ -158,8 +158,8 @@ export class Schedules {
       if (Number.isNaN(progress.nextEpochMs)) progress.nextEpochMs = next(progress.lastEpochMs);
       if (progress.nextEpochMs <= nowEpochMs) {
         passDueTimes(progress, next, nowEpochMs);
-        const isOpen = progress.ticket !== undefined && !queue.makeWay(progress.ticket);
-        if (!isOpen) progress.ticket = queue.add(schedule, progress.lastEpochMs);
+        const isOpen = progress.jobId !== undefined && !queue.makeWay(progress.jobId);
+        if (!isOpen) progress.jobId = queue.add(schedule, progress.lastEpochMs);
         progress[isOpen ? "skipped" : "added"] += 1;
         this.#records.put(progress, progress.sequence);
       }

@@ -12,7 +12,7 @@ export interface RowAdd {
 }
 
 export interface Inserted {
-  readonly id: number | null;
+  readonly row_id: number | null;
   readonly secret: Buffer | null;
   readonly state: string;
 }

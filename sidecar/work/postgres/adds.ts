@@ -153,17 +153,20 @@ export class Adds {
     }
   }
 
-  #resultOf({ id = null, secret = null, state }: Partial<Inserted> = {}, add: PendingAdd): Added {
+  #resultOf(
+    { row_id: rowId = null, secret = null, state }: Partial<Inserted> = {},
+    add: PendingAdd,
+  ): Added {
     if (state === "conflict") {
       const detail =
         "The idempotency key was already used for another request. Use a new key for new work.";
       const value = add.options.idempotencyKey ?? "";
       return refused({ code: "IDEMPOTENCY_CONFLICT", detail, value });
     }
-    if (state === "busy" || id === null || secret === null) {
+    if (state === "busy" || rowId === null || secret === null) {
       return refused(away(add, "An open transaction has the same key, or has locked the table."));
     }
-    const { ticket } = this.#table.tickets.nameOf(id, secret);
+    const { jobId: ticket } = this.#table.tickets.nameOf(rowId, secret);
     return { ok: true, value: { ticket, state: jobStates.find((it) => it === state) ?? "ready" } };
   }
 

@@ -143,7 +143,7 @@ export class DemandTable {
     load: async (load, { id }) => {
       const { term, maxBytes, followers } = load;
       const rows = await this.#load(id, load);
-      const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.id);
+      const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.rowId);
       if (behind.length > 0) {
         await this.database.shared.block.call(
           { id, values: [term, behind, followers] },
@@ -152,8 +152,8 @@ export class DemandTable {
       }
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
-    fetch: async ({ ids, watchedIds, addIds, maxBytes }, { id }) => {
-      const rows = await this.#rows("fetch", [id, ids, watchedIds, addIds, maxBytes]);
+    fetch: async ({ rowIds, watchedRowIds, addRowIds, maxBytes }, { id }) => {
+      const rows = await this.#rows("fetch", [id, rowIds, watchedRowIds, addRowIds, maxBytes]);
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     write: async (write, { id }) => {
@@ -165,7 +165,7 @@ export class DemandTable {
     poll: ({ periodMs }, { id }) => this.database.polls.wait(id, periodMs).then(() => ({})),
     survey: async (survey, { id }) => {
       const found = await this.database.shared.survey.call({ id, ...survey });
-      return found ?? { lanes: [], overdueIds: [], addIds: [], hasMoreDue: false };
+      return found ?? { lanes: [], overdueRowIds: [], addRowIds: [], hasMoreDue: false };
     },
   };
 
@@ -184,11 +184,11 @@ export class DemandTable {
   }
 
   /** A row that exceeds the limit all alone is read by a second statement, which is not shared. */
-  async #load(id: number, { lanes, knownIds, maxBytes }: Statement<"load">): Promise<Row[]> {
+  async #load(id: number, { lanes, knownRowIds, maxBytes }: Statement<"load">): Promise<Row[]> {
     const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
       lanes.map((lane) => lane[column]),
     );
-    const values = [id, ...columns, `{${knownIds.join(",")}}`, maxBytes] as const;
+    const values = [id, ...columns, `{${knownRowIds.join(",")}}`, maxBytes] as const;
     const { load } = this.database.shared;
     let rows = await load.call([...values, false], { share: maxBytes / sharedLoadBytes });
     const first = rows.find(({ state, is_of_key }) => state === "ready" && !is_of_key);
@@ -212,15 +212,17 @@ export class DemandTable {
 
   /** Only the primary changes the jobs of a key, so a second transaction finds the same ones. */
   async #withKeyRows(demand: number, rows: Row[], most: { adds: number; bytes: number }) {
-    const ids = rows.filter(({ uniqueKey }) => uniqueKey !== undefined).map(({ id }) => id);
-    if (ids.length === 0) return { rows, keyRows: [] };
+    const rowIds = rows
+      .filter(({ uniqueKey }) => uniqueKey !== undefined)
+      .map(({ rowId }) => rowId);
+    if (rowIds.length === 0) return { rows, keyRows: [] };
     const usedBytes = rows.reduce((sum, { job }) => sum + (job?.record.request.length ?? 0), 0);
-    const values = [demand, ids, most.adds, most.bytes - usedBytes];
+    const values = [demand, rowIds, most.adds, most.bytes - usedBytes];
     return { rows, keyRows: await this.#rows("key_rows", values) };
   }
 
   #namesOf(spares: readonly Spare[] = []): RowName[] {
-    return spares.map(([id, secret]) => this.tickets.nameOf(id, Buffer.from(secret, "hex")));
+    return spares.map(([rowId, secret]) => this.tickets.nameOf(rowId, Buffer.from(secret, "hex")));
   }
 
   #note(name: StatementName, error: DatabaseError | undefined): void {

@@ -30,8 +30,8 @@ const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] 
   [
     /^SW003$/,
     "SET_UP",
-    "has ids that are ahead of their sequence, as after logical replication. Run `select " +
-      "setval('spillway.ids', max(greatest(id, position))) from spillway.jobs` as the schema's owner",
+    "has row ids that are ahead of their sequence, as after logical replication. Run `select " +
+      "setval('spillway.row_ids', max(greatest(row_id, position))) from spillway.jobs` as the schema's owner",
   ],
   [/^(55P03|40P01)$/, "BUSY", "has not granted a lock in time. Look for a long transaction"],
   [/^28P01$/, "SET_UP", "refuses the password. Correct it in the address"],

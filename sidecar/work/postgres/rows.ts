@@ -14,7 +14,7 @@ import {
 
 /** The columns of the view `loaded` that a sidecar reads. */
 export interface Columns {
-  readonly id: number;
+  readonly row_id: number;
   readonly secret: Buffer;
   readonly state: Row["state"];
   readonly priority: number;
@@ -25,7 +25,7 @@ export interface Columns {
   readonly unique_key: string | null;
   readonly keeps_existing: boolean | null;
   readonly merged_into: number | null;
-  readonly running_id: number | null;
+  readonly running_row_id: number | null;
   readonly added_ms_ago: number | null;
   readonly age_ms: number;
   readonly ready_in_ms: number;
@@ -44,10 +44,10 @@ export interface Columns {
 }
 
 export const columnNames =
-  "id, secret, state, priority, fairness_key, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
+  "row_id, secret, state, priority, fairness_key, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
   "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, " +
   "kind, batch, options, request, record, is_of_key, unique_key, keeps_existing, " +
-  "merged_into, running_id, added_ms_ago";
+  "merged_into, running_row_id, added_ms_ago";
 
 /** Encodes JSON by the Demand's contract. `problem` must not show the payload. */
 export type RequestReader = (
@@ -70,24 +70,25 @@ export class RowTickets {
     this.#bytes = Buffer.from([...head, 0, 0, 0, 0, 0, 0, 1, 0x21, ...Buffer.alloc(secretBytes)]);
   }
 
-  nameOf(id: number, secret: Uint8Array): RowName {
+  nameOf(rowId: number, secret: Uint8Array): RowName {
     const bytes = this.#bytes;
-    for (let at = 0, rest = id; at < 6; at += 1, rest = Math.floor(rest / 128)) {
+    for (let at = 0, rest = rowId; at < 6; at += 1, rest = Math.floor(rest / 128)) {
       bytes[this.#idAt + at] = (rest % 128) | 128;
     }
     bytes.set(secret, bytes.length - secretBytes);
-    return { id, ticket: bytes.toString("base64url") };
+    return { rowId, jobId: bytes.toString("base64url") };
   }
 }
 
 export function rowOf(columns: Columns, tickets: RowTickets, readRequest: RequestReader): Row {
   const { state, priority, fairness_key: key, ready_us: fromUs, request, contract_tag } = columns;
-  const { id, ticket } = tickets.nameOf(columns.id, columns.secret);
+  const { rowId, jobId } = tickets.nameOf(columns.row_id, columns.secret);
   const uniqueKey = columns.is_of_key ? `${columns.kind ?? ""} ${columns.unique_key}` : undefined;
   const mergedInto = columns.merged_into ?? undefined;
-  if (!columns.has_job) return { id, ticket, state, priority, key, fromUs, uniqueKey, mergedInto };
+  if (!columns.has_job)
+    return { rowId, jobId, state, priority, key, fromUs, uniqueKey, mergedInto };
   const record = recordOf(columns);
-  record.ticket = ticket;
+  record.ticket = jobId;
   let problem: string | undefined;
   if (request !== null) {
     const read =
@@ -98,10 +99,10 @@ export function rowOf(columns: Columns, tickets: RowTickets, readRequest: Reques
     if (record.request.length < Buffer.poolSize) record.request = new Uint8Array(record.request);
   }
   const job = { record, ageMs: columns.age_ms, sequence: columns.sequence ?? 0, problem };
-  const row = { id, ticket, state, priority, key, fromUs, uniqueKey, job };
+  const row = { rowId, jobId, state, priority, key, fromUs, uniqueKey, job };
   if (state !== "unmerged") return row;
   const keepsExisting = columns.keeps_existing === true;
-  return { ...row, keepsExisting, runningId: columns.running_id ?? undefined };
+  return { ...row, keepsExisting, runningRowId: columns.running_row_id ?? undefined };
 }
 
 /** The columns have the last word on the times, because surveys act on them. */
@@ -166,7 +167,7 @@ export function writeArguments(writes: readonly EncodedWrite[]): unknown[] {
   return [
     writes.map(({ id }) => id),
     writes.map(({ term }) => term),
-    column(({ id }) => id),
+    column(({ rowId }) => rowId),
     column(({ record, isBlocked }) => (isBlocked ? "blocked" : record.state)),
     column(({ sequence }) => sequence),
     column(({ bytes }) => (end += bytes.length) - bytes.length),
@@ -207,14 +208,14 @@ function encodeRecord(record: JobRecord): Uint8Array {
 
 function rareChanges({ rows, states, merges }: Statement<"write">): string | undefined {
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
-  const deleted = rows.flatMap(({ id, record }) => (record === undefined ? id : []));
-  const added = rows.flatMap(({ id, record, isNew }) => {
+  const deleted = rows.flatMap(({ rowId, record }) => (record === undefined ? rowId : []));
+  const added = rows.flatMap(({ rowId, record, isNew }) => {
     if (!isNew || record === undefined) return [];
-    const { ticket, options, deadlineInMs: deadlineMs } = record;
+    const { ticket: jobId, options, deadlineInMs: deadlineMs } = record;
     const { priority = defaultPriority, runAtEpochMs, kind } = options ?? {};
-    const secret = Buffer.from(ticket, "base64url").subarray(-secretBytes).toString("hex");
+    const secret = Buffer.from(jobId, "base64url").subarray(-secretBytes).toString("hex");
     const request = base64(record.request);
-    return { id, secret, priority, runAtEpochMs, deadlineMs, kind, request };
+    return { rowId, secret, priority, runAtEpochMs, deadlineMs, kind, request };
   });
   if (deleted.length + added.length + states.length + merges.length === 0) return undefined;
   return JSON.stringify({

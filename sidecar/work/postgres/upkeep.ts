@@ -41,27 +41,27 @@ export interface RowFilter extends JobFilter {
   readonly key?: string | undefined;
   /** Only rows whose last delay was that of a retry. */
   readonly isRetry?: true | undefined;
-  /** The result needs no ids. */
+  /** The result needs no row ids. */
   readonly isCount?: true | undefined;
   readonly isDescending?: true | undefined;
 }
 
-/** The ids above `after` and up to `through`, which by default is the last that exists. */
+/** The row ids above `after` and up to `through`, which by default is the last that exists. */
 export interface RowRange {
   readonly after: number;
   readonly through?: number | undefined;
 }
 
 export interface FoundRows {
-  readonly ids: readonly number[];
+  readonly rowIds: readonly number[];
   readonly counts: RowCounts;
-  /** The last id that was tested. Null if no row follows. */
+  /** The last row id that was tested. Null if no row follows. */
   readonly last: number | null;
   readonly through: number;
 }
 
 interface UnmergedRows {
-  readonly addIds: readonly number[];
+  readonly addRowIds: readonly number[];
   readonly through: number;
 }
 
@@ -76,7 +76,7 @@ export interface UpkeepComponents {
   /** The grants of the engine so far. Undefined while a pause or a limit holds free rows back. */
   readonly grantCount: () => number | undefined;
   /** Has the window merge these adds. Their write may still follow. */
-  readonly merge: (addIds: readonly number[]) => Promise<unknown>;
+  readonly merge: (addRowIds: readonly number[]) => Promise<unknown>;
 }
 
 /** It lasts for one term. All methods that return a promise may throw a `DatabaseError`. */
@@ -199,20 +199,20 @@ export class Upkeep {
       const values = [id, json, wanted, named, range.after, through, limit];
       const found = await this.#value<FoundRows | UnmergedRows>("find", values);
       if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
-      if ("ids" in found) return limit === 0 ? { ...found, last: range.after } : found;
+      if ("rowIds" in found) return limit === 0 ? { ...found, last: range.after } : found;
       through = found.through;
-      await merge(found.addIds);
+      await merge(found.addRowIds);
     } while (!this.#isClosed && clock.nowMs() < untilMs);
     throw new DatabaseError("AWAY", "Earlier adds with unique keys are not merged yet. Try again.");
   }
 
-  /** The ids of the first `limit` rows that match, or of all. It may take many statements. */
+  /** The row ids of the first `limit` rows that match, or of all. It may take many statements. */
   async list(filter: RowFilter, range: RowRange, limit: number): Promise<number[]> {
-    const ids: number[] = [];
+    const rowIds: number[] = [];
     for (let rest = range; ; ) {
-      const { ids: found, last, through } = await this.find(filter, rest, limit - ids.length);
-      ids.push(...found);
-      if (last === null || ids.length >= limit) return ids;
+      const { rowIds: found, last, through } = await this.find(filter, rest, limit - rowIds.length);
+      rowIds.push(...found);
+      if (last === null || rowIds.length >= limit) return rowIds;
       rest = filter.isDescending ? { ...rest, through: last - 1 } : { after: last, through };
     }
   }
@@ -223,8 +223,8 @@ export class Upkeep {
   }
 
   /** The id of the row that this one waits for because of its ordering key. */
-  async rowBefore(id: number): Promise<number | undefined> {
-    return (await this.#value<number | null>("row_before", [id])) ?? undefined;
+  async rowBefore(rowId: number): Promise<number | undefined> {
+    return (await this.#value<number | null>("row_before", [rowId])) ?? undefined;
   }
 
   close(): void {

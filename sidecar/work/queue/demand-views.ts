@@ -90,7 +90,7 @@ function longestProgress(state: DemandState, nowMs: number): DemandReport["progr
       const runningSeconds = (nowMs - lease.startedAtMs) / 1_000;
       if (longest !== undefined && longest.runningSeconds >= runningSeconds) continue;
       const { text, reportedAtMs } = lease.progress;
-      longest = { text, ageSeconds: (nowMs - reportedAtMs) / 1_000, ticket, runningSeconds };
+      longest = { text, ageSeconds: (nowMs - reportedAtMs) / 1_000, jobId: ticket, runningSeconds };
     }
   }
   return longest;
@@ -101,7 +101,7 @@ function lastDeadOf(store: JobStore, nowMs: number): DemandReport["lastDead"] {
   const last = store.lastDead();
   if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
   const code = oneLine(failureOf(last.job)?.code ?? "", maxCodeLength);
-  return { ticket: last.job.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
+  return { jobId: last.job.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
 }
 
 /** @returns a clause and advice for status, or undefined if no dead job was dropped recently. */

@@ -24,7 +24,7 @@ export type Reason =
   /** An earlier job with the same ordering key has not ended. */
   | {
       readonly code: "ORDERING_KEY_BLOCKED";
-      readonly ticket: string;
+      readonly jobId: string;
       /** The state of that earlier job. */
       readonly state: JobState;
     }
@@ -133,8 +133,8 @@ function readyReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
   const queueWide = queueWideReasons(state, nowMs);
   const head = state.store.ready.blockedBy(job);
   if (head !== undefined) {
-    const { ticket } = head;
-    return [{ code: "ORDERING_KEY_BLOCKED", ticket, state: head.state }, ...queueWide];
+    const jobId = head.ticket;
+    return [{ code: "ORDERING_KEY_BLOCKED", jobId, state: head.state }, ...queueWide];
   }
   // A removed demand dismisses its workers itself, so their absence is not a reason.
   return state.removed ? queueWide : [...queueWide, ...workerReasons(state, job, nowMs)];

@@ -8,7 +8,7 @@ export type LimitReason =
   /** A schedule has added the job, and skips its times until the job has ended or failed. */
   | { readonly code: "SCHEDULED"; readonly schedule: string; readonly skipped: number }
   /** An earlier job with the same unique key has not ended. */
-  | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly ticket: string }
+  | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly jobId: string }
   /** Jobs of a higher priority wait too, so the job's priority gets one of `oneIn` grants. */
   | { readonly code: "LOWER_PRIORITY"; readonly priority: number; readonly oneIn: number }
   /** Other fairness keys have jobs of the same priority, and each gets one grant in a round. */
@@ -20,15 +20,15 @@ export function limitReasons(state: DemandState, job: Job, nowMs: number): Limit
   const { key, level } = laneOf(job);
   const reasons: LimitReason[] = job.state === "ready" ? store.limiter.reached(key, nowMs) : [];
   const first = store.ready.uniqueKeys.first(job) ?? job;
-  if (first !== job) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", ticket: first.ticket });
+  if (first !== job) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", jobId: first.ticket });
   if (job.readyIndex >= 0 && !key.isBlocked) {
     const { priority } = job;
     const oneIn = store.ready.shareOf(priority);
     if (oneIn !== undefined) reasons.push({ code: "LOWER_PRIORITY", priority, oneIn });
     if (level.size > 1) reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
   }
-  for (const { name: schedule, skipped, ticket } of schedules.statuses()) {
-    if (ticket === job.ticket) reasons.push({ code: "SCHEDULED", schedule, skipped });
+  for (const { name: schedule, skipped, jobId } of schedules.statuses()) {
+    if (jobId === job.ticket) reasons.push({ code: "SCHEDULED", schedule, skipped });
   }
   return reasons;
 }

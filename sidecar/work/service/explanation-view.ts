@@ -23,11 +23,11 @@ export function explanationViewOf(
 /** An explanation without the tickets of other jobs, and without the text of an error. */
 export function redactedExplanation(view: ExplanationView): ExplanationView {
   const redacted = ({ code, message, facts }: ReasonView): ReasonView => {
-    const { ticket, ...others } = facts;
+    const { jobId, ...others } = facts;
     if (code === "ENDED") {
       return { code, message: message.split(": ", 2).join(": "), facts: { ...facts, detail: "" } };
     }
-    const text = typeof ticket === "string" ? message.replace(ticket, "another job") : message;
+    const text = typeof jobId === "string" ? message.replace(jobId, "another job") : message;
     return { code, message: text, facts: others };
   };
   return { ...view, reasons: view.reasons.map(redacted) };
@@ -117,9 +117,9 @@ function messageOf(
 ): string {
   switch (reason.code) {
     case "ORDERING_KEY_BLOCKED":
-      return `it waits for ${reason.ticket}, which has the same ordering key and is ${reason.state}`;
+      return `it waits for ${reason.jobId}, which has the same ordering key and is ${reason.state}`;
     case "UNIQUE_KEY_BLOCKED":
-      return `it waits for ${reason.ticket}, which has the same unique key`;
+      return `it waits for ${reason.jobId}, which has the same unique key`;
     case "MAX_RUNNING":
       return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "job")} at once`;
     case "LOWER_PRIORITY":

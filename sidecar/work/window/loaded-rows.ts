@@ -23,7 +23,7 @@ const recentLimits = { bytes: 16 * 1_048_576, ageMs: 600_000 } as const;
 export type LoadCause = "start" | "lane" | "guest";
 
 interface Entry {
-  readonly id: number;
+  readonly rowId: number;
   readonly sequence: number;
   /** These are the job's numbers as its row has them. */
   run: number;
@@ -67,30 +67,30 @@ export class LoadedRows {
     return [...this.#openIds];
   }
 
-  sequenceOf(id: number): number | undefined {
-    return this.#byId.get(id)?.sequence;
+  sequenceOf(rowId: number): number | undefined {
+    return this.#byId.get(rowId)?.sequence;
   }
 
   idOf(sequence: number): number | undefined {
-    return this.#bySequence.get(sequence)?.id;
+    return this.#bySequence.get(sequence)?.rowId;
   }
 
   /** Whether the queue has the row, and no add in the table can change it. */
-  isCurrent(id: number): boolean {
-    const entry = this.#byId.get(id);
+  isCurrent(rowId: number): boolean {
+    const entry = this.#byId.get(rowId);
     return entry !== undefined && entry.key === undefined;
   }
 
-  hasVisitors(id: number): boolean {
-    return (this.#byId.get(id)?.visitors ?? 0) > 0;
+  hasVisitors(rowId: number): boolean {
+    return (this.#byId.get(rowId)?.visitors ?? 0) > 0;
   }
 
   /**
    * Gives the queue a row that it does not have.
    * @param why `start` continues its lease or its outcome. A `guest` leaves when nobody visits it.
    */
-  load({ id, job, state, uniqueKey }: Row, why: LoadCause, nowMs: number): void {
-    if (job === undefined || this.#byId.get(id) !== undefined) return;
+  load({ rowId, job, state, uniqueKey }: Row, why: LoadCause, nowMs: number): void {
+    if (job === undefined || this.#byId.get(rowId) !== undefined) return;
     const { paging } = this.#queue;
     const { record, ageMs, problem } = job;
     // Workers name a lease by its sequence, also when they send its settlement again.
@@ -101,8 +101,8 @@ export class LoadedRows {
     // A lease goes on although its row no longer fits the contract, but no other one follows it.
     const isParked = why === "guest" || problem !== undefined;
     paging.load(restored, { isParked, problem, isAdd: state === "unmerged" }, nowMs);
-    const entry = this.#add(id, sequence, { run: record.run, holds: record.holds ?? 0 });
-    if (record.outcome === undefined) this.#openIds.add(id);
+    const entry = this.#add(rowId, sequence, { run: record.run, holds: record.holds ?? 0 });
+    if (record.outcome === undefined) this.#openIds.add(rowId);
     else if (why === "start") this.#retain(entry, nowMs);
     if (why === "guest") this.#toReview.add(entry);
     if (uniqueKey === undefined) return;
@@ -114,8 +114,8 @@ export class LoadedRows {
   }
 
   /** Keeps a row from leaving, or lets it leave again. */
-  countVisitor(id: number, change: 1 | -1): void {
-    const entry = this.#byId.get(id);
+  countVisitor(rowId: number, change: 1 | -1): void {
+    const entry = this.#byId.get(rowId);
     if (entry === undefined) return;
     entry.visitors += change;
     if (entry.visitors === 0) this.#toReview.add(entry);
@@ -149,10 +149,17 @@ export class LoadedRows {
         isUnserved: this.#queue.paging.isUnserved(sequence, nowMs),
       };
       const failure = job && failureIn(job);
-      rows.push({ id: entry.id, sequence, record, isNew: known === undefined, ...moves, failure });
+      rows.push({
+        rowId: entry.rowId,
+        sequence,
+        record,
+        isNew: known === undefined,
+        ...moves,
+        failure,
+      });
       entry.run = run;
       entry.holds = holds;
-      if (record?.outcome === undefined) this.#openIds.add(entry.id);
+      if (record?.outcome === undefined) this.#openIds.add(entry.rowId);
     }
     this.#inWrite = this.#unwritten;
     this.#unwritten = new Set();
@@ -162,14 +169,14 @@ export class LoadedRows {
   /** The last changes are committed. */
   written({ rows }: Statement<"write">, nowMs: number): void {
     this.#inWrite = new Set();
-    for (const { id, record } of rows) {
-      const entry = this.#byId.get(id);
+    for (const { rowId, record } of rows) {
+      const entry = this.#byId.get(rowId);
       if (entry === undefined || record?.state === "running") continue;
       this.#toReview.add(entry);
       this.#ended.delete(entry);
       entry.endedAtMs = undefined;
       if (record?.outcome === undefined) continue;
-      this.#openIds.delete(id);
+      this.#openIds.delete(rowId);
       if (record.state !== "dead" || record.isSuperseded === true) this.#leaveKey(entry);
       // Only a worker sends a settlement again.
       if (record.lease !== undefined) this.#retain(entry, nowMs);
@@ -202,15 +209,15 @@ export class LoadedRows {
   }
 
   /** Drops a ready job, unless it must stay. @returns whether it has left. */
-  drop({ sequence, ticket }: Job, nowMs: number): boolean {
+  drop({ sequence, ticket: jobId }: Job, nowMs: number): boolean {
     const entry = this.#bySequence.get(sequence);
-    if (entry === undefined || !this.#isSettled(entry) || this.#isOfSchedule(ticket)) return false;
+    if (entry === undefined || !this.#isSettled(entry) || this.#isOfSchedule(jobId)) return false;
     return this.#leave(entry, nowMs);
   }
 
-  #add(id: number, sequence: number, { run, holds }: Pick<Entry, "run" | "holds">): Entry {
+  #add(rowId: number, sequence: number, { run, holds }: Pick<Entry, "run" | "holds">): Entry {
     const entry = {
-      id,
+      rowId,
       sequence,
       run,
       holds,
@@ -220,7 +227,7 @@ export class LoadedRows {
       endedAtMs: undefined,
     };
     this.#bySequence.set(sequence, entry);
-    this.#byId.set(id, entry);
+    this.#byId.set(rowId, entry);
     return entry;
   }
 
@@ -236,7 +243,7 @@ export class LoadedRows {
 
   /** The job of a schedule must stay, and so ceases to be a guest here. */
   #mayLeave(entry: Entry, nowMs: number): boolean {
-    if (!this.#isSettled(entry) || this.#byId.get(entry.id) !== entry) return false;
+    if (!this.#isSettled(entry) || this.#byId.get(entry.rowId) !== entry) return false;
     const { paging } = this.#queue;
     const job = paging.get(entry.sequence);
     if (!(job instanceof Job) || job.outcome !== undefined) return true;
@@ -263,8 +270,8 @@ export class LoadedRows {
   }
 
   /** A schedule looks at its last job before it adds the next. */
-  #isOfSchedule(ticket: string): boolean {
-    return this.#queue.schedules().some((it) => it.ticket === ticket);
+  #isOfSchedule(jobId: string): boolean {
+    return this.#queue.schedules().some((it) => it.jobId === jobId);
   }
 
   #ofKey({ key }: Entry): readonly Entry[] {
@@ -296,8 +303,8 @@ export class LoadedRows {
     this.#leaveKey(entry);
     this.#queue.paging.forget(entry.sequence);
     this.#bySequence.delete(entry.sequence);
-    this.#byId.delete(entry.id);
-    this.#openIds.delete(entry.id);
+    this.#byId.delete(entry.rowId);
+    this.#openIds.delete(entry.rowId);
     this.#ended.delete(entry);
   }
 }

@@ -7,7 +7,7 @@
  * without a cursor, so a late commit is found like any other.
  *
  * **Merging.** The engine decides, because it knows of starts and ends that the table does not have
- * yet. It takes the adds of a key in the order of their ids, so one that was committed before
+ * yet. It takes the adds of a key in the order of their row ids, so one that was committed before
  * another began comes first. An add becomes a job, or it is *merged* into the last job of its
  * key. Its row then points to that job. A job is never merged, so pointers form no chains.
  *
@@ -23,7 +23,8 @@
  * - One write has a merge and its effect on the job. If that is lost, the add is still unmerged,
  *   and the next primary decides again.
  * - Whatever reads the jobs of a key also merges its adds, as far as the statement has room. A
- *   call by an id waits for the adds up to that id, and a search waits for all adds before it.
+ *   call by a row id waits for the adds up to that row id, and a search waits for all adds before
+ * it.
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { LoadCause, LoadedRows } from "./loaded-rows.ts";
@@ -32,9 +33,9 @@ import type { Merge, ReadRows, Row, RowName } from "./table.ts";
 export class Merges {
   readonly #queue: DemandQueue;
   readonly #rows: LoadedRows;
-  /** The merged adds whose tickets the queue knows, by id. */
-  readonly #pointers = new Map<number, { readonly ticket: string; readonly jobId: number }>();
-  /** The merges for the next write, by the id of their job. */
+  /** The merged adds whose tickets the queue knows, by row id. */
+  readonly #pointers = new Map<number, { readonly jobId: string; readonly jobRowId: number }>();
+  /** The merges for the next write, by the row id of their job. */
   readonly #unwritten = new Map<number, Merge>();
 
   constructor(queue: DemandQueue, rows: LoadedRows) {
@@ -46,9 +47,9 @@ export class Merges {
     return this.#unwritten.size > 0;
   }
 
-  /** The id of a merged add's job. Any other id is returned as it is. */
-  jobIdOf(id: number): number {
-    return this.#pointers.get(id)?.jobId ?? id;
+  /** The row id of a merged add's job. Any other row id is returned as it is. */
+  jobRowIdOf(rowId: number): number {
+    return this.#pointers.get(rowId)?.jobRowId ?? rowId;
   }
 
   /**
@@ -56,8 +57,8 @@ export class Merges {
    * @returns its `rows`, with the jobs that have come in `keyRows`.
    */
   load(read: ReadRows, why: LoadCause, nowMs: number): readonly Row[] {
-    const byId = new Map(read.keyRows.map((it) => [it.id, it]));
-    const rows = read.rows.map((it) => byId.get(it.id) ?? it);
+    const byId = new Map(read.keyRows.map((it) => [it.rowId, it]));
+    const rows = read.rows.map((it) => byId.get(it.rowId) ?? it);
     const wanted = new Set(rows.filter(({ uniqueKey }) => uniqueKey !== undefined));
     const byKey = Map.groupBy(read.keyRows, ({ uniqueKey }) => uniqueKey);
     // The rows of a key take the place of the first that was asked for, to keep a lane's order.
@@ -86,40 +87,44 @@ export class Merges {
   }
 
   written(merges: readonly Merge[]): void {
-    for (const { jobId } of merges) this.#rows.countVisitor(jobId, -1);
+    for (const { jobRowId } of merges) this.#rows.countVisitor(jobRowId, -1);
   }
 
   /** Forgets the pointers that nobody needs. Call it before their jobs can leave. */
   review(): void {
-    for (const [id, { ticket, jobId }] of this.#pointers) {
-      if (this.#rows.hasVisitors(jobId)) continue;
-      this.#pointers.delete(id);
-      this.#queue.paging.setAlias(ticket, undefined);
+    for (const [rowId, { jobId, jobRowId }] of this.#pointers) {
+      if (this.#rows.hasVisitors(jobRowId)) continue;
+      this.#pointers.delete(rowId);
+      this.#queue.paging.setAlias(jobId, undefined);
     }
   }
 
   #merge(add: Row, nowMs: number): void {
-    const { id, job, keepsExisting = false, runningId = 0 } = add;
+    const { rowId, job, keepsExisting = false, runningRowId = 0 } = add;
     const rows = this.#rows;
     // A load and a fetch may both read an add before its write.
-    if (job === undefined || rows.sequenceOf(this.jobIdOf(id)) !== undefined) return;
+    if (job === undefined || rows.sequenceOf(this.jobRowIdOf(rowId)) !== undefined) return;
     // A job that is past its deadline must take no add with it.
     this.#queue.begin(nowMs);
     const recordedAtMs = nowMs - Math.max(0, job.ageMs);
-    const runningSequence = rows.sequenceOf(runningId);
+    const runningSequence = rows.sequenceOf(runningRowId);
     const given = { ...job, recordedAtMs, keepsExisting, runningSequence };
-    const jobId = rows.idOf(this.#queue.paging.merge(given, nowMs) ?? 0);
-    if (jobId === undefined) return rows.load(add, "guest", nowMs);
-    const merge = this.#unwritten.get(jobId) ?? { jobId, addIds: [], requestId: undefined };
-    if (merge.addIds.length === 0) rows.countVisitor(jobId, 1);
-    merge.addIds.push(id);
-    if (!keepsExisting) merge.requestId = id;
-    this.#unwritten.set(jobId, merge);
-    this.#point(add, jobId);
+    const jobRowId = rows.idOf(this.#queue.paging.merge(given, nowMs) ?? 0);
+    if (jobRowId === undefined) return rows.load(add, "guest", nowMs);
+    const merge = this.#unwritten.get(jobRowId) ?? {
+      jobRowId,
+      addRowIds: [],
+      requestRowId: undefined,
+    };
+    if (merge.addRowIds.length === 0) rows.countVisitor(jobRowId, 1);
+    merge.addRowIds.push(rowId);
+    if (!keepsExisting) merge.requestRowId = rowId;
+    this.#unwritten.set(jobRowId, merge);
+    this.#point(add, jobRowId);
   }
 
-  #point({ id, ticket }: RowName, jobId: number): void {
-    this.#pointers.set(id, { ticket, jobId });
-    this.#queue.paging.setAlias(ticket, this.#rows.sequenceOf(jobId));
+  #point({ rowId, jobId }: RowName, jobRowId: number): void {
+    this.#pointers.set(rowId, { jobId, jobRowId });
+    this.#queue.paging.setAlias(jobId, this.#rows.sequenceOf(jobRowId));
   }
 }

@@ -20,13 +20,13 @@ export const recentOutcomes = 2_000;
 export const rowTickets = { issuer: "pg", offset: 2 ** 42 } as const;
 
 /** The id of the row that a ticket names. Undefined if it is not the ticket of a row. */
-export function rowIdOf(ticket: string): number | undefined {
-  const parts = parseTicket(ticket);
+export function rowIdOf(jobId: string): number | undefined {
+  const parts = parseTicket(jobId);
   const isOfRow = parts?.nodeId === rowTickets.issuer && parts.sequence > rowTickets.offset;
   return isOfRow ? parts.sequence - rowTickets.offset : undefined;
 }
 
-/** The ready rows of one priority and one fairness key, ordered by time and then by id. */
+/** The ready rows of one priority and one fairness key, ordered by time and then by row id. */
 export interface Lane {
   readonly priority: number;
   /** Empty for the rows without a key. */
@@ -57,8 +57,8 @@ export interface AgedRecord {
 }
 
 export interface RowName {
-  readonly id: number;
-  readonly ticket: string;
+  readonly rowId: number;
+  readonly jobId: string;
 }
 
 /** `fromUs` is the row's own time. */
@@ -70,12 +70,12 @@ export interface Row extends RowName, Lane {
    * its job from `keyRows`.
    */
   readonly uniqueKey: string | undefined;
-  /** The id of a merged add's job. */
+  /** The row id of a merged add's job. */
   readonly mergedInto?: number | undefined;
   /** An unmerged add leaves an open job of its key as it is. */
   readonly keepsExisting?: boolean;
-  /** The id of a job that has had a lease since this unmerged add was made. */
-  readonly runningId?: number | undefined;
+  /** The row id of a job that has had a lease since this unmerged add was made. */
+  readonly runningRowId?: number | undefined;
   /** Absent if the statement had no room for it, or was not to load it. */
   readonly job?: (AgedRecord & { readonly problem?: string | undefined }) | undefined;
 }
@@ -91,14 +91,14 @@ export interface ReadRows {
 
 /** Some adds have become a part of a job. */
 export interface Merge {
-  readonly jobId: number;
-  readonly addIds: number[];
+  readonly jobRowId: number;
+  readonly addRowIds: number[];
   /** The add whose request the job has now. Undefined if it has kept its own. */
-  requestId: number | undefined;
+  requestRowId: number | undefined;
 }
 
 export interface RowChange {
-  readonly id: number;
+  readonly rowId: number;
   readonly sequence: number;
   /** Undefined: the row is deleted. */
   readonly record: JobRecord | undefined;
@@ -138,25 +138,27 @@ interface Requests {
     readonly outcomes: { readonly maxJobs: number; readonly maxBytes: number };
   };
   /**
-   * Reads the first ready rows of lanes, except those in `knownIds`. It marks those as blocked that
-   * are not the first open row of their ordering key. It has room for `maxBytes`, or for one row.
+   * Reads the first ready rows of lanes, except those in `knownRowIds`. It marks those as blocked
+   * that are not the first open row of their ordering key. It has room for `maxBytes`, or for one
+   * row.
    */
   load: {
     readonly term: number;
     readonly lanes: readonly (Lane & { readonly count: number })[];
-    readonly knownIds: readonly number[];
+    readonly knownRowIds: readonly number[];
     /** It may block this many more rows of those ordering keys. */
     readonly followers: number;
     readonly maxBytes: number;
   };
   /**
-   * Reads rows in this order. Those of `watchedIds` get their job only if it has ended, and those
-   * of `addIds` are read only if they are unmerged. A merged add comes with the row of its job.
+   * Reads rows in this order. Those of `watchedRowIds` get their job only if it has ended, and
+   * those of `addRowIds` are read only if they are unmerged. A merged add comes with the row of its
+   * job.
    */
   fetch: {
-    readonly ids: readonly number[];
-    readonly watchedIds: readonly number[];
-    readonly addIds: readonly number[];
+    readonly rowIds: readonly number[];
+    readonly watchedRowIds: readonly number[];
+    readonly addRowIds: readonly number[];
     readonly maxBytes: number;
   };
   /** Commits changes, and frees the next row of each ordering key whose first has ended. */
@@ -194,11 +196,13 @@ interface Results {
   fetch: ReadRows;
   /** `spareRows` has one for each new row. `freed` may lack some lanes, which a survey finds. */
   write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
-  /** `addIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left. */
+  /**
+   * `addRowIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left.
+   */
   survey: {
     readonly lanes: readonly SurveyedLane[];
-    readonly overdueIds: readonly number[];
-    readonly addIds: readonly number[];
+    readonly overdueRowIds: readonly number[];
+    readonly addRowIds: readonly number[];
     readonly hasMoreDue: boolean;
     /** This is its own time in the database, without the network and the other Demands. */
     readonly tookMs?: number;

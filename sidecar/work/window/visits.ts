@@ -13,29 +13,29 @@ export interface Visited {
   readonly type: "visited";
   readonly visit: number;
   /**
-   * One for each of the first ids, and for at least one. It is undefined if there is no such row.
-   * The whole list is undefined if this pod is not the primary.
+   * One for each of the first row ids, and for at least one. It is undefined if there is no such
+   * row. The whole list is undefined if this pod is not the primary.
    */
   readonly sequences: readonly (number | undefined)[] | undefined;
 }
 
 interface Components {
   readonly rows: LoadedRows;
-  readonly merges: Pick<Merges, "jobIdOf">;
+  readonly merges: Pick<Merges, "jobRowIdOf">;
   readonly adds: () => Pick<ForwardedAdds, "lookedUp">;
   readonly emit: (visited: Visited) => void;
 }
 
 export class Visits {
   readonly #components: Components;
-  /** The ids of the visits that have no reply yet, the oldest first. */
+  /** The row ids of the visits that have no reply yet, the oldest first. */
   readonly #waiting = new Map<number, readonly number[]>();
-  /** The ids that each running visit keeps in the window. */
+  /** The row ids that each running visit keeps in the window. */
   readonly #running = new Map<number, readonly number[]>();
-  /** The watched tickets whose rows have not been read, with their ids. */
+  /** The watched tickets whose rows have not been read, with their row ids. */
   readonly #watched = new Map<string, number>();
-  #overdueIds: readonly number[] = [];
-  #addIds: readonly number[] = [];
+  #overdueRowIds: readonly number[] = [];
+  #addRowIds: readonly number[] = [];
   /** The visits and tickets of the running statement. */
   #fetching = { visits: new Array<number>(), tickets: new Array<string>() };
 
@@ -48,37 +48,38 @@ export class Visits {
     return this.#waiting.keys();
   }
 
-  visit(visit: number, ids: readonly number[]): void {
+  visit(visit: number, rowIds: readonly number[]): void {
     const { rows } = this.#components;
-    this.#waiting.set(visit, ids.slice(0, maxFetchedRows));
-    if (ids.every((id) => rows.isCurrent(id))) this.#reply(visit, new Set());
+    this.#waiting.set(visit, rowIds.slice(0, maxFetchedRows));
+    if (rowIds.every((rowId) => rows.isCurrent(rowId))) this.#reply(visit, new Set());
   }
 
   leave(visit: number): void {
-    for (const id of this.#running.get(visit) ?? []) this.#components.rows.countVisitor(id, -1);
+    for (const rowId of this.#running.get(visit) ?? [])
+      this.#components.rows.countVisitor(rowId, -1);
     this.#running.delete(visit);
   }
 
   /** @returns false if the ticket cannot have a row. */
-  watch(ticket: string): boolean {
-    const id = rowIdOf(ticket);
-    if (id !== undefined) this.#watched.set(ticket, id);
-    return id !== undefined;
+  watch(jobId: string): boolean {
+    const rowId = rowIdOf(jobId);
+    if (rowId !== undefined) this.#watched.set(jobId, rowId);
+    return rowId !== undefined;
   }
 
   /** A row that is past its deadline expires when it is loaded, and an add is merged. */
-  surveyed({ overdueIds, addIds }: ResultOf<"survey">): void {
-    this.#overdueIds = overdueIds;
-    this.#addIds = addIds;
+  surveyed({ overdueRowIds, addRowIds }: ResultOf<"survey">): void {
+    this.#overdueRowIds = overdueRowIds;
+    this.#addRowIds = addRowIds;
   }
 
   /** @returns undefined if no row is needed. */
   plan(maxBytes: () => number, size: StatementSize): Statement<"fetch"> | undefined {
     const maxRows = size.of(maxFetchedRows);
-    const addIds = this.#addIds.slice(0, maxRows);
-    const surveyed = this.#overdueIds.length + addIds.length;
+    const addRowIds = this.#addRowIds.slice(0, maxRows);
+    const surveyed = this.#overdueRowIds.length + addRowIds.length;
     if (this.#waiting.size + this.#watched.size + surveyed === 0) return undefined;
-    const [visits, ids, tickets, watchedIds]: [number[], number[], string[], number[]] = [
+    const [visits, rowIds, tickets, watchedRowIds]: [number[], number[], string[], number[]] = [
       [],
       [],
       [],
@@ -86,46 +87,47 @@ export class Visits {
     ];
     for (const [visit, all] of this.#waiting) {
       const own = all.slice(0, maxRows);
-      if (ids.length + own.length > maxRows) break;
+      if (rowIds.length + own.length > maxRows) break;
       this.#waiting.set(visit, own);
       visits.push(visit);
-      ids.push(...own);
+      rowIds.push(...own);
     }
-    ids.push(...this.#overdueIds.slice(0, maxRows));
-    this.#overdueIds = [];
-    this.#addIds = [];
-    for (const [ticket, id] of this.#watched) {
+    rowIds.push(...this.#overdueRowIds.slice(0, maxRows));
+    this.#overdueRowIds = [];
+    this.#addRowIds = [];
+    for (const [jobId, rowId] of this.#watched) {
       if (tickets.length === maxRows) break;
-      tickets.push(ticket);
-      watchedIds.push(id);
+      tickets.push(jobId);
+      watchedRowIds.push(rowId);
     }
     this.#fetching = { visits, tickets };
-    const isAbsent = (id: number): boolean => !this.#components.rows.isCurrent(id);
+    const isAbsent = (rowId: number): boolean => !this.#components.rows.isCurrent(rowId);
     const absent = {
-      ids: [...new Set(ids)].filter(isAbsent),
-      watchedIds: watchedIds.filter(isAbsent),
+      rowIds: [...new Set(rowIds)].filter(isAbsent),
+      watchedRowIds: watchedRowIds.filter(isAbsent),
     };
-    return { name: "fetch", ...absent, addIds, maxBytes: size.of(maxBytes()) };
+    return { name: "fetch", ...absent, addRowIds, maxBytes: size.of(maxBytes()) };
   }
 
   /** Call it when the rows of the result have been loaded. */
   fetched(result: readonly Row[]): void {
     const { rows, merges, adds } = this.#components;
     const leftIds = new Set<number>();
-    for (const { id, uniqueKey, job } of result) {
-      if (rows.sequenceOf(merges.jobIdOf(id)) === undefined || (uniqueKey && !job)) leftIds.add(id);
+    for (const { rowId, uniqueKey, job } of result) {
+      if (rows.sequenceOf(merges.jobRowIdOf(rowId)) === undefined || (uniqueKey && !job))
+        leftIds.add(rowId);
     }
-    for (const { id } of result) if (leftIds.has(merges.jobIdOf(id))) leftIds.add(id);
-    const left = result.filter(({ id }) => leftIds.has(id));
+    for (const { rowId } of result) if (leftIds.has(merges.jobRowIdOf(rowId))) leftIds.add(rowId);
+    const left = result.filter(({ rowId }) => leftIds.has(rowId));
     for (const visit of this.#fetching.visits) this.#reply(visit, leftIds);
-    const states = new Map(left.map(({ ticket, state }) => [ticket, state]));
-    for (const ticket of this.#fetching.tickets) {
-      const state = states.get(ticket);
+    const states = new Map(left.map(({ jobId, state }) => [jobId, state]));
+    for (const jobId of this.#fetching.tickets) {
+      const state = states.get(jobId);
       const isOpen = state === "ready" || state === "delayed" || state === "blocked";
       // The statement had no room for its outcome, or for the job of a merged add.
       if (state !== undefined && !isOpen) continue;
-      this.#watched.delete(ticket);
-      if (!isOpen) adds().lookedUp(ticket);
+      this.#watched.delete(jobId);
+      if (!isOpen) adds().lookedUp(jobId);
     }
   }
 
@@ -133,13 +135,13 @@ export class Visits {
   #reply(visit: number, leftIds: ReadonlySet<number>): void {
     const { rows, merges, emit } = this.#components;
     const all = this.#waiting.get(visit) ?? [];
-    const end = all.findIndex((id) => leftIds.has(id));
+    const end = all.findIndex((rowId) => leftIds.has(rowId));
     if (end === 0) return;
-    const ids = (end < 0 ? all : all.slice(0, end)).map((id) => merges.jobIdOf(id));
-    const loaded = ids.filter((id) => rows.sequenceOf(id) !== undefined);
-    for (const id of loaded) rows.countVisitor(id, 1);
+    const rowIds = (end < 0 ? all : all.slice(0, end)).map((rowId) => merges.jobRowIdOf(rowId));
+    const loaded = rowIds.filter((rowId) => rows.sequenceOf(rowId) !== undefined);
+    for (const rowId of loaded) rows.countVisitor(rowId, 1);
     this.#waiting.delete(visit);
     this.#running.set(visit, loaded);
-    emit({ type: "visited", visit, sequences: ids.map((id) => rows.sequenceOf(id)) });
+    emit({ type: "visited", visit, sequences: rowIds.map((rowId) => rows.sequenceOf(rowId)) });
   }
 }

@@ -54,7 +54,7 @@ export type TableInput =
   /** This pod has inserted rows. */
   | { readonly type: "added" }
   /** The reply is `visited`. The caller chooses `visit`, and never uses it again. */
-  | { readonly type: "visit"; readonly visit: number; readonly ids: readonly number[] }
+  | { readonly type: "visit"; readonly visit: number; readonly rowIds: readonly number[] }
   | { readonly type: "leave"; readonly visit: number };
 
 /** Each statement must be followed by its `statementEnded`. */
@@ -150,13 +150,13 @@ export class WindowPod {
     return nowMs - (this.#window?.waitsSinceMs ?? Infinity) >= stalledMs;
   }
 
-  awaits(ticket: string): boolean {
-    return this.#forwarder.awaits(ticket);
+  awaits(jobId: string): boolean {
+    return this.#forwarder.awaits(jobId);
   }
 
   /** Awaits an outcome. It may be called between two ticks, and takes effect in the next. */
-  watch(ticket: string, waiter?: object): void {
-    this.#forwarder.watch(ticket, waiter);
+  watch(jobId: string, waiter?: object): void {
+    this.#forwarder.watch(jobId, waiter);
   }
 
   /** The operator grants no terms here, but it tells workers which pod is the primary. */
@@ -175,7 +175,7 @@ export class WindowPod {
       case "added":
         return this.#forwarder.wakePrimary();
       case "visit":
-        if (this.#isServing) this.#window?.visits.visit(input.visit, input.ids);
+        if (this.#isServing) this.#window?.visits.visit(input.visit, input.rowIds);
         else this.#effects.push({ type: "visited", visit: input.visit, sequences: undefined });
         return;
       case "leave":

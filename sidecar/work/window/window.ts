@@ -6,7 +6,7 @@
  *
  * **Adds** are inserts, by a program or by its sidecar. None enters the engine directly, because
  * two paths would disagree about order and keys. So adds need no primary. The exception is the job
- * of a schedule, which must be committed with the schedule's record. It takes a spare id.
+ * of a schedule, which must be committed with the schedule's record. It takes a spare row id.
  *
  * **Terms** are a row (window-pod.ts). Each write checks the term and the server's start time under
  * a lock, so safety rests on no timeout. A failed statement ends the term, so nobody must find out
@@ -88,7 +88,7 @@ const maxLoadBytes = 16 * mebibyte;
 /** The windows of a pod read at most this much at once. Its renewals wait behind those reads. */
 const maxPodLoadBytes = 32 * mebibyte;
 
-/** Each of 32 schedules can add two jobs before a write has replaced their ids. */
+/** Each of 32 schedules can add two jobs before a write has replaced their row ids. */
 const spareRows = 64;
 
 /** A load blocks this many rows behind those that it has read. */
@@ -144,7 +144,7 @@ export class Window {
   constructor(term: number, components: WindowComponents, nowMs: number) {
     this.#term = term;
     this.#components = components;
-    this.queue = components.createQueue(() => this.#spareRows.shift()?.ticket);
+    this.queue = components.createQueue(() => this.#spareRows.shift()?.jobId);
     this.queue.trackChanges(true);
     this.held = new HeldEffects(this.queue);
     this.#rows = new LoadedRows(this.queue);
@@ -371,8 +371,8 @@ export class Window {
     const size = this.#components.sizes.load;
     const lanes = wanted.map((it) => ({ ...it, count: size.of(it.count) }));
     const maxBytes = Math.max(0, Math.min(size.of(this.#loadBytes), max - used));
-    const [knownIds, followers] = [this.#rows.openIds, size.of(maxFollowers)];
-    return { name: "load", term: this.#term, lanes, knownIds, maxBytes, followers };
+    const [knownRowIds, followers] = [this.#rows.openIds, size.of(maxFollowers)];
+    return { name: "load", term: this.#term, lanes, knownRowIds, maxBytes, followers };
   }
 
   /** Drops the jobs of blocked keys, and then those beyond the share of their lane. */

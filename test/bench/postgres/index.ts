@@ -57,8 +57,8 @@ type Rig = Awaited<ReturnType<typeof start>>;
 async function fill({ pool }: Rig, count: number): Promise<void> {
   await pool.query(
     `insert into spillway.jobs
-      (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, request)
-    select nextval('spillway.ids'), (select id from spillway.demands), int8send(n), 'ready', 4,
+      (row_id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, request)
+    select nextval('spillway.row_ids'), (select id from spillway.demands), int8send(n), 'ready', 4,
       'large', clock_timestamp(), clock_timestamp(), convert_to($1, 'UTF8')
     from generate_series(1, $2::bigint) n`,
     [JSON.stringify({ text: "x".repeat(116) }), count],
@@ -122,8 +122,8 @@ async function backlog(plan: Plan, figures: Figures, progress: (line: string) =>
   const snapshot = await pool.connect();
   await snapshot.query("begin isolation level repeatable read; select 1");
   await pool.query(
-    `delete from spillway.jobs where id in (
-      select id from spillway.jobs where state = 'ready' order by id offset 5000 limit $1)`,
+    `delete from spillway.jobs where row_id in (
+      select row_id from spillway.jobs where state = 'ready' order by row_id offset 5000 limit $1)`,
     [plan.dead],
   );
   const pinned = await run(`${plan.dead.toLocaleString("en")} dead rows under a snapshot`, 0);

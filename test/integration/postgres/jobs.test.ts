@@ -165,9 +165,9 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     const { call, bulk, list } = producer("backlog");
     await add("backlog", 1_100, "fairness_key => 'wrong'");
     await sql(`insert into spillway.jobs
-        (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, state_at,
+        (row_id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, state_at,
           request)
-      select nextval('spillway.ids'), id, int8send(n), 'delayed', 4, '', now(), now(),
+      select nextval('spillway.row_ids'), id, int8send(n), 'delayed', 4, '', now(), now(),
         now() + interval '1 hour', '{}'
       from spillway.demands, generate_series(1, 101000::bigint) n where name = 'backlog'`);
     const far = await add("backlog", 2, "fairness_key => 'wrong', kind => 'rare'");

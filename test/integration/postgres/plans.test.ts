@@ -12,26 +12,26 @@ const demands = `insert into spillway.demands
     select n, 'd' || n, 'shop', 1 from generate_series(1, 60) n;
   insert into spillway.terms
     select id, 1, 'a', 1, now(), pg_postmaster_start_time() from spillway.demands;
-  select setval('spillway.ids', 1000000)`;
+  select setval('spillway.row_ids', 1000000)`;
 
 /** The rows of a state have the ids from `1000 * index`, and odd ones have an ordering key. */
 const states = "ready delayed blocked running done dead cancelled expired merged dropped unmerged";
 
 /** Fills all tables for a Demand. The first ten rows of each state are old. */
 function fill(demand: number, perState: number): string {
-  return `insert into spillway.jobs (id, position, demand, state, priority, secret, fairness_key,
+  return `insert into spillway.jobs (row_id, position, demand, state, priority, secret, fairness_key,
       ready_at, recorded_at, added_at, state_at, deadline_at, merged_into, kind, batch,
       ordering_key, unique_key, idempotency_key, receipt, code, is_retry, request)
-    select id, id, ${demand}, state::spillway.state, 4, '', 'f' || n % 5, at, at, at, at, at, 1,
+    select row_id, row_id, ${demand}, state::spillway.state, 4, '', 'f' || n % 5, at, at, at, at, at, 1,
       'k' || n % 50, 'b' || n % 50, case when n % 2 = 1 then 'o' || n % 50 end,
       case when n % 2 = 0 then 'u' || case when state = 'done' then 2 else n end end,
-      'i' || id, 'r' || id, 'NO', true, '{}'
+      'i' || row_id, 'r' || row_id, 'NO', true, '{}'
     from string_to_table('${states}', ' ') with ordinality s (state, rank),
       generate_series(1, ${perState}) n, lateral (select
-        ${demand - 1} * 100000 + (rank - 1) * 1000 + n as id,
+        ${demand - 1} * 100000 + (rank - 1) * 1000 + n as row_id,
         now() + case when n <= 10 then interval '-1 day' else '1 day' end
           + n * interval '1 s' as at) it
-    order by id;
+    order by row_id;
     insert into spillway.batches (demand, id, moved_at)
       select ${demand}, 'b' || n,
         now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end
@@ -43,7 +43,7 @@ function fill(demand: number, perState: number): string {
 
 /** A search changes its method when this many rows have a state. */
 const backlog = `insert into spillway.jobs
-    (id, demand, state, priority, secret, fairness_key, ready_at, recorded_at)
+    (row_id, demand, state, priority, secret, fairness_key, ready_at, recorded_at)
   select 20000 + n, 1, 'ready', 0, '', '', now(), now() from generate_series(1, 10000) n`;
 
 const empty =
@@ -55,9 +55,9 @@ const own = `${fill(1, 300)}; ${backlog}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 
 const rare = JSON.stringify({
-  added: [{ id: 999, secret: "", priority: 4, request: "" }],
+  added: [{ rowId: 999, secret: "", priority: 4, request: "" }],
   deleted: [8, 9, 5008],
-  merges: [{ jobId: 6, addIds: [10_006], requestId: 10_006 }],
+  merges: [{ jobRowId: 6, addRowIds: [10_006], requestRowId: 10_006 }],
   states: [1, 2].map((sequence) => ({ sequence, record: "" })),
 });
 

@@ -130,7 +130,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
   test("whose sequence is behind its rows is refused until the remedy has run", async () => {
     const name = await server.createDatabase();
     await register(server.uriOf(name));
-    const reset = "setval(pg_get_serial_sequence('spillway.jobs', 'id'), 1, false)";
+    const reset = "setval(pg_get_serial_sequence('spillway.jobs', 'row_id'), 1, false)";
     await server.run(name, `select spillway.add('mails', '{}'); select ${reset}`);
     const [, remedy = ""] = (await register(server.uriOf(name))).split("`");
     expect(remedy).toContain("setval");
@@ -272,8 +272,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     onTestFinished(() => client.release());
     await client.query(`select spillway.register('mails', 'shop', null);
       select spillway.add('mails', '{}', ordering_key => n::text) from generate_series(1, 6000) n;
-      update spillway.jobs set state = 'done', state_at = now() where id % 2 = 0;
-      update spillway.jobs set batch = 'b' || id % 3 where id > 1000;
+      update spillway.jobs set state = 'done', state_at = now() where row_id % 2 = 0;
+      update spillway.jobs set batch = 'b' || row_id % 3 where row_id > 1000;
       insert into spillway.batches select id, 'b1' from spillway.demands;
       select spillway.claim(id, 'a', 1, 0, true) from spillway.demands`);
     const [{ demand, term }] = (await client.query("select * from spillway.terms")).rows;

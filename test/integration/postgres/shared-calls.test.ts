@@ -29,14 +29,14 @@ async function newPrimary(database: Database) {
   const [term, adds] = [claimed.result?.term?.number ?? 0, new Adds(table, time)];
   const lanes = [{ priority: 4, key: "", fromUs: 0, count: 10 }];
   const load = async (maxBytes = 1_000) => {
-    const limits = { knownIds: [], followers: 0, maxBytes };
+    const limits = { knownRowIds: [], followers: 0, maxBytes };
     return (await table.run<"load">({ name: "load", term, lanes, ...limits })).result?.rows ?? [];
   };
   const add = (text = table.name, options = {}) =>
     adds.add({ request: Buffer.from(text), options, contractTag: 0 }, undefined);
   /** Ends the job of a row. @returns whether the write was committed. */
-  const write = async (id: number, record = blankRecord("", "done")) => {
-    const rows = [{ id, sequence: 1, record } as RowChange];
+  const write = async (rowId: number, record = blankRecord("", "done")) => {
+    const rows = [{ rowId, sequence: 1, record } as RowChange];
     const ended = await table.run({ name: "write", term, rows, merges: [], states: [] });
     return ended.result !== undefined;
   };
@@ -51,8 +51,8 @@ async function newPod() {
   const start = () => newPrimary(database);
   const all = await Promise.all([start(), start(), start()]);
   await Promise.all(all.map((it) => it.add()));
-  const ids = await Promise.all(all.map(async (it) => (await it.load())[0]?.id ?? 0));
-  const writers = "select distinct xmin::text from spillway.jobs where id = any ($1)";
+  const ids = await Promise.all(all.map(async (it) => (await it.load())[0]?.rowId ?? 0));
+  const writers = "select distinct xmin::text from spillway.jobs where row_id = any ($1)";
   return {
     all,
     ids,
@@ -118,7 +118,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
 
   test("a write that meets a locked row lets the others pass, and is committed later", async () => {
     const { ids, writeAll } = await newPod();
-    const lock = `select from spillway.jobs where id = ${ids[0]} for update`;
+    const lock = `select from spillway.jobs where row_id = ${ids[0]} for update`;
     const session = await inOpenTransaction(lock);
     const [locked, ...others] = writeAll();
     expect(await Promise.all(others)).toEqual([true, true]);

@@ -21,12 +21,12 @@ let server: PostgresServer;
 async function takeRows(): Promise<Json[]> {
   const { rows } = await server.poolOf("shop").query(
     `with gone as (delete from spillway.jobs returning *)
-    select spillway.ticket('mails', id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
+    select spillway.ticket('mails', row_id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
       options -> 'maxAttempts' as max_attempts,
       kind, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,
       round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
       round(date_part('epoch', deadline_at - recorded_at) / 60) as deadline_minutes
-    from gone order by id`,
+    from gone order by row_id`,
   );
   return rows;
 }

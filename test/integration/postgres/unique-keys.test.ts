@@ -162,9 +162,9 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
     for (const name of ["idempotencyKey", "orderingKey", "uniqueKey"]) {
       const before = await readRows();
       const find = "select spillway.find($1, $2, '{delayed,done}', null, 0, null, 10)";
-      const { ids } = (await client.query(find, [id, { [name]: "500" }])).rows[0].find;
-      await client.query("select from spillway.key_rows($1, $2, 10, 1000)", [id, ids]);
-      expect(ids).toHaveLength(1);
+      const { rowIds } = (await client.query(find, [id, { [name]: "500" }])).rows[0].find;
+      await client.query("select from spillway.key_rows($1, $2, 10, 1000)", [id, rowIds]);
+      expect(rowIds).toHaveLength(1);
       expect((await readRows()) - before, name).toBeLessThan(20);
     }
   });

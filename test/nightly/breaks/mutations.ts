@@ -94,7 +94,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "a primary that was replaced",
     file: `${sql}/window.sql`,
-    from: "perform spillway.fence(demands[at], terms[at], cardinality(ids) > 0 or rares[at] is not null);",
+    from: "perform spillway.fence(demands[at], terms[at], cardinality(row_ids) > 0 or rares[at] is not null);",
     to: "",
   },
   {
@@ -118,7 +118,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "has added its next run",
     file: `${sql}/unique-keys.sql`,
-    from: "r.running_id := last_job.id;",
+    from: "r.running_row_id := last_job.row_id;",
     to: "null;",
   },
   {

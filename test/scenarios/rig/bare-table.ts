@@ -46,10 +46,10 @@ export class BareTable {
    */
   async add(more = "", columns = ""): Promise<number> {
     const [{ id }] = await this.#queue.sql(
-      `select currval('spillway.ids')::int as id from spillway.add($1, '{}' ${more && `, ${more}`})`,
+      `select currval('spillway.row_ids')::int as id from spillway.add($1, '{}' ${more && `, ${more}`})`,
       this.name,
     );
-    if (columns !== "") await this.update("jobs", columns, `id = ${id}`);
+    if (columns !== "") await this.update("jobs", columns, `row_id = ${id}`);
     return id;
   }
 
@@ -60,7 +60,8 @@ export class BareTable {
 
   /** The value of an expression for each row of a table, in the order of their ids. */
   async column(table: string, expression: string): Promise<unknown[]> {
-    const text = `select ${expression} as it from spillway.${table} where demand = $1 order by id`;
+    const key = table === "jobs" ? "row_id" : "id";
+    const text = `select ${expression} as it from spillway.${table} where demand = $1 order by ${key}`;
     return (await this.#queue.sql(text, this.id)).map(({ it }) => it);
   }
 }

@@ -5,14 +5,14 @@
 export const addBystander = `do $$ begin
   insert into spillway.demands values (-1, 'bystander', 'default', 1, '1 ms');
   insert into spillway.terms values (-1, 1, 'test', 1, 'epoch', pg_postmaster_start_time());
-  insert into spillway.jobs (id, position, demand, secret, state, priority, fairness_key,
+  insert into spillway.jobs (row_id, position, demand, secret, state, priority, fairness_key,
     ordering_key, kind, batch, code, is_retry, request, ready_at, state_at, recorded_at, deadline_at)
-  select nextval('spillway.ids'), 0, -1, '12345678', state, 4, key, nullif(key, ''), 'mail',
+  select nextval('spillway.row_ids'), 0, -1, '12345678', state, 4, key, nullif(key, ''), 'mail',
     'send', 'NO', true, '{"name": "bystander"}', 'epoch', 'epoch', 'epoch', 'epoch'
   from unnest(enum_range(null::spillway.state)) state, unnest(array['', 'account']) key;
-  update spillway.jobs set idempotency_key = 'same', receipt = 'same', kind = null where id = 1;
+  update spillway.jobs set idempotency_key = 'same', receipt = 'same', kind = null where row_id = 1;
   insert into spillway.records
-    select -1, id, 'epoch', id, 'no record' from spillway.jobs where demand = -1;
+    select -1, row_id, 'epoch', row_id, 'no record' from spillway.jobs where demand = -1;
   insert into spillway.batches (demand, id, moved_at, is_sealed)
     values (-1, 'send', 'epoch', false), (-1, 'saved', 'epoch', true);
 end $$`;

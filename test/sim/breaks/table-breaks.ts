@@ -37,7 +37,7 @@ export const tableBreaks: readonly SourceBreak[] = [
     name: "a-merge-leaves-the-old-request",
     checker: "newest-runs",
     file: `${folder}merges.ts`,
-    from: "if (!keepsExisting) merge.requestId = id;",
+    from: "if (!keepsExisting) merge.requestRowId = rowId;",
     to: "",
   },
   {

@@ -102,12 +102,12 @@ export class TableQueue implements JobsQueue {
     const { table } = this.#run.dependencies;
     const { action, filter } = bulk;
     if (action === "cancel" && filter.batch !== undefined) table.cancelBatch(filter.batch);
-    for (const { id, ticket } of table.find(filter, action === "cancel")) {
+    for (const { rowId, jobId: ticket } of table.find(filter, action === "cancel")) {
       const input = {
         type: "bulk",
         bulk: { action, filter: { ...filter, tickets: [ticket] } },
       } as const;
-      for (const pod of this.#run.alive) pod.run(() => pod.visit(id, () => input));
+      for (const pod of this.#run.alive) pod.run(() => pod.visit(rowId, () => input));
     }
   }
 

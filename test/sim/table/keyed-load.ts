@@ -40,15 +40,17 @@ export class KeyedLoad {
     const delayMs = random.pick([0, 0, 0, 300, 3_000]);
     const row = table.insert({ request, ...lane, kind, uniqueKey, keeps, delayMs });
     const times = { beganAtMs: world.nowMs, commitFromMs: Infinity, commitByMs: Infinity };
-    const add: KeyedAdd = { key, keeps, ticket: row.ticket, ...times };
+    const add: KeyedAdd = { key, keeps, ticket: row.jobId, ...times };
     this.#adds.push(add);
     if (random.chance(0.1)) return;
     world.after(random.chance(0.2) ? random.integer(1, 3_000) : 1, () => {
       row.commit();
       add.commitFromMs = add.commitByMs = world.nowMs;
-      world.note(() => `the row ${row.id} (${row.ticket}) ${keeps ? "keeps" : "replaces"} ${key}`);
-      if (random.chance(0.3)) world.after(random.pick([1, 2_000]), () => this.#watch(row.ticket));
-      if (random.chance(0.05)) this.#change(row.ticket, "cancel");
+      world.note(
+        () => `the row ${row.rowId} (${row.jobId}) ${keeps ? "keeps" : "replaces"} ${key}`,
+      );
+      if (random.chance(0.3)) world.after(random.pick([1, 2_000]), () => this.#watch(row.jobId));
+      if (random.chance(0.05)) this.#change(row.jobId, "cancel");
     });
   }
 

@@ -161,27 +161,27 @@ export class TableRun {
     world.after(random.chance(0.2) ? random.integer(1, 3_000) : 1, () => {
       row.commit();
       this.counts.adds += 1;
-      world.note(() => `job ${job.number} is the row ${row.id}, with the key ${orderingKey}`);
+      world.note(() => `job ${job.number} is the row ${row.rowId}, with the key ${orderingKey}`);
       const pod = fate === "run" && random.chance(0.4) ? this.alive[0] : undefined;
-      const added = { kind: "added", ticket: row.ticket, sequence: 0, state: "ready" } as const;
+      const added = { kind: "added", ticket: row.jobId, sequence: 0, state: "ready" } as const;
       promises.addEnded(promises.addBegan(job, pod ?? application), {
         ...added,
         created: true,
       });
-      const watch = () => pod?.handle({ type: "watchTicket", ticket: row.ticket });
+      const watch = () => pod?.handle({ type: "watchTicket", ticket: row.jobId });
       world.after(random.pick([1, 5_000]), () => pod?.run(watch));
-      if (fate === "cancel" || random.chance(0.3)) this.#visit(row.id, fate === "cancel");
+      if (fate === "cancel" || random.chance(0.3)) this.#visit(row.rowId, fate === "cancel");
     });
   }
 
   /** A cancellation is repeated until it is committed. */
-  #visit(id: number, cancels: boolean): void {
+  #visit(rowId: number, cancels: boolean): void {
     const { random, table } = this.dependencies;
     this.world.after(random.integer(1, 2_000), () => {
       const cancel = (sequence: number) => ({ type: "cancel", sequence }) as const;
-      for (const pod of this.alive) pod.run(() => pod.visit(id, cancels ? cancel : undefined));
-      if (cancels && table.stateOf(id) === "cancelled") this.counts.cancels += 1;
-      else if (cancels && table.stateOf(id) !== "expired") this.#visit(id, cancels);
+      for (const pod of this.alive) pod.run(() => pod.visit(rowId, cancels ? cancel : undefined));
+      if (cancels && table.stateOf(rowId) === "cancelled") this.counts.cancels += 1;
+      else if (cancels && table.stateOf(rowId) !== "expired") this.#visit(rowId, cancels);
     });
   }
 

@@ -93,26 +93,27 @@ export class TableModel {
     const { nowMs } = this.#world;
     const { delayMs = 0, deadlineMs = Infinity } = given;
     const row: StoredRow = {
-      ...{ ...given, ...name, position: name.id, state: delayMs > 0 ? "delayed" : "ready" },
+      ...{ ...given, ...name, position: name.rowId, state: delayMs > 0 ? "delayed" : "ready" },
       ...{ recordedAtMs: nowMs, stateAtMs: nowMs + delayMs, deadlineAtMs: nowMs + deadlineMs },
       fromUs: Math.round((nowMs + delayMs) * 1_000),
       addedAtMs: nowMs,
     };
     if (given.uniqueKey !== undefined) row.state = "unmerged";
     const commit = (): void => {
-      this.#rows.set(row.id, row);
+      this.#rows.set(row.rowId, row);
       this.#open.add(row);
     };
     return { ...name, commit };
   }
 
-  stateOf(id: number): Row["state"] | undefined {
-    return this.#rows.get(id)?.state;
+  stateOf(rowId: number): Row["state"] | undefined {
+    return this.#rows.get(rowId)?.state;
   }
 
   /** The end of a row's job, which is another row if it was merged. */
-  endOf(id: number): { endedByMs: number; isCancelled: boolean } {
-    const { state, stateAtMs = 0 } = this.#rows.get(this.#rows.get(id)?.mergedInto ?? id) ?? {};
+  endOf(rowId: number): { endedByMs: number; isCancelled: boolean } {
+    const { state, stateAtMs = 0 } =
+      this.#rows.get(this.#rows.get(rowId)?.mergedInto ?? rowId) ?? {};
     return { endedByMs: stateAtMs, isCancelled: state === "cancelled" };
   }
 
@@ -225,7 +226,7 @@ export class TableModel {
     );
     const scheduled = states.map(({ record }) => rowIdOf(record.receiptFor));
     const open = [...this.#open].filter(
-      (it) => it.state === "running" || scheduled.includes(it.id),
+      (it) => it.state === "running" || scheduled.includes(it.rowId),
     );
     const ended = [...this.#rows.values()]
       .filter(({ state }) => state === "done" || state === "dead")
@@ -235,10 +236,10 @@ export class TableModel {
     return { ...read, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
   }
 
-  #load({ lanes, knownIds, maxBytes }: Statement<"load">): ResultOf<"load"> {
-    const [known, sized] = [new Set(knownIds), this.#sizer(maxBytes)];
+  #load({ lanes, knownRowIds, maxBytes }: Statement<"load">): ResultOf<"load"> {
+    const [known, sized] = [new Set(knownRowIds), this.#sizer(maxBytes)];
     const ready = Map.groupBy(
-      this.#ready().filter(({ id }) => !known.has(id)),
+      this.#ready().filter(({ rowId }) => !known.has(rowId)),
       ({ priority, key }) => `${priority}${key}`,
     );
     const found = lanes.flatMap(({ priority, key, fromUs, count }) =>
@@ -253,14 +254,14 @@ export class TableModel {
     return this.#withKeyRows(rows, maxReadAdds, maxBytes);
   }
 
-  #fetch({ ids, watchedIds, addIds, maxBytes }: Statement<"fetch">): ResultOf<"fetch"> {
+  #fetch({ rowIds, watchedRowIds, addRowIds, maxBytes }: Statement<"fetch">): ResultOf<"fetch"> {
     const sized = this.#sizer(maxBytes);
-    const unmergedIds = addIds.filter((id) => this.stateOf(id) === "unmerged");
-    const rows = [...ids, ...watchedIds, ...unmergedIds].flatMap((id, index) => {
-      const own = this.#rows.get(id);
-      const row = this.#rows.get(own?.mergedInto ?? id);
+    const unmergedIds = addRowIds.filter((rowId) => this.stateOf(rowId) === "unmerged");
+    const rows = [...rowIds, ...watchedRowIds, ...unmergedIds].flatMap((rowId, index) => {
+      const own = this.#rows.get(rowId);
+      const row = this.#rows.get(own?.mergedInto ?? rowId);
       if (own === undefined || row === undefined) return [];
-      const read = index >= ids.length && isOpen(row) ? this.#read(row, false) : sized(row);
+      const read = index >= rowIds.length && isOpen(row) ? this.#read(row, false) : sized(row);
       return own === row ? [read] : [this.#read(own, false), read];
     });
     return this.#withKeyRows(rows, maxReadAdds, maxBytes);
@@ -274,10 +275,10 @@ export class TableModel {
       own.sort((one, other) => one.position - other.position);
       const jobs = own.filter(({ state }) => state !== "unmerged");
       const adds = own.filter(({ state }) => state === "unmerged").slice(0, maxAdds);
-      const { id, state, releasedAtMs = 0 } = jobs.at(-1) ?? {};
+      const { rowId, state, releasedAtMs = 0 } = jobs.at(-1) ?? {};
       for (const row of [...jobs, ...adds]) {
         const hasRun = state === "running" || releasedAtMs > row.addedAtMs;
-        keyRows.push(this.#read(row, true, hasRun ? id : undefined));
+        keyRows.push(this.#read(row, true, hasRun ? rowId : undefined));
         bytes += row.request.length;
       }
       if (bytes >= maxBytes) break;
@@ -285,13 +286,13 @@ export class TableModel {
     return { rows, keyRows };
   }
 
-  #merge({ jobId, addIds, requestId }: Statement<"write">["merges"][number]): void {
-    const job = this.#rows.get(jobId);
-    for (const add of addIds.flatMap((id) => this.#rows.get(id) ?? [])) {
-      if (add.state !== "unmerged") throw new Error(`the row ${add.id} is merged twice`);
-      Object.assign(add, { state: "merged", mergedInto: jobId });
+  #merge({ jobRowId, addRowIds, requestRowId }: Statement<"write">["merges"][number]): void {
+    const job = this.#rows.get(jobRowId);
+    for (const add of addRowIds.flatMap((rowId) => this.#rows.get(rowId) ?? [])) {
+      if (add.state !== "unmerged") throw new Error(`the row ${add.rowId} is merged twice`);
+      Object.assign(add, { state: "merged", mergedInto: jobRowId });
       this.#open.delete(add);
-      if (job === undefined || add.id !== requestId) continue;
+      if (job === undefined || add.rowId !== requestRowId) continue;
       const fromUs = Math.min(job.fromUs, Math.round(this.#world.nowMs * 1_000));
       Object.assign(job, { request: add.request, deadlineAtMs: add.deadlineAtMs, fromUs });
     }
@@ -313,14 +314,14 @@ export class TableModel {
 
   /** @returns the ordering key that the row has left. */
   #change(change: RowChange): string | undefined {
-    const { id, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
+    const { rowId, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
     const { nowMs } = this.#world;
     if (isNew && record !== undefined) {
-      const { request, ticket } = record;
-      this.insert({ request, priority: 4, key: "" }, { id, ticket }).commit();
+      const { request, ticket: jobId } = record;
+      this.insert({ request, priority: 4, key: "" }, { rowId, jobId }).commit();
     }
-    const row = this.#rows.get(id);
-    if (row === undefined) throw new Error(`the row ${id} is gone`);
+    const row = this.#rows.get(rowId);
+    if (row === undefined) throw new Error(`the row ${rowId} is gone`);
     this.#countEnd(row, -1);
     if (record === undefined) return this.#discard(row);
     if (row.state === "running") row.releasedAtMs = nowMs;
@@ -345,7 +346,7 @@ export class TableModel {
   #discard(row: StoredRow): string | undefined {
     row.state = "dead";
     this.#countEnd(row, 1);
-    this.#rows.delete(row.id);
+    this.#rows.delete(row.rowId);
     return this.#open.delete(row) ? row.orderingKey : undefined;
   }
 
@@ -357,7 +358,7 @@ export class TableModel {
 
   #survey({ cursors, maxLanes, unservedKinds, probes }: Statement<"survey">): ResultOf<"survey"> {
     const { nowMs } = this.#world;
-    const overdueIds: number[] = [];
+    const overdueRowIds: number[] = [];
     const probesLeft = new Map(unservedKinds.map((it) => [it, probes]));
     for (const row of this.#open) {
       const left = row.isUnserved ? probesLeft.get(row.kind ?? "") : undefined;
@@ -365,7 +366,7 @@ export class TableModel {
         row.state = "ready";
         if (left !== undefined) probesLeft.set(row.kind ?? "", left - 1);
       }
-      if (row.deadlineAtMs <= nowMs && isWaiting(row)) overdueIds.push(row.id);
+      if (row.deadlineAtMs <= nowMs && isWaiting(row)) overdueRowIds.push(row.rowId);
     }
     const byPriority = Map.groupBy(this.#ready(), ({ priority }) => priority);
     const lanes = cursors.flatMap(({ priority, key: after, untilUs = Infinity }) => {
@@ -380,13 +381,15 @@ export class TableModel {
       const round = next.map((it, at) => (at === 0 ? { ...it, roundUs: nowMs * 1_000 } : it));
       return [...later, ...round].slice(0, maxLanes);
     });
-    const addIds = [...this.#open].filter(({ state }) => state === "unmerged").map(({ id }) => id);
-    return { lanes, overdueIds, addIds, hasMoreDue: false };
+    const addRowIds = [...this.#open]
+      .filter(({ state }) => state === "unmerged")
+      .map(({ rowId }) => rowId);
+    return { lanes, overdueRowIds, addRowIds, hasMoreDue: false };
   }
 
   #ready(): StoredRow[] {
     const ready = [...this.#open].filter(({ state }) => state === "ready");
-    return ready.sort((one, other) => one.fromUs - other.fromUs || one.id - other.id);
+    return ready.sort((one, other) => one.fromUs - other.fromUs || one.rowId - other.rowId);
   }
 
   #firstOf(key: string): StoredRow | undefined {
@@ -405,10 +408,18 @@ export class TableModel {
     };
   }
 
-  #read(row: StoredRow, hasJob: boolean, runningId?: number): Row {
-    const { id, state, priority, key, fromUs, recordedAtMs, deadlineAtMs, record } = row;
+  #read(row: StoredRow, hasJob: boolean, runningRowId?: number): Row {
+    const { rowId, state, priority, key, fromUs, recordedAtMs, deadlineAtMs, record } = row;
     const columns = {
-      ...{ id, secret, state, priority, fairness_key: key, ready_us: fromUs, has_job: hasJob },
+      ...{
+        row_id: rowId,
+        secret,
+        state,
+        priority,
+        fairness_key: key,
+        ready_us: fromUs,
+        has_job: hasJob,
+      },
       age_ms: this.#world.nowMs - recordedAtMs,
       ready_in_ms: fromUs / 1_000 - recordedAtMs,
       due_in_ms: state === "delayed" || state === "unmerged" ? row.stateAtMs - recordedAtMs : null,
@@ -421,7 +432,7 @@ export class TableModel {
       unique_key: row.uniqueKey ?? null,
       keeps_existing: row.keeps ?? null,
       merged_into: row.mergedInto ?? null,
-      running_id: runningId ?? null,
+      running_row_id: runningRowId ?? null,
       added_ms_ago: recordedAtMs - row.addedAtMs,
       request: Buffer.from(row.request),
       record: record === undefined ? null : Buffer.from(record),

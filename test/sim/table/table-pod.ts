@@ -81,13 +81,13 @@ export class TablePod extends ConnectedPod {
   }
 
   /** Visits a row as a call does, and may change its job. Only a primary does anything. */
-  visit(id: number, change?: (sequence: number) => CallInput): void {
+  visit(rowId: number, change?: (sequence: number) => CallInput): void {
     const { queue } = this.engine;
     const visit = ++this.#lastNumber;
     this.#visits.set(visit, (sequence) => {
       if (change !== undefined && this.engine.queue === queue) this.call(change(sequence));
     });
-    this.handle({ type: "visit", visit, ids: [id] });
+    this.handle({ type: "visit", visit, rowIds: [rowId] });
   }
 
   #perform(effect: QueuePodEffect | TableEffect): void {
@@ -128,7 +128,8 @@ export class TablePod extends ConnectedPod {
         statement.name === "claim" ? table.claim(this.self, statement) : table.run(statement);
       if (statement.name === "write") {
         const { term, rows } = statement;
-        const changes = () => rows.map(({ id, record }) => `${id} ${record?.state}`).join(", ");
+        const changes = () =>
+          rows.map(({ rowId, record }) => `${rowId} ${record?.state}`).join(", ");
         const verb = ended.result === undefined ? "is fenced" : "writes";
         if (rows.length > 0) this.world.note(() => `${this.id} ${verb} in ${term}: ${changes()}`);
       }

@@ -115,7 +115,7 @@ export class StartedFirst implements Watcher {
         const parts = parseLeaseToken(lease);
         const delivery = parts?.delivery ?? 0;
         const link = links.get(`${ticket} ${String(delivery)}`) ?? 0;
-        const wire = { sequence: BigInt(parts?.ticket.sequence ?? 0), delivery };
+        const wire = { sequence: BigInt(parts?.jobId.sequence ?? 0), delivery };
         if (started.has(nameOf(link, wire))) continue;
         throw new Violation(this.name, `${capability.id} gave out a job before STARTED`);
       }

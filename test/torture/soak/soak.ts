@@ -77,7 +77,7 @@ export async function soak({ minutes, hasPushLeak, print }: SoakOptions): Promis
 async function startDatabase(stack: AsyncDisposableStack): Promise<string> {
   const server = stack.adopt(await PostgresServer.start(), (it) => it.remove());
   const name = await server.createDatabase();
-  await server.poolOf(name).query("select setval('spillway.ids', $1)", [firstCount]);
+  await server.poolOf(name).query("select setval('spillway.row_ids', $1)", [firstCount]);
   return server.uriOf(name);
 }
 

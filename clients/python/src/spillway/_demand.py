@@ -111,7 +111,7 @@ class JobHandle(_JobHandle[Result]):
 
 
 class AsyncJobHandle(_JobHandle[Result]):
-    """A `JobHandle` for asyncio. Limit a wait with `asyncio.timeout`, which leaves the job alone."""
+    """A `JobHandle` for asyncio. Limit waits with `asyncio.timeout`, which leaves the job alone."""
 
     async def result(self) -> Result:
         """Waits for the result. It raises what `JobHandle.result` raises."""

@@ -396,7 +396,7 @@ function rejectPayload(context: WorkContext, job: PulledJob, failure: PayloadFai
   const message = redactedDetail(refusal);
   const error = { code: refusal.code, message, retryable: false, details: "" };
   void context.node.work.settle(job.lease, { kind: "reject", error }).catch((err: unknown) => {
-    context.logger.error({ ticket: job.ticket, err }, "a job could not be rejected");
+    context.logger.error({ jobId: job.ticket, err }, "a job could not be rejected");
   });
 }
 

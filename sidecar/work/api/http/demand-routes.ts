@@ -46,7 +46,7 @@ const scheduleSchema = {
       description: "The last time that was added or skipped, or a later change of the expression.",
     },
     next: time,
-    ticket: { ...text, description: "The ticket of its latest job." },
+    jobId: { ...text, description: "The ticket of its latest job." },
   },
 } as const;
 
@@ -78,8 +78,8 @@ const demandSchema = {
     progress: {
       type: "object",
       description: "The latest `progress` of the job that has been worked on longest.",
-      required: ["ticket", "runningSeconds", "text", "ageSeconds"],
-      properties: { ticket: text, runningSeconds: number, text, ageSeconds: number },
+      required: ["jobId", "runningSeconds", "text", "ageSeconds"],
+      properties: { jobId: text, runningSeconds: number, text, ageSeconds: number },
     },
     fullRefusals: {
       ...text,
@@ -97,8 +97,8 @@ const demandSchema = {
     lastDead: {
       type: "object",
       description: "The job that was given up last, if that was in the last 5 minutes.",
-      required: ["ticket", "code", "ageSeconds"],
-      properties: { ticket: text, code: text, ageSeconds: number },
+      required: ["jobId", "code", "ageSeconds"],
+      properties: { jobId: text, code: text, ageSeconds: number },
     },
     deadDropped: {
       ...text,

@@ -292,7 +292,7 @@ export class PushDelivery {
     const work = this.#deliver(job, { memory, signal: controller.signal });
     const delivery = this.#settle({ ticket, lease }, work, controller)
       .catch((err: unknown) => {
-        this.#components.logger.error({ ticket, err }, "a delivery failed because of a bug");
+        this.#components.logger.error({ jobId: ticket, err }, "a delivery failed because of a bug");
       })
       .finally(() => {
         memory.request.close();
@@ -319,7 +319,7 @@ export class PushDelivery {
     });
     try {
       const proposed = await work.catch((err: unknown): Settlement => {
-        logger.error({ ticket, err }, "a delivery failed because of a bug");
+        logger.error({ jobId: ticket, err }, "a delivery failed because of a bug");
         return failedByBug;
       });
       // An ended lease holds its slot until it is settled. A result may still be accepted.
@@ -328,7 +328,7 @@ export class PushDelivery {
       const settled = await node.work.settle(lease, settlement);
       if (!settled.ok) {
         const { code } = settled.refusal;
-        logger.debug({ ticket, verb: settlement.kind, code }, "a settlement came too late");
+        logger.debug({ jobId: ticket, verb: settlement.kind, code }, "a settlement came too late");
       }
     } finally {
       unsubscribe();

@@ -2,15 +2,15 @@
 create function spillway.new_secret() returns bytea language sql
 return substr(sha256(uuid_send(gen_random_uuid())), 1, 8);
 
--- The base64url of a spillway.work.v1.Ticket. Its issuer is "pg", and its sequence 2^42 + id, which
+-- The base64url of a spillway.work.v1.Ticket. Its issuer is "pg", and its sequence 2^42 + row id, which
 -- always takes seven bytes.
-create function spillway.ticket(demand text, id bigint, secret bytea) returns text
+create function spillway.ticket(demand text, row_id bigint, secret bytea) returns text
 language sql stable
 return translate(encode(
   set_byte('\x2a00', 1, length(demand)) || convert_to(demand, 'UTF8') || '\x0a0270671001'::bytea ||
   int8send(x'1880808080808001'::bigint |
-    ((id & 127) << 48) | ((id >> 7 & 127) << 40) | ((id >> 14 & 127) << 32) |
-    ((id >> 21 & 127) << 24) | ((id >> 28 & 127) << 16) | ((id >> 35 & 127) << 8)) ||
+    ((row_id & 127) << 48) | ((row_id >> 7 & 127) << 40) | ((row_id >> 14 & 127) << 32) |
+    ((row_id >> 21 & 127) << 24) | ((row_id >> 28 & 127) << 16) | ((row_id >> 35 & 127) << 8)) ||
   '\x21'::bytea || secret, 'base64'), E'+/=\n', '-_');
 
 create function spillway.added_state(state spillway.state, is_later boolean) returns text
@@ -20,13 +20,13 @@ return case when state = 'unmerged' and is_later then 'delayed' else state::text
 -- Returns the row that has the receipt or the idempotency key of an add, if one is left. Its `state`
 -- is `conflict` if the key was used for another request.
 create function spillway.earlier_add(d int, given jsonb)
-returns table (id bigint, secret bytea, state text) language plpgsql as $$
+returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 begin
-  return query select i.id, i.secret, spillway.added_state(i.state, ready_at > recorded_at)
+  return query select i.row_id, i.secret, spillway.added_state(i.state, ready_at > recorded_at)
   from spillway.jobs i where demand = d and receipt = given ->> 'receipt';
   if found then return; end if;
   -- JSON and a sidecar's bytes have different digests.
-  return query select i.id, i.secret, case
+  return query select i.row_id, i.secret, case
     when digest = given ->> 'digest' or (contract_tag is null) <> (given ->> 'contractTag' is null)
     then spillway.added_state(i.state, ready_at > recorded_at) else 'conflict' end
   from spillway.jobs i where demand = d and idempotency_key = given #>> '{options, idempotencyKey}'
@@ -40,8 +40,8 @@ language plpgsql as $$
 declare
   earlier record;
 begin
-  job.id := nextval('spillway.ids');
-  job.position := case when num_nonnulls(job.ordering_key, job.unique_key) > 0 then job.id end;
+  job.row_id := nextval('spillway.row_ids');
+  job.position := case when num_nonnulls(job.ordering_key, job.unique_key) > 0 then job.row_id end;
   job.secret := spillway.new_secret();
   job.state := case when job.ready_at > job.recorded_at then 'delayed' else 'ready' end;
   job.state_at := case when job.state = 'delayed' then job.ready_at end;
@@ -60,11 +60,11 @@ begin
       'digest', job.digest,
       'options', jsonb_build_object('idempotencyKey', job.idempotency_key, 'kind', job.kind)));
     continue when not found;
-    job.id := earlier.id;
+    job.row_id := earlier.row_id;
     job.secret := earlier.secret;
     return case when earlier.state <> 'conflict' then job end;
   end loop;
-  raise 'the id % is in use. Set the sequence spillway.ids above the ids of spillway.jobs', job.id;
+  raise 'the row id % is in use. Set the sequence spillway.row_ids above the row ids of spillway.jobs', job.row_id;
 end $$;
 
 create function spillway.refuse(code text, detail text) returns void language plpgsql as $$
@@ -168,22 +168,22 @@ begin
     jsonb_build_object('traceparent', traceparent, 'maxAttempts', max_attempts)), '{}');
   if idempotency_key is not null then job.digest := encode(sha256(job.request), 'base64'); end if;
   job := spillway.insert_job(job);
-  if job.id is null then
+  if job.row_id is null then
     perform spillway.refuse('IDEMPOTENCY_CONFLICT',
       'The idempotency key was already used for another request. Use a new key for new work.');
   end if;
-  return spillway.ticket(demand, job.id, job.secret);
+  return spillway.ticket(demand, job.row_id, job.secret);
 end $$;
 
 -- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its job,
 -- or `conflict`. The field `at` of an add is the index of its Demand, from 0.
 create function spillway.insert_adds(demands int[], adds jsonb, requests bytea, of_batch text)
-returns table (id bigint, secret bytea, state text) language plpgsql as $$
+returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
   deadlines interval[] := array(select t.default_deadline from unnest(demands) d,
     lateral (select default_deadline from spillway.demands t where t.id = d limit 1) t);
-  ids bigint[] := array(
-    select nextval('spillway.ids') from generate_series(1, jsonb_array_length(adds)));
+  row_ids bigint[] := array(
+    select nextval('spillway.row_ids') from generate_series(1, jsonb_array_length(adds)));
   -- Random bytes for each row would take a fifth of the time.
   seed bytea := uuid_send(gen_random_uuid());
   new_ids bigint[];
@@ -193,11 +193,11 @@ declare
 begin
   if cardinality(deadlines) < cardinality(demands) then raise 'a Demand was dropped'; end if;
   with inserted as (
-    insert into spillway.jobs as i (id, demand, secret, position, state, state_at, recorded_at,
+    insert into spillway.jobs as i (row_id, demand, secret, position, state, state_at, recorded_at,
       added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
       idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
-    select ids[n], demands[at + 1], substr(sha256(seed || int8send(n)), 1, 8),
-      case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then ids[n] end,
+    select row_ids[n], demands[at + 1], substr(sha256(seed || int8send(n)), 1, 8),
+      case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then row_ids[n] end,
       case when unique_key is not null then 'unmerged'::spillway.state
         when ready_at > t then 'delayed' else 'ready' end,
       case when unique_key is not null then t when ready_at > t then ready_at end, t,
@@ -219,24 +219,24 @@ begin
       ) with ordinality a (at, start, length, tag, receipt, digest, o, n)) given,
       lateral (select greatest(t, run_at, t + delay) as ready_at) due
     on conflict do nothing
-    returning i.id, i.secret, spillway.added_state(i.state, i.ready_at > i.recorded_at) as state)
-  select array_agg(i.id), array_agg(i.secret), array_agg(i.state)
+    returning i.row_id, i.secret, spillway.added_state(i.state, i.ready_at > i.recorded_at) as state)
+  select array_agg(i.row_id), array_agg(i.secret), array_agg(i.state)
     into new_ids, secrets, states from inserted i;
-  for n in 1 .. cardinality(ids) loop
-    if ids[n] = new_ids[next_new] then
-      id := ids[n];
+  for n in 1 .. cardinality(row_ids) loop
+    if row_ids[n] = new_ids[next_new] then
+      row_id := row_ids[n];
       secret := secrets[next_new];
       state := states[next_new];
       next_new := next_new + 1;
     else
       -- This fails if that row has just been deleted. The sidecar then sends its adds again.
-      select * into strict id, secret, state
+      select * into strict row_id, secret, state
       from spillway.earlier_add(demands[(adds -> (n - 1) ->> 'at')::int + 1], adds -> (n - 1));
     end if;
     return next;
   end loop;
   -- The first try may have been cancelled while it waited for a replica. A lock makes this one wait.
-  if next_new <= cardinality(ids) then
+  if next_new <= cardinality(row_ids) then
     perform from spillway.demands t where t.id = demands[1] for key share;
   end if;
 end $$;
@@ -245,7 +245,7 @@ end $$;
 -- unless it `is_careful`, which needs a subtransaction for each add. The state of that add is `busy`.
 create function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean,
   lock_ms int default 0)
-returns table (id bigint, secret bytea, state text) language plpgsql as $$
+returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
   one jsonb;
 begin

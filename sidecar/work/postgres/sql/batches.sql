@@ -10,8 +10,8 @@
 create function spillway.has_open_rows(d int, wanted text) returns boolean
 language plpgsql stable as $$
 begin
-  return (select id from spillway.jobs where demand = d and batch = wanted and state < 'done'
-    order by id + 0 desc limit 1) is not null;
+  return (select row_id from spillway.jobs where demand = d and batch = wanted and state < 'done'
+    order by row_id + 0 desc limit 1) is not null;
 end $$;
 
 -- The rows say whether any is open, and the counts only how many. So a look costs the same for a
@@ -28,7 +28,7 @@ declare
   job record;
 begin
   for level in 1 .. 4 loop
-    select demand, ordering_key, batch into job from spillway.jobs where id = ancestor;
+    select demand, ordering_key, batch into job from spillway.jobs where row_id = ancestor;
     exit when not found or job.demand <> d;
     if adds @> jsonb_build_array(
       jsonb_build_object('options', jsonb_build_object('orderingKey', job.ordering_key)))

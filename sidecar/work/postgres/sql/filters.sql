@@ -1,6 +1,6 @@
 
 -- Finds rows by the one filter, for lists, counts and bulk changes. They come in the order of their
--- ids, which is the cursor. No index has that order within a state or a kind, because each write
+-- row ids, which is the cursor. No index has that order within a state or a kind, because each write
 -- would pay for it. So rows that are rare are found by an index and sorted, and all others by a scan
 -- that tests at most 100,000 rows of the Demand, and says where it has stopped.
 
@@ -9,22 +9,22 @@
 create function spillway.rare_rows(d int, states spillway.state[], of_kind text) returns bigint[]
 language plpgsql as $$
 declare
-  ids bigint[] := array(
-    (select id from spillway.jobs where demand = d and state = 'ready' and 'ready' = any (states))
+  row_ids bigint[] := array(
+    (select row_id from spillway.jobs where demand = d and state = 'ready' and 'ready' = any (states))
     union all
-    (select id from spillway.jobs
+    (select row_id from spillway.jobs
       where demand = d and state = 'delayed' and 'delayed' = any (states))
     union all
-    (select id from unnest(states) s, lateral (select id from spillway.jobs
+    (select row_id from unnest(states) s, lateral (select row_id from spillway.jobs
       where demand = d and state = s and state not in ('ready', 'delayed') offset 0) i)
     limit 10000);
 begin
-  if cardinality(ids) = 10000 and of_kind <> '' then
-    ids := array(select id from unnest(states) s, lateral (select id from spillway.jobs
+  if cardinality(row_ids) = 10000 and of_kind <> '' then
+    row_ids := array(select row_id from unnest(states) s, lateral (select row_id from spillway.jobs
       where demand = d and kind = of_kind and state = s
         and state between 'ready' and 'expired' offset 0) i limit 10000);
   end if;
-  return case when cardinality(ids) < 10000 then ids end;
+  return case when cardinality(row_ids) < 10000 then row_ids end;
 end $$;
 
 -- The ids of the rows that have a key of the filter, or at least of those in these states. Null if
@@ -32,52 +32,52 @@ end $$;
 create function spillway.keyed_rows(d int, states spillway.state[], filter jsonb) returns bigint[]
 language plpgsql as $$
 declare
-  ids bigint[];
+  row_ids bigint[];
 begin
   if filter ->> 'idempotencyKey' is not null then
-    ids := array(select id from spillway.jobs
+    row_ids := array(select row_id from spillway.jobs
       where demand = d and idempotency_key = filter ->> 'idempotencyKey' limit 10000);
   elsif filter ->> 'uniqueKey' is not null then
-    ids := array(select id from unnest(states) s, lateral (select id from spillway.jobs
+    row_ids := array(select row_id from unnest(states) s, lateral (select row_id from spillway.jobs
       where demand = d and unique_key = filter ->> 'uniqueKey' and state = s offset 0) i limit 10000);
   elsif filter ->> 'orderingKey' is not null then
-    ids := array(
-      (select id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
+    row_ids := array(
+      (select row_id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
         and state < 'done' and 'done' > any (states))
       union all
-      (select id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
+      (select row_id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
         and state >= 'done' and 'done' <= any (states) order by position)
       limit 10000);
   end if;
-  return case when cardinality(ids) < 10000 then ids end;
+  return case when cardinality(row_ids) < 10000 then row_ids end;
 end $$;
 
--- Tests the rows after the id `low` and up to `high`, until `most` have matched. It reads only those
--- in `named`, if that is given. Without `high`, it covers the rows that exist now. Returns `ids` and
--- `counts`, and `last` if more may follow. If it returns `addIds` instead, these adds could change
+-- Tests the rows after the row id `low` and up to `high`, until `most` have matched. It reads only those
+-- in `named`, if that is given. Without `high`, it covers the rows that exist now. Returns `rowIds` and
+-- `counts`, and `last` if more may follow. If it returns `addRowIds` instead, these adds could change
 -- the result, and must be merged first.
 create function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
   direction text := case when jsonb_exists(filter, 'isDescending') then 'desc' else 'asc' end;
-  of_batch text := '(select id + 0 as rank, * from spillway.jobs
+  of_batch text := '(select row_id + 0 as rank, * from spillway.jobs
     where demand = $1 and batch = $8 and state %1$s ''done'' and ''done'' %2$s any ($2)
-      and id + 0 > $4 and id + 0 <= $5 order by id + 0 %3$s limit 100000)';
-  of_named text := 'select id as rank, * from spillway.jobs
-    where id = any ($3) and id > $4 and id <= $5';
-  source text := 'select id + 0 as rank, * from spillway.jobs
-    where demand + 0 = $1 and id + 0 > $4 and id + 0 <= $5';
+      and row_id + 0 > $4 and row_id + 0 <= $5 order by row_id + 0 %3$s limit 100000)';
+  of_named text := 'select row_id as rank, * from spillway.jobs
+    where row_id = any ($3) and row_id > $4 and row_id <= $5';
+  source text := 'select row_id + 0 as rank, * from spillway.jobs
+    where demand + 0 = $1 and row_id + 0 > $4 and row_id + 0 <= $5';
   adds bigint[];
   result jsonb;
 begin
-  high := coalesce(high, (select last_value from spillway.ids));
+  high := coalesce(high, (select last_value from spillway.row_ids));
   if 'done' > any (states) and filter ->> 'batch' is null then
     adds := spillway.unmerged_rows(d, filter ->> 'uniqueKey', high);
-    if cardinality(adds) > 0 then return jsonb_build_object('through', high, 'addIds', adds); end if;
+    if cardinality(adds) > 0 then return jsonb_build_object('through', high, 'addRowIds', adds); end if;
   end if;
   if named is not null then
-    named := array(select coalesce(merged_into, id) from spillway.jobs where id = any (named)
-      and spillway.ticket((select name from spillway.demands where id = d), id, secret)
+    named := array(select coalesce(merged_into, row_id) from spillway.jobs where row_id = any (named)
+      and spillway.ticket((select name from spillway.demands where id = d), row_id, secret)
         = any (array(select jsonb_array_elements_text(filter -> 'tickets'))));
   end if;
   named := coalesce(named, spillway.keyed_rows(d, states, filter),
@@ -91,7 +91,7 @@ begin
   execute format($query$
     with found as materialized (
       select * from (select *, row_number() over () = 100000 as is_last from (
-        select id, state, demand = $1 and state = any ($2)
+        select row_id, state, demand = $1 and state = any ($2)
           and ($7 is null or coalesce(kind, '') = $7)
           and ($8 is null or batch = $8)
           and ($9 is null or fairness_key = $9)
@@ -105,10 +105,10 @@ begin
         from (%s) i order by rank %s limit 100000) tested) numbered
       where is_match or is_last limit $6)
     select jsonb_build_object('through', $5,
-      'ids', array(select id from found where is_match and not $17),
+      'rowIds', array(select row_id from found where is_match and not $17),
       'counts', (select coalesce(jsonb_object_agg(state, count), '{}')
         from (select state, count(*) from found where is_match group by state) g),
-      'last', case when count(*) = $6 or bool_or(is_last) then %s(id) end)
+      'last', case when count(*) = $6 or bool_or(is_last) then %s(row_id) end)
     from found $query$,
     source, direction, case direction when 'asc' then 'max' else 'min' end)
   into result using d, states, named, low, high, most, filter ->> 'kind', filter ->> 'batch',

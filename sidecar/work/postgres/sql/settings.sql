@@ -5,8 +5,8 @@
 --
 -- * A statement implies the condition of only one partial index, or asks for an order that only one
 --   has. `state::text` tests a state without implying anything.
--- * A join is written `id = any (array[other])`. With `id = other`, the planner may walk the whole
---   primary key, and compare each row with each id.
+-- * A join is written `row_id = any (array[other])`. With `row_id = other`, the planner may walk the whole
+--   primary key, and compare each row with each row id.
 -- * Several states are looked up one by one, in a lateral subquery that `offset 0` keeps apart. With
 --   `state = any (...)`, the planner may read the rows of all states.
 do $$

@@ -5,7 +5,7 @@
 create type spillway.state as enum ('unmerged', 'ready', 'delayed', 'blocked', 'running',
   'done', 'dead', 'cancelled', 'expired', 'merged', 'dropped');
 
-create sequence spillway.ids;
+create sequence spillway.row_ids;
 
 -- An id is random, so that it names no other Demand when a sidecar's address is changed.
 create table spillway.demands (
@@ -61,7 +61,7 @@ create index by_move on spillway.batches (demand, is_saved, moved_at) where move
 
 -- There is no foreign key, because each add would lock its Demand's row.
 create table spillway.jobs (
-  id bigint primary key,
+  row_id bigint primary key,
   -- Its place within its ordering key, which is 0 once it has had a lease. Or its place within its
   -- unique key, which is null once it is superseded.
   position bigint,
@@ -104,9 +104,9 @@ create table spillway.jobs (
 );
 
 -- Tools that repair sequences after logical replication find them by their columns.
-alter sequence spillway.ids owned by spillway.jobs.id;
+alter sequence spillway.row_ids owned by spillway.jobs.row_id;
 
-create index by_lane on spillway.jobs (demand, priority, fairness_key, ready_at, id)
+create index by_lane on spillway.jobs (demand, priority, fairness_key, ready_at, row_id)
   where state = 'ready';
 create index by_due on spillway.jobs (demand, coalesce(unserved_kind, ''), priority, state_at)
   where state = 'delayed';
@@ -122,12 +122,12 @@ create index by_deadline on spillway.jobs (demand, deadline_at)
   where deadline_at is not null and state < 'running';
 create index by_kind on spillway.jobs (demand, kind, state)
   where kind is not null and state between 'ready' and 'expired';
--- With a plain `id`, the planner could take the order from the primary key, and scan all rows. With
+-- With a plain `row_id`, the planner could take the order from the primary key, and scan all rows. With
 -- a plain `demand`, it could use this index for any statement.
-create index by_demand on spillway.jobs ((demand + 0), (id + 0));
-create index by_open_batch on spillway.jobs (demand, batch, (id + 0))
+create index by_demand on spillway.jobs ((demand + 0), (row_id + 0));
+create index by_open_batch on spillway.jobs (demand, batch, (row_id + 0))
   where batch is not null and state < 'done';
-create index by_ended_batch on spillway.jobs (demand, batch, (id + 0))
+create index by_ended_batch on spillway.jobs (demand, batch, (row_id + 0))
   where batch is not null and state >= 'done';
 create unique index by_key on spillway.jobs (demand, idempotency_key, coalesce(kind, ''))
   where idempotency_key is not null;

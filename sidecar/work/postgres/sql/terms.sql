@@ -29,10 +29,10 @@ declare
   known spillway.demands;
 begin
   perform spillway.commit_durably();
-  -- New rows with lower ids would overtake their ordering keys, and lists would miss the old rows.
+  -- New rows with lower row ids would overtake their ordering keys, and lists would miss the old rows.
   perform from spillway.jobs
-    where id > (select last_value - (not is_called)::int from spillway.ids) order by id limit 1;
-  if found then raise 'the sequence spillway.ids is behind its rows' using errcode = 'SW003'; end if;
+    where row_id > (select last_value - (not is_called)::int from spillway.row_ids) order by row_id limit 1;
+  if found then raise 'the sequence spillway.row_ids is behind its rows' using errcode = 'SW003'; end if;
   insert into spillway.demands (name, owner, queue_id)
     select demand, caller, spillway.to_us(clock_timestamp()) / 1000
     where not exists (select from spillway.demands where name = demand)

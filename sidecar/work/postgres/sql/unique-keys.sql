@@ -1,13 +1,13 @@
 
 -- sidecar/work/window/merges.ts explains unique keys. These functions only read and store.
 
--- Reads the rows of the unique keys that the rows `ids` have: for each key its dead job unless that
+-- Reads the rows of the unique keys that the rows `row_ids` have: for each key its dead job unless that
 -- is superseded, its open jobs, and then its first unmerged adds. It reads all jobs of a key or
 -- none, and has room for `max_bytes`, or for the jobs and one add of the first key.
 --
 -- Each key is looked up once, because a lookup crosses the old versions of its rows. It takes no
 -- lock, so a primary that freezes before it has read the response holds up no other.
-create function spillway.key_rows(d int, ids bigint[], most_adds int, max_bytes bigint)
+create function spillway.key_rows(d int, row_ids bigint[], most_adds int, max_bytes bigint)
 returns setof spillway.loaded language plpgsql stable as $$
 declare
   key record;
@@ -16,8 +16,8 @@ declare
   bytes bigint := 0;
 begin
   for key in select named.unique_key, named.kind, ceil(most_adds::float8 / count(*) over ()) as adds
-    from unnest(ids) with ordinality wanted (id, rank), lateral (
-      select unique_key, coalesce(kind, '') as kind from spillway.jobs where id = wanted.id limit 1
+    from unnest(row_ids) with ordinality wanted (row_id, rank), lateral (
+      select unique_key, coalesce(kind, '') as kind from spillway.jobs where row_id = wanted.row_id limit 1
     ) named group by 1, 2 order by min(rank)
   loop
     last_job := null;
@@ -37,7 +37,7 @@ begin
         and state = 'unmerged' order by position limit key.adds
     loop
       if last_job.state = 'running' or last_job.released_at > r.added_at then
-        r.running_id := last_job.id;
+        r.running_row_id := last_job.row_id;
       end if;
       return next r;
       bytes := bytes + r.size;
@@ -56,29 +56,29 @@ declare
   newest spillway.jobs;
 begin
   for m in select * from jsonb_to_recordset(merges)
-    as given ("jobId" bigint, "addIds" bigint[], "requestId" bigint)
+    as given ("jobRowId" bigint, "addRowIds" bigint[], "requestRowId" bigint)
   loop
-    select * into newest from spillway.jobs where id = m."requestId";
+    select * into newest from spillway.jobs where row_id = m."requestRowId";
     if found then
       update spillway.jobs set request = newest.request, contract_tag = newest.contract_tag,
         deadline_at = newest.deadline_at, ready_at = least(ready_at, t)
-      where id = m."jobId";
+      where row_id = m."jobRowId";
     end if;
-    update spillway.jobs set state = 'merged', state_at = t, merged_into = m."jobId",
+    update spillway.jobs set state = 'merged', state_at = t, merged_into = m."jobRowId",
       unique_key = null, request = null, options = null
-    where id = any (m."addIds");
+    where row_id = any (m."addRowIds");
   end loop;
 end $$;
 
--- Some of the unmerged adds up to the id `high`. With a key, it returns only those that have it.
+-- Some of the unmerged adds up to the row id `high`. With a key, it returns only those that have it.
 create function spillway.unmerged_rows(d int, key text, high bigint) returns bigint[]
 language plpgsql stable as $$
 begin
   if key is null then
-    return array(select id from spillway.jobs
-      where demand = d and state = 'unmerged' and id + 0 <= high order by state_at limit 500);
+    return array(select row_id from spillway.jobs
+      where demand = d and state = 'unmerged' and row_id + 0 <= high order by state_at limit 500);
   end if;
-  return array(select id from spillway.jobs
+  return array(select row_id from spillway.jobs
     where demand = d and unique_key = key and state = 'unmerged' and position <= high
     order by position limit 500);
 end $$;

@@ -17,7 +17,7 @@ begin
     ('done', outcomes_ms), ('cancelled', outcomes_ms), ('expired', outcomes_ms), ('dead', dead_ms),
     ('merged', outcomes_ms), ('dropped', 0)) s (state, age_ms)
   loop
-    old := array(select id from spillway.jobs
+    old := array(select row_id from spillway.jobs
       where demand = d and state = ended.state and state not in ('ready', 'delayed')
         and state_at <= ended.before
       order by state_at limit max_rows for update skip locked);
@@ -27,12 +27,12 @@ begin
       with postponed as (
         update spillway.jobs i set state_at = t + least(t - added_at, '1 day'),
           idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end
-        where id = any (old)
-          and (select state from spillway.jobs where id = i.merged_into) <> 'dropped'
-        returning id)
-      select array(select unnest(old) except select id from postponed) into old;
+        where row_id = any (old)
+          and (select state from spillway.jobs where row_id = i.merged_into) <> 'dropped'
+        returning row_id)
+      select array(select unnest(old) except select row_id from postponed) into old;
     end if;
-    delete from spillway.jobs i where id = any (old)
+    delete from spillway.jobs i where row_id = any (old)
       and greatest(spillway.key_until(i, keys_ms), spillway.receipt_until(i), t) = t;
     update spillway.jobs i set state = 'dropped',
       state_at = case when spillway.key_until(i, keys_ms) > t
@@ -40,7 +40,7 @@ begin
       idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end,
       request = null, record = null, code = null, pattern = null, options = null,
       batch = null, ordering_key = null, unique_key = null
-    where id = any (old);
+    where row_id = any (old);
   end loop;
   for idle in select is_saved, t - spillway.ms(age_ms) as before
     from (values (true, saved_ms), (false, unsaved_ms)) s (is_saved, age_ms)
@@ -119,8 +119,8 @@ end $$;
 -- The row that another one waits for because of its ordering key, or null.
 create function spillway.row_before(wanted bigint) returns bigint language sql
 return (select case when ordering_key is not null and state < 'running'
-    then nullif(spillway.first_of_key(demand, ordering_key), id) end
-  from spillway.jobs where id = wanted);
+    then nullif(spillway.first_of_key(demand, ordering_key), row_id) end
+  from spillway.jobs where row_id = wanted);
 
 -- How long the oldest transaction with a snapshot has been open. Vacuum waits for it. The owner of
 -- the schema sees those of other roles only with pg_read_all_stats.

@@ -4,11 +4,11 @@
 -- A row as a primary reads it. Its durations count from `age_ms` ago. A volatile function such as
 -- clock_timestamp() would keep the planner from using the order of an index through this view.
 create view spillway.loaded as select
-  id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
+  row_id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
   true as has_job,
   -- The job of such a row is read by `key_rows`, together with the others of its unique key.
   unique_key is not null and position is not null and (state < 'done' or state = 'dead') as is_of_key,
-  unique_key, keeps_existing, merged_into, added_at, released_at, null::bigint as running_id,
+  unique_key, keeps_existing, merged_into, added_at, released_at, null::bigint as running_row_id,
   spillway.in_ms(recorded_at - added_at) as added_ms_ago,
   coalesce(octet_length(request), 0) + coalesce(octet_length(record), 0) as size,
   spillway.to_us(ready_at) as ready_us,
@@ -32,10 +32,10 @@ end $$;
 
 create function spillway.spare_rows(count int) returns jsonb language sql
 return (select coalesce(jsonb_agg(jsonb_build_array(
-  nextval('spillway.ids'), encode(spillway.new_secret(), 'hex'))), '[]')
+  nextval('spillway.row_ids'), encode(spillway.new_secret(), 'hex'))), '[]')
   from generate_series(1, count));
 
--- The holds, pauses and schedules, and spare ids.
+-- The holds, pauses and schedules, and spare row ids.
 create function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
 begin
   perform spillway.fence(d, held, false);
@@ -51,16 +51,16 @@ returns setof spillway.loaded language plpgsql as $$
 begin
   return query select * from spillway.loaded where demand = d and state = 'running';
   return query select l.* from spillway.records r
-    join spillway.loaded l on l.id = any (array[r.job]) where r.demand = d and l.state < 'running';
+    join spillway.loaded l on l.row_id = any (array[r.job]) where r.demand = d and l.state < 'running';
   return query select l.* from (
-    select id, state_at, sum(size) over (order by state_at desc, id) as total from (
-      (select id, state_at, size from spillway.loaded where demand = d and state = 'done'
+    select row_id, state_at, sum(size) over (order by state_at desc, row_id) as total from (
+      (select row_id, state_at, size from spillway.loaded where demand = d and state = 'done'
         order by state_at desc limit outcomes)
       union all
-      (select id, state_at, size from spillway.loaded where demand = d and state = 'dead'
+      (select row_id, state_at, size from spillway.loaded where demand = d and state = 'dead'
         order by state_at desc limit outcomes)
       order by state_at desc limit outcomes) last) sized
-    join spillway.loaded l on l.id = any (array[sized.id])
+    join spillway.loaded l on l.row_id = any (array[sized.row_id])
     where total <= max_bytes order by sized.state_at;
 end $$;
 
@@ -80,19 +80,19 @@ begin
     lateral (select * from spillway.loaded i
       where i.demand = d and i.state = 'ready' and i.priority = l.priority
         and i.fairness_key = l.key and i.ready_at >= spillway.from_us(l.us - 1)
-        and i.id not in (select unnest(known))
-      order by i.ready_at, i.id limit l.count) found
+        and i.row_id not in (select unnest(known))
+      order by i.ready_at, i.row_id limit l.count) found
   loop
     if r.ordering_key is not null then
       first := firsts[array_position(busy_keys, r.ordering_key)];
       if first is null then
         first := spillway.first_of_key(d, r.ordering_key);
-        if r.id <> first then
+        if r.row_id <> first then
           busy_keys := busy_keys || r.ordering_key;
           firsts := firsts || first;
         end if;
       end if;
-      if r.id <> first then
+      if r.row_id <> first then
         r.state := 'blocked';
         return next spillway.without_job(r);
         continue;
@@ -112,7 +112,7 @@ end $$;
 
 create function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
 begin
-  return (select id from spillway.jobs
+  return (select row_id from spillway.jobs
     where demand = d and ordering_key = key and state < 'done' order by position limit 1);
 end $$;
 
@@ -128,17 +128,17 @@ begin
   perform set_config('lock_timeout', lock_ms::text, true);
   perform spillway.fence(d, held, true);
   select array_agg(ordering_key), array_agg(last) into keys, positions from (
-    select ordering_key, max(position) as last from spillway.jobs where id = any (behind)
+    select ordering_key, max(position) as last from spillway.jobs where row_id = any (behind)
     group by ordering_key) k;
-  behind := behind || array(select next.id from unnest(keys, positions) k (key, last), lateral (
-    select id from spillway.jobs
+  behind := behind || array(select next.row_id from unnest(keys, positions) k (key, last), lateral (
+    select row_id from spillway.jobs
     where demand = d and ordering_key = k.key and state < 'done' and position > k.last
     order by position limit followers / cardinality(keys)) next);
   update spillway.jobs i set state = 'blocked', state_at = clock_timestamp()
-    where i.id = any (behind) and i.state::text = 'ready';
+    where i.row_id = any (behind) and i.state::text = 'ready';
 end $$;
 
-create function spillway.fetch(d int, ids bigint[], watched bigint[], adds bigint[], max_bytes int)
+create function spillway.fetch(d int, row_ids bigint[], watched bigint[], adds bigint[], max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
@@ -148,20 +148,20 @@ declare
   pointer spillway.loaded;
   followed bigint[] := '{}';
 begin
-  foreach wanted in array ids || watched || adds loop
+  foreach wanted in array row_ids || watched || adds loop
     at := at + 1;
-    select * into r from spillway.loaded where id = wanted;
+    select * into r from spillway.loaded where row_id = wanted;
     continue when not found or r.demand <> d or r.state = 'dropped';
-    continue when at > cardinality(ids) + cardinality(watched) and r.state <> 'unmerged';
+    continue when at > cardinality(row_ids) + cardinality(watched) and r.state <> 'unmerged';
     if r.state = 'merged' then
       pointer := r;
-      select * into r from spillway.loaded where id = pointer.merged_into;
+      select * into r from spillway.loaded where row_id = pointer.merged_into;
       continue when not found or r.state = 'dropped';
       return next spillway.without_job(pointer);
-      continue when r.id = any (followed);
-      followed := followed || r.id;
+      continue when r.row_id = any (followed);
+      followed := followed || r.row_id;
     end if;
-    if r.is_of_key or (at > cardinality(ids) and r.state < 'done') then
+    if r.is_of_key or (at > cardinality(row_ids) and r.state < 'done') then
       return next spillway.without_job(r);
       continue;
     end if;
@@ -177,7 +177,7 @@ end $$;
 -- Commits the changes of several Demands. `terms`, `rares` and the result have one element for each.
 -- One of `rares` is null, or has the lists `added` and `deleted` of rows, `merges` and `states`. The
 -- other arrays have one element for each changed row, whose record is a part of `records`.
-create function spillway.write(demands int[], terms bigint[], ids bigint[], states spillway.state[],
+create function spillway.write(demands int[], terms bigint[], row_ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
   deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
   retries boolean[], rares jsonb[], lock_ms int default 0)
@@ -190,10 +190,10 @@ declare
 begin
   perform set_config('lock_timeout', lock_ms::text, true);
   for at in 1 .. cardinality(demands) loop
-    perform spillway.fence(demands[at], terms[at], cardinality(ids) > 0 or rares[at] is not null);
+    perform spillway.fence(demands[at], terms[at], cardinality(row_ids) > 0 or rares[at] is not null);
     if rares[at] is not null then results[at] := spillway.write_rare(demands[at], rares[at]); end if;
   end loop;
-  if cardinality(ids) = 0 then return to_jsonb(results); end if;
+  if cardinality(row_ids) = 0 then return to_jsonb(results); end if;
   for own in with updated as (
     update spillway.jobs i set
       state = c.state, sequence = c.sequence, code = c.code, pattern = c.pattern,
@@ -210,21 +210,21 @@ begin
       ready_at = case when c.move is null then i.ready_at
         else t + spillway.ms(coalesce(c.due_ms, 0)) end,
       position = case when i.position is null or c.move = 'superseded' then null
-        when c.move = 'redriven' or i.state = 'unmerged' then nextval('spillway.ids')
+        when c.move = 'redriven' or i.state = 'unmerged' then nextval('spillway.row_ids')
         when c.state = 'running' and i.ordering_key is not null then 0
         else i.position end,
       deadline_at = case when c.move = 'redriven'
         then t + spillway.ms(c.deadline_ms) else i.deadline_at end
-    from unnest(ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns,
+    from unnest(row_ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns,
         failed_ms, retries)
-      c (id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern,
+      c (row_id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern,
         failed_ms, is_retry)
-    where i.id = any (array[c.id]) and i.state::text <> 'dropped'
+    where i.row_id = any (array[c.row_id]) and i.state::text <> 'dropped'
     returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
       i.demand, i.batch, i.state, c.move,
       -- A subquery sees the row as it was before this statement.
       case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
-        then (select o.state from spillway.jobs o where o.id = i.id) end as old_state
+        then (select o.state from spillway.jobs o where o.row_id = i.row_id) end as old_state
   )
   select demand, array_position(demands, demand) as at,
     count(*) filter (where move is distinct from 'superseded') as changed,
@@ -243,7 +243,7 @@ begin
       results[own.at] || jsonb_build_object('freed', spillway.free_keys(own.demand, own.keys));
   end loop;
   -- The sweep may delete a dead row while the window has it for the sake of its unique key.
-  if changed < cardinality(ids) - cardinality(array_positions(moves, 'superseded')) then
+  if changed < cardinality(row_ids) - cardinality(array_positions(moves, 'superseded')) then
     raise 'a row of the queue was deleted while its job was in use' using errcode = 'SW001';
   end if;
   return to_jsonb(results);
@@ -257,7 +257,7 @@ declare
 begin
   with freed as (
     update spillway.jobs i set state = 'ready'
-    where i.id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
+    where i.row_id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
       and i.state::text = 'blocked'
     returning i.priority, i.fairness_key, i.ready_at
   )
@@ -278,18 +278,18 @@ declare
   changed bigint;
 begin
   insert into spillway.jobs
-    (id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
+    (row_id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
       kind, contract_tag, request)
-  select a.id, d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
+  select a."rowId", d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
     to_timestamp(a."runAtEpochMs" / 1000), t + spillway.ms(a."deadlineMs"), a.kind, 0,
     decode(a.request, 'base64')
-  from jsonb_to_recordset(rare -> 'added') as a (id bigint, secret text, priority int,
+  from jsonb_to_recordset(rare -> 'added') as a ("rowId" bigint, secret text, priority int,
     "runAtEpochMs" float8, "deadlineMs" float8, kind text, request text);
   perform spillway.write_merges(rare -> 'merges');
   -- A discarded job counts as dead, also if it is discarded before its death was written.
   with discarded as (
     delete from spillway.jobs i
-    where i.id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
+    where i.row_id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
     returning i.batch, i.state, i.ordering_key
   )
   select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state),
@@ -314,12 +314,12 @@ declare
   t timestamptz := clock_timestamp();
   due bigint[];
 begin
-  due := array(select id from generate_series(9, 0, -1) p, lateral (
-    select id from spillway.jobs
+  due := array(select row_id from generate_series(9, 0, -1) p, lateral (
+    select row_id from spillway.jobs
     where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
       and priority = p and state_at <= t
     order by state_at for update skip locked) i limit most);
-  if cardinality(due) > 0 then update spillway.jobs set state = 'ready' where id = any (due); end if;
+  if cardinality(due) > 0 then update spillway.jobs set state = 'ready' where row_id = any (due); end if;
   return cardinality(due);
 end $$;
 
@@ -378,7 +378,7 @@ declare
   after text;
   first text;
   lanes jsonb[] := '{}';
-  adds bigint[] := spillway.unmerged_rows(d, null, (select last_value from spillway.ids));
+  adds bigint[] := spillway.unmerged_rows(d, null, (select last_value from spillway.row_ids));
 begin
   for level in select * from jsonb_to_recordset(cursors)
     as c (priority smallint, key text, "untilUs" bigint)
@@ -413,9 +413,9 @@ begin
         'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at)));
     end loop;
   end loop;
-  return jsonb_build_object('lanes', lanes, 'addIds', adds,
-    'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueIds', array(
-      select id from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
+  return jsonb_build_object('lanes', lanes, 'addRowIds', adds,
+    'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueRowIds', array(
+      select row_id from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
       order by deadline_at limit 500),
     'tookMs', spillway.in_ms(clock_timestamp() - t));
 end $$;

@@ -94,7 +94,7 @@ describe("the ops listener", () => {
     const reason = {
       code: "UNIQUE_KEY_BLOCKED",
       message: "bob",
-      facts: { ticket: "bob" },
+      facts: { jobId: "bob" },
     } as const;
     const value = { state: "ready", nodeId: "web-0", reasons: [reason] } as const;
     vi.spyOn(node, "explain").mockResolvedValue({ ok: true, value });
@@ -108,9 +108,9 @@ describe("the ops listener", () => {
     const schedule = { name: "a", cron: "* * * * *", timeZone: "UTC", added: 1, skipped: 0 };
     const reports = node.work.demands().map((it) => ({
       ...it,
-      lastDead: { ticket, code: "BAD", ageSeconds },
-      progress: { ticket, text: "half", runningSeconds: 1, ageSeconds },
-      schedules: [{ ...schedule, ticket }],
+      lastDead: { jobId: ticket, code: "BAD", ageSeconds },
+      progress: { jobId: ticket, text: "half", runningSeconds: 1, ageSeconds },
+      schedules: [{ ...schedule, jobId: ticket }],
       stalledBatches: [{ id: `1.${ticket}.0.send`, open: 1, idleSeconds: 600 }],
     }));
     vi.spyOn(node.work, "demands").mockReturnValue(reports);

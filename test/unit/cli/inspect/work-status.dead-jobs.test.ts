@@ -5,7 +5,7 @@ import { facts } from "../../../support/message-facts.ts";
 
 function told(name: string, ticket: string): string | undefined {
   const counts = { ready: 0, running: 0, delayed: 0, done: 0, dead: 1 };
-  const queue = { name, counts, lastDead: { ticket, code: "INVALID", ageSeconds: 1 } };
+  const queue = { name, counts, lastDead: { jobId: ticket, code: "INVALID", ageSeconds: 1 } };
   return deadProblems(name, [queue as DemandReport], "-n shop")[0]?.text;
 }
 

@@ -192,7 +192,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
         demands: [
           demand({
             counts: { ...none, dead: 1 },
-            lastDead: { ticket: `t${ageSeconds}`, code: `E${ageSeconds}`, ageSeconds },
+            lastDead: { jobId: `t${ageSeconds}`, code: `E${ageSeconds}`, ageSeconds },
           }),
         ],
       }),
@@ -221,7 +221,7 @@ const problems: readonly [string, ObservedProgram[], unknown[]][] = [
           demand({
             droppedInSeconds: 500,
             workers: [],
-            lastDead: { ticket: "t", code: "E", ageSeconds: 1 },
+            lastDead: { jobId: "t", code: "E", ageSeconds: 1 },
             counts: { ready: 1, running: 2, delayed: 3, done: 10, dead: 4 },
           }),
         ],
@@ -402,7 +402,7 @@ test("the text output shows each section and the problems", () => {
 test("a demand shows the progress of the job that runs longest, over all of its queues", () => {
   const queue = (runningSeconds: number, ageSeconds: number) => {
     const text = `job of ${runningSeconds} s`;
-    return { demands: [demand({ progress: { ticket: "t", runningSeconds, text, ageSeconds } })] };
+    return { demands: [demand({ progress: { jobId: "t", runningSeconds, text, ageSeconds } })] };
   };
   const rowOf = (...queues: Parts[]): string => {
     const programs = queues.map((parts, index) => observed(`web-${index}`, parts));

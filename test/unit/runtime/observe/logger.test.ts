@@ -19,13 +19,13 @@ function capture(options: LoggerOptions = {}): {
 describe("the logger", () => {
   test("writes one JSON line with time, level, component, fields and message", () => {
     const { lines, root } = capture({ fields: { node: "web-0" } });
-    root.forComponent("sidecar:work").info({ ticket: "t1", demand: "d" }, "job added");
+    root.forComponent("sidecar:work").info({ jobId: "t1", demand: "d" }, "job added");
     expect(lines).toHaveLength(1);
     expect(lines[0]).toMatchObject({
       level: "info",
       component: "sidecar:work",
       node: "web-0",
-      ticket: "t1",
+      jobId: "t1",
       demand: "d",
       msg: "job added",
     });
@@ -47,8 +47,8 @@ describe("the logger", () => {
   test("keeps its fields and component in a child logger", () => {
     const { lines, root } = capture();
     const logger = root.forComponent("a:b").with({ peer: "p" }).with({ traceId: "x" });
-    logger.info({ ticket: "t" }, "m");
-    expect(lines[0]).toMatchObject({ component: "a:b", peer: "p", traceId: "x", ticket: "t" });
+    logger.info({ jobId: "t" }, "m");
+    expect(lines[0]).toMatchObject({ component: "a:b", peer: "p", traceId: "x", jobId: "t" });
   });
 
   test("writes an error with its code and stack", () => {

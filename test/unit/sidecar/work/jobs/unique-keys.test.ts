@@ -152,7 +152,7 @@ test("a job behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is refu
   worker.reject();
   const { ticket } = rig.job(rig.add({ uniqueKey: "x" }));
   expect(rig.queue.explain(rig.add({ uniqueKey: "x" }), rig.nowMs)?.reasons.slice(0, 1)).toEqual([
-    { code: "UNIQUE_KEY_BLOCKED", ticket },
+    { code: "UNIQUE_KEY_BLOCKED", jobId: ticket },
   ]);
   expect(rig.redrive(dead)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: "x" } });
 });

@@ -23,7 +23,7 @@ describe("the last dead job", () => {
   test("is shown for 5 minutes", () => {
     const rig = rigOfDead();
     const { ticket } = rig.job(5);
-    expect(lastDead(rig)).toMatchObject({ ticket, code: "BAD", ageSeconds: 1 });
+    expect(lastDead(rig)).toMatchObject({ jobId: ticket, code: "BAD", ageSeconds: 1 });
     rig.elapse(299_000);
     expect(lastDead(rig)).toBeUndefined();
   });
@@ -31,7 +31,7 @@ describe("the last dead job", () => {
   test("falls back to the previous one after a redrive, and to none when all are redriven", () => {
     const rig = rigOfDead();
     rig.redrive(5);
-    expect(lastDead(rig)?.ticket).toBe(rig.job(4).ticket);
+    expect(lastDead(rig)?.jobId).toBe(rig.job(4).ticket);
     rig.bulk("redrive");
     expect(lastDead(rig)).toBeUndefined();
   });

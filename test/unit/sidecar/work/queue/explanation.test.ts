@@ -46,7 +46,9 @@ describe("the explanation of a job blocked by its ordering key", () => {
     const rig = new DemandRig();
     const [first, second] = [rig.add({ orderingKey: "a" }), rig.add({ orderingKey: "a" })];
     const { ticket } = rig.job(first);
-    expect(why(rig, second)).toEqual([{ code: "ORDERING_KEY_BLOCKED", ticket, state: "ready" }]);
+    expect(why(rig, second)).toEqual([
+      { code: "ORDERING_KEY_BLOCKED", jobId: ticket, state: "ready" },
+    ]);
     expect(codes(rig, first)).toEqual(["NO_WORKER"]);
   });
 });

@@ -224,7 +224,11 @@ it("shows the same progress as the job and its demand", async () => {
     },
   });
   const [view] = producer.node.demands.demands();
-  expect(view?.progress).toEqual({ ...progress, ticket, runningSeconds: expect.closeTo(8, 0) });
+  expect(view?.progress).toEqual({
+    ...progress,
+    jobId: ticket,
+    runningSeconds: expect.closeTo(8, 0),
+  });
 });
 
 describe("the explanation of a finished job", () => {
@@ -266,8 +270,8 @@ describe("the explanation of a finished job", () => {
 
 it("a redacted explanation has neither the ticket of another job nor an error's text", () => {
   const reasons = [
-    { code: "ORDERING_KEY_BLOCKED", ticket: "s3cret", state: "ready" },
-    { code: "UNIQUE_KEY_BLOCKED", ticket: "s3cret" },
+    { code: "ORDERING_KEY_BLOCKED", jobId: "s3cret", state: "ready" },
+    { code: "UNIQUE_KEY_BLOCKED", jobId: "s3cret" },
     { code: "ENDED", state: "dead", word: "BAD", attempts: 2, detail: "s3cret: s3cret" },
   ] as const;
   const view = { ...explanationViewOf({ state: "dead", reasons }, 0), nodeId: "web-0" };

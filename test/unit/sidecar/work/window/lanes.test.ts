@@ -9,11 +9,11 @@ const page = (prefix: string) => Array.from({ length: pageLanes }, (_, at) => `$
 
 function rows(key: string, count: number, bytes = 1): Row[] {
   const record = { ...blankRecord("", "ready"), request: new Uint8Array(bytes) };
-  const row = { ticket: "", state: "ready", job: { record, ageMs: 0, sequence: 0 } } as const;
-  return Array.from({ length: count }, (_, id) => ({
+  const row = { jobId: "", state: "ready", job: { record, ageMs: 0, sequence: 0 } } as const;
+  return Array.from({ length: count }, (_, rowId) => ({
     ...row,
-    ...lane(key, 20 + id),
-    id,
+    ...lane(key, 20 + rowId),
+    rowId,
     uniqueKey: undefined,
   }));
 }

@@ -136,15 +136,15 @@ test("after a write has timed out, the window takes fewer rows", () => {
   timeOut(rig, 12_000, "write");
   rig.end(12_000, "start", started);
   const lanes = [{ priority: 4, key: "", fromUs: 0 }];
-  rig.end(12_001, "survey", { lanes, overdueIds: [], addIds: [] });
+  rig.end(12_001, "survey", { lanes, overdueRowIds: [], addRowIds: [] });
   expect(rig.running.get("load")).toMatchObject({ lanes: [{ count: 250 }] });
 });
 
 test("a load and a fetch that time out are smaller in the next term, and grow again", () => {
   const rig = primaryPod();
   const { running, end } = rig;
-  const overdueIds = Array.from({ length: 500 }, (_, id) => id);
-  const found = { lanes: [{ priority: 4, key: "", fromUs: 0 }], overdueIds, addIds: [] };
+  const overdueRowIds = Array.from({ length: 500 }, (_, rowId) => rowId);
+  const found = { lanes: [{ priority: 4, key: "", fromUs: 0 }], overdueRowIds, addRowIds: [] };
   end(1_003, "survey", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 1_000 }] });
   timeOut(rig, 12_000, "load");
@@ -158,7 +158,7 @@ test("a load and a fetch that time out are smaller in the next term, and grow ag
   end(23_001, "survey", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 500 }] });
   end(23_002, "load", started);
-  expect(running.get("fetch")).toMatchObject({ ids: overdueIds.slice(0, 250) });
+  expect(running.get("fetch")).toMatchObject({ rowIds: overdueRowIds.slice(0, 250) });
 });
 
 test("a survey that times out is repeated smaller", () => {
@@ -224,7 +224,7 @@ test.each([
 test("a slow statement stalls a primary, and a failed one ends its term and its visits", () => {
   const { pod, tick, end } = primaryPod();
   end(1_050, "survey");
-  tick(1_100, { type: "visit", visit: 1, ids: [5] });
+  tick(1_100, { type: "visit", visit: 1, rowIds: [5] });
   expect([pod.isStalled(4_099), pod.isStalled(4_100)]).toEqual([false, true]);
   expect(end(4_100, "fetch")).toContainEqual({ type: "visited", visit: 1, sequences: undefined });
   expect(pod.phase).toBe("forwarder");
@@ -246,7 +246,7 @@ function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): 
   const lane = { priority: 4, key: "", fromUs: 0 };
   tick(nowMs);
   if (running.has("poll")) end(nowMs, "poll", {});
-  end(nowMs, "survey", { lanes: [lane], overdueIds: [], addIds: [], hasMoreDue: false });
+  end(nowMs, "survey", { lanes: [lane], overdueRowIds: [], addRowIds: [], hasMoreDue: false });
   for (let load = running.get("load"); load?.name === "load"; load = running.get("load")) {
     const fitting = Math.max(1, Math.floor(load.maxBytes / request.length));
     const rows = Array.from({ length: Math.min(fitting, load.lanes[0]?.count ?? 0) }, () => {
@@ -254,8 +254,8 @@ function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): 
       const record = { ...blankRecord(ticket, "ready"), run: 1, priority: 4, request };
       return {
         ...lane,
-        id: lastId,
-        ticket,
+        rowId: lastId,
+        jobId,
         state: "ready",
         job: { record, ageMs: 0, sequence: 0 },
       };
@@ -295,6 +295,6 @@ test("a window shrinks during a memory alarm, and grows again after it", () => {
 test("the loads of twenty windows together read at most 32 MiB", () => {
   const { running, end } = primaryPod({ others: () => ({ demands: 19, terms: 19 }) });
   const lanes = [{ priority: 4, key: "", fromUs: 0 }];
-  end(1_003, "survey", { lanes, overdueIds: [], addIds: [] });
+  end(1_003, "survey", { lanes, overdueRowIds: [], addRowIds: [] });
   expect(running.get("load")).toMatchObject({ maxBytes: Math.floor((32 * mebibyte) / 20) });
 });
