@@ -1,7 +1,7 @@
 /** The commands `cancel`, `redrive`, `discard`, `pause`, `resume` and `lift-holds`. */
 import { type Command, Option } from "commander";
-import { cancelParent, changeTickets } from "../console/job-changes.ts";
-import { demandOfTicket, readJob } from "../console/job-views.ts";
+import { cancelParent, changeJobsById } from "../console/job-changes.ts";
+import { demandOfJobId, readJob } from "../console/job-views.ts";
 import { type ConsoleSource, openSource } from "../console/source.ts";
 import { type ExitCode, parseCount, reportingErrors } from "../exit-code.ts";
 import type { HostEnvironment } from "../host-environment.ts";
@@ -91,8 +91,8 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
   const command = program
     .command(action)
     .description(description)
-    .usage("[options] FOLDER DEMAND|TICKET | -n NAMESPACE DEMAND|TICKET")
-    .argument("[words...]", "the folder, and the name of the Demand or the ticket of one job")
+    .usage("[options] FOLDER DEMAND|JOB_ID | -n NAMESPACE DEMAND|JOB_ID")
+    .argument("[words...]", "the folder, and the name of the Demand or the id of one job")
     .addOption(new Option("--state <state>", stateHelp).choices(states));
   addFilterOptions(command)
     .option("--all", 'needed if no option chooses jobs, or if the kind or fairness key is ""')
@@ -103,17 +103,17 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
   if (action === "redrive") {
     command.option("--restart", "delete the saved steps of dead jobs, so that all are repeated");
   } else if (action === "cancel") {
-    command.option("--with-batches", "with a ticket: also cancel the batches that it has added");
+    command.option("--with-batches", "with a job id: also cancel the batches that it has added");
   }
   command.option("--json", "print the counts as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: ChangeFlags) => {
     const { target, args } = takeTarget(command, given, ["DEMAND"]);
     const [name = ""] = args;
-    const isTicket = demandOfTicket(name) !== undefined;
-    const problem = flagProblem(action, flags, isTicket);
+    const isJobId = demandOfJobId(name) !== undefined;
+    const problem = flagProblem(action, flags, isJobId);
     if (problem !== undefined) command.error(`error: ${problem}`);
     const change = { action, flags, target, host };
-    onDone(await run(flags, () => (isTicket ? changeTicket : changeMatching)(change, name)));
+    onDone(await run(flags, () => (isJobId ? changeJobById : changeMatching)(change, name)));
   });
 }
 
@@ -125,13 +125,13 @@ export function filterOf(flags: BulkFilter): BulkFilter {
   return { state, kind, batch, ...keys, code, olderThan };
 }
 
-function flagProblem(action: Action, flags: ChangeFlags, isTicket: boolean): string | undefined {
+function flagProblem(action: Action, flags: ChangeFlags, isJobId: boolean): string | undefined {
   const hasFilter = Object.values(filterOf(flags)).some((it) => it !== undefined);
-  if (isTicket) {
+  if (isJobId) {
     if (!hasFilter && (flags.all ?? flags.limit ?? flags.dryRun) === undefined) return undefined;
-    return "a ticket names one job. Leave out the options that choose or count jobs";
+    return "an id names one job. Leave out the options that choose or count jobs";
   }
-  if (flags.withBatches) return "--with-batches needs the ticket of a parent";
+  if (flags.withBatches) return "--with-batches needs the job id of a parent";
   if (flags.all || flags.dryRun) return undefined;
   if (flags.kind === "" || flags.fairnessKey === "") {
     const option = flags.kind === "" ? "--kind" : "--fairness-key";
@@ -192,20 +192,20 @@ function withProgress<T>(
   return act((jobs) => show(`${done} ${jobsText(jobs)} so far`)).finally(() => show(""));
 }
 
-async function changeTicket({ action, flags, target, host }: Change, ticket: string) {
+async function changeJobById({ action, flags, target, host }: Change, id: string) {
   const { done } = changes[action];
   const source = await openSource(target, host);
   try {
     if (flags.withBatches) {
-      const body = await withProgress(host, done, (it) => cancelParent(source, ticket, it));
+      const body = await withProgress(host, done, (it) => cancelParent(source, id, it));
       const title = `${done} ${jobsText(body.changed)}, counting the parent`;
       return { body, lines: [title, ...body.problems], good: body.problems.length === 0 };
     }
-    if (action === "redrive" && !flags.restart) return await redriveTicket(source, ticket);
+    if (action === "redrive" && !flags.restart) return await redriveJobById(source, id);
     // The checkpoint ends with the job, so it is read first.
-    const batches = action === "cancel" ? await awaitedBatches(source, ticket) : [];
-    const request = { action: flags.restart ? "restart" : action, tickets: [ticket] } as const;
-    const { changed, problems } = await changeTickets(source, request);
+    const batches = action === "cancel" ? await awaitedBatches(source, id) : [];
+    const request = { action: flags.restart ? "restart" : action, ids: [id] } as const;
+    const { changed, problems } = await changeJobsById(source, request);
     const offers = batches.map(
       ({ demand, id }) =>
         `Its batch goes on. spillway cancel ${argumentOf(target)} ${demand} --batch ${quoted(id)} cancels it.`,
@@ -222,9 +222,9 @@ async function changeTicket({ action, flags, target, host }: Change, ticket: str
  * The queue cannot read a checkpoint, so it reports success on every sleeper. A sleeper is woken
  * all the same, because a new release of its worker may no longer have that sleep.
  */
-async function redriveTicket(source: ConsoleSource, ticket: string): Promise<Output> {
-  const job = await readJob(source, ticket).catch(() => undefined);
-  let body = await changeTickets(source, { action: "redrive", tickets: [ticket] });
+async function redriveJobById(source: ConsoleSource, id: string): Promise<Output> {
+  const job = await readJob(source, id).catch(() => undefined);
+  let body = await changeJobsById(source, { action: "redrive", ids: [id] });
   if (body.changed === 1 && job?.waits !== undefined) {
     const problem =
       `A worker looks at it now, but unless its code has changed, ${job.waits}. ` +
@@ -238,8 +238,8 @@ async function redriveTicket(source: ConsoleSource, ticket: string): Promise<Out
 }
 
 /** The batches whose end the job has not seen. If it cannot be read, its cancel says why. */
-async function awaitedBatches(source: ConsoleSource, ticket: string) {
-  const job = await readJob(source, ticket).catch(() => undefined);
+async function awaitedBatches(source: ConsoleSource, id: string) {
+  const job = await readJob(source, id).catch(() => undefined);
   return (job?.checkpoint?.steps ?? []).flatMap((it) =>
     it.type === "batch" && it.isAwaited ? { demand: it.demand, id: it.id } : [],
   );

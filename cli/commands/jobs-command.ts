@@ -43,7 +43,7 @@ export function jobsCommand(program: Command, { host, onDone }: CommandContext):
     .option("--worker <pod>", "only jobs with an attempt at this worker")
     .option(
       "--search <text>",
-      "only jobs with this key, kind, end of a ticket, or text in their error",
+      "only jobs with this key, kind, end of an id, or text in their error",
     )
     .option(
       "--limit <count>",
@@ -96,7 +96,7 @@ function format({ jobs, hasMore, problems }: ListedJobs, nowMs: number): string 
   const labels = (["kind", "batch"] as const).filter((name) => jobs.some((it) => it[name]));
   const rows = jobs.map((job) =>
     [
-      job.ticket,
+      job.id,
       job.demand,
       ...labels.map((name) => job[name] ?? "-"),
       job.pod,
@@ -110,7 +110,7 @@ function format({ jobs, hasMore, problems }: ListedJobs, nowMs: number): string 
     ].map(oneLine),
   );
   const head = [
-    "TICKET",
+    "JOB_ID",
     "DEMAND",
     ...labels.map((name) => name.toUpperCase()),
     "POD",

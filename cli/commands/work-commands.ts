@@ -129,16 +129,16 @@ function explainCommand(program: Command, { host, onDone }: CommandContext): voi
     .description(
       "Say why a job is not moving, with its pod and attempts, or whether a session exists.",
     )
-    .usage("[options] FOLDER TICKET | -n NAMESPACE TICKET")
+    .usage("[options] FOLDER JOB_ID | -n NAMESPACE JOB_ID")
     .argument(
       "[words...]",
-      "the folder, and the ticket that `spillway send` printed, or the id of a session",
+      "the folder, and the job id that `spillway send` printed, or the id of a session",
     )
     .option("--session <tier>", "look for a session of this SessionTier, by its id")
     .option("--json", "print the explanation as one JSON object");
   addTargetOptions(command).action(async (given: string[], flags: ExplainFlags) => {
     const { session: tier } = flags;
-    const { target, args } = takeTarget(command, given, [tier === undefined ? "TICKET" : "ID"]);
+    const { target, args } = takeTarget(command, given, [tier === undefined ? "JOB_ID" : "ID"]);
     const [argument = ""] = args;
     const code = await reportingErrors(() =>
       withEndpoints({ target }, host, async (endpoints) => {

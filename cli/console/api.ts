@@ -16,10 +16,10 @@ export interface Reads {
   readonly counts: { query: BulkFilter; response: MatchCounts };
   /** It responds when the change has ended, or after a second. */
   readonly progress: { query: { readonly id: string }; response: ChangeResult };
-  /** Says whether the text of the search box is a ticket. It asks no pod. */
-  readonly search: { query: { readonly text: string }; response: { readonly isTicket: boolean } };
-  readonly job: { query: { readonly ticket: string }; response: JobDetail };
-  readonly payloads: { query: { readonly ticket: string }; response: Payloads };
+  /** Says whether the text of the search box is a job id. It asks no pod. */
+  readonly search: { query: { readonly text: string }; response: { readonly isJobId: boolean } };
+  readonly job: { query: { readonly id: string }; response: JobDetail };
+  readonly payloads: { query: { readonly id: string }; response: Payloads };
   readonly workers: { query: Record<string, never>; response: WorkerList };
   readonly tiers: { query: Record<string, never>; response: TierList };
   readonly sessions: { query: SessionFilter; response: SessionList };
@@ -30,10 +30,10 @@ export interface Changes {
   readonly "change-jobs": {
     readonly action: JobAction;
     /** At most 100. */
-    readonly tickets: readonly string[];
+    readonly ids: readonly string[];
   };
   /** Cancels a job, and then its batches that have not ended. It counts all their jobs too. */
-  readonly "cancel-parent": { readonly ticket: string };
+  readonly "cancel-parent": { readonly id: string };
   /** A redrive with the state `delayed` runs the jobs that wait for a retry. */
   readonly "change-matching": BulkFilter & {
     readonly action: JobAction;
@@ -174,7 +174,7 @@ export interface KindRow {
 }
 
 export interface StalledBatchRow {
-  /** It contains a ticket, so it is absent if the person may not see jobs. */
+  /** It contains an id, so it is absent if the person may not see jobs. */
   readonly id?: string;
   /** 0 means that its next page finds no room. */
   readonly open: number;
@@ -289,7 +289,7 @@ export interface JobFilter extends Partial<BulkFilter> {
   readonly key?: string;
   /** A worker that has run one of the job's attempts. */
   readonly worker?: string;
-  /** A key, a kind, the name of a Demand, the end of a ticket, or a part of an error. */
+  /** A key, a kind, the name of a Demand, the end of a job id, or a part of an error. */
   readonly search?: string;
 }
 
@@ -307,7 +307,7 @@ export interface JobList extends Coverage {
 }
 
 export interface JobRow {
-  readonly ticket: string;
+  readonly id: string;
   readonly demand: string;
   /** The pod whose queue has it. */
   readonly pod: string;
@@ -338,7 +338,7 @@ export interface JobRow {
 }
 
 export interface JobDetail extends Coverage {
-  readonly ticket: string;
+  readonly id: string;
   readonly state: JobState;
   readonly pod: string;
   /** The reasons of `spillway explain`. */
@@ -382,7 +382,7 @@ export interface StepFailure {
 
 export interface BatchView {
   readonly demand: string;
-  /** `LEVEL.TICKET.GENERATION.NAME`, with the ticket of its parent. */
+  /** `LEVEL.JOB_ID.GENERATION.NAME`, with the job id of its parent. */
   readonly id: string;
   /** `adding`: further pages may follow. `unknown`: `problem` says why. */
   readonly state: "adding" | "running" | "ended" | "cancelled" | "unknown";

@@ -1,4 +1,4 @@
-/** The changes of jobs, pauses and holds. The commands use them for a single ticket. */
+/** The changes of jobs, pauses and holds. The commands use them for a single job id. */
 import {
   bulkJobs,
   changeJobs,
@@ -9,37 +9,37 @@ import {
 } from "../inspect/index.ts";
 import type { BulkFilter, ChangeResult, Changes, MatchCounts } from "./api.ts";
 import { failureOf } from "./failure.ts";
-import { demandOfTicket, queueFilterOf, readJob } from "./job-views.ts";
+import { demandOfJobId, queueFilterOf, readJob } from "./job-views.ts";
 import type { OnProgress } from "./long-changes.ts";
 import { findQueues, queryQueues } from "./query-queues.ts";
 import type { ConsoleSource } from "./source.ts";
 
-/** Every pod of the jobs' Demands gets all tickets, because a ticket does not name the primary. */
-export async function changeTickets(
+/** Every pod of the jobs' Demands gets all ids, because an id does not name the primary. */
+export async function changeJobsById(
   source: ConsoleSource,
-  { action, tickets }: Changes["change-jobs"],
+  { action, ids }: Changes["change-jobs"],
 ): Promise<ChangeResult> {
   const { status, ...all } = await findQueues(source);
-  const demands = new Set(tickets.map(demandOfTicket));
+  const demands = new Set(ids.map(demandOfJobId));
   const pods = new Set(status.demands.flatMap((it) => (demands.has(it.name) ? it.pods : [])));
   const asked = {
     endpoints: all.endpoints.filter(({ name }) => pods.has(name)),
     silent: all.silent.filter(({ pod }) => pods.has(pod)),
   };
-  const unique = [...new Set(tickets)];
+  const unique = [...new Set(ids)];
   const { responses, silent } = await queryQueues(asked, (it) => changeJobs(it, action, unique));
   const changed = new Set(responses.flatMap((it) => it.changed));
   const refusals = new Map(
-    responses.flatMap(({ refused }) => refused.map((it) => [it.ticket, it.detail] as const)),
+    responses.flatMap(({ refused }) => refused.map((it) => [it.id, it.detail] as const)),
   );
   const unanswered = silent.map(({ pod, reason }) => `${pod} (${reason})`).join(", ");
-  const reasonOf = (ticket: string): string => {
-    const detail = refusals.get(ticket);
+  const reasonOf = (id: string): string => {
+    const detail = refusals.get(id);
     if (detail !== undefined) return `not changed. ${detail}`;
     if (silent.length === 0) return "not changed, because no queue has them any more.";
     return `may or may not have been changed. There is no response from ${unanswered}.`;
   };
-  const others = unique.filter((ticket) => !changed.has(ticket));
+  const others = unique.filter((id) => !changed.has(id));
   const problems = [...Map.groupBy(others, reasonOf)].map(
     ([reason, { length }]) => `${length} of the jobs: ${reason}`,
   );
@@ -49,14 +49,14 @@ export async function changeTickets(
 /** The checkpoint that names the batches ends with the job, so it is read first. */
 export async function cancelParent(
   source: ConsoleSource,
-  ticket: string,
+  id: string,
   onProgress: OnProgress,
 ): Promise<ChangeResult> {
-  const { checkpoint, withheld } = await readJob(source, ticket);
+  const { checkpoint, withheld } = await readJob(source, id);
   const unread = withheld ?? checkpoint?.problem;
   if (unread !== undefined) return { changed: 0, problems: [`Nothing was cancelled. ${unread}`] };
   // A parent whose batch was cancelled before it would go on to its next step.
-  const parent = await changeTickets(source, { action: "cancel", tickets: [ticket] });
+  const parent = await changeJobsById(source, { action: "cancel", ids: [id] });
   if (parent.changed === 0) {
     return { changed: 0, problems: [...parent.problems, "Its batches were not cancelled."] };
   }

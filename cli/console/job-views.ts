@@ -1,5 +1,5 @@
 /** The pages Jobs and Job. `spillway jobs` uses the same list. */
-import { TicketSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import { JobIdSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 import {
   type ExplainedProgress,
@@ -107,25 +107,25 @@ export async function readBatchView(
   return { demand, id, ...(await lookAtBatch(async () => endpoints, { demand, id })) };
 }
 
-/** The Demand that a ticket names, or undefined if the text is not a ticket. */
-export function demandOfTicket(text: string): string | undefined {
+/** The Demand that a job id names, or undefined if the text is not a job id. */
+export function demandOfJobId(text: string): string | undefined {
   if (!/^[-\w]{1,256}$/.test(text)) return undefined;
   try {
-    const { demand, nodeId, sequence } = readMessage(TicketSchema, Buffer.from(text, "base64url"));
+    const { demand, nodeId, sequence } = readMessage(JobIdSchema, Buffer.from(text, "base64url"));
     return demand !== "" && nodeId !== "" && sequence > 0 ? demand : undefined;
   } catch {
     return undefined;
   }
 }
 
-function queuesOfTicket(source: ConsoleSource, ticket: string): Promise<Queues> {
-  const demand = demandOfTicket(ticket);
+function queuesOfJobId(source: ConsoleSource, id: string): Promise<Queues> {
+  const demand = demandOfJobId(id);
   if (demand !== undefined) return findQueues(source, demand);
-  const remedy = "Copy the whole ticket, or search for a key.";
-  throw new InspectError("ARGUMENT_INVALID", "this is not a ticket", remedy);
+  const remedy = "Copy the whole id, or search for a key.";
+  throw new InspectError("ARGUMENT_INVALID", "this is not a job id", remedy);
 }
 
-async function explain(source: ConsoleSource, queues: Queues, ticket: string) {
+async function explain(source: ConsoleSource, queues: Queues, id: string) {
   const {
     endpoints,
     silent: [silent],
@@ -137,7 +137,7 @@ async function explain(source: ConsoleSource, queues: Queues, ticket: string) {
   };
   if (silent && endpoints.length === 0) throw maybeThere(silent.pod, silent.reason);
   const endpointsOf = async (demand: string) => (await findQueues(source, demand)).endpoints;
-  const { found, code, text } = await explainJob(endpoints, ticket, status.sidecars, endpointsOf);
+  const { found, code, text } = await explainJob(endpoints, id, status.sidecars, endpointsOf);
   if (found !== undefined) return found;
   if (silent && code !== "OUTCOME_DROPPED") throw maybeThere(silent.pod, silent.reason);
   const mayReturn = code === "QUEUE_AWAY" || code === "NOT_CONFIGURED";
@@ -145,15 +145,15 @@ async function explain(source: ConsoleSource, queues: Queues, ticket: string) {
   throw new InspectError(failure, "the job cannot be shown", text.trim());
 }
 
-export async function readJob(source: ConsoleSource, ticket: string): Promise<JobDetail> {
-  const queues = await queuesOfTicket(source, ticket);
-  const { job, checkpoint, ...found } = await explain(source, queues, ticket);
+export async function readJob(source: ConsoleSource, id: string): Promise<JobDetail> {
+  const queues = await queuesOfJobId(source, id);
+  const { job, checkpoint, ...found } = await explain(source, queues, id);
   const coverage = { readAtMs: Date.now(), silent: queues.status.silent };
   // The job's page gets the request only after a click.
   const shown = job && { ...job, pod: found.pod, preview: undefined };
   return {
     ...coverage,
-    ticket,
+    id,
     ...found,
     job: shown,
     checkpoint: checkpoint && viewOf(checkpoint),
@@ -168,11 +168,11 @@ function viewOf({ sizeBytes, steps, cursor, problem }: ExplainedProgress): Check
   return { sizeBytes, steps: shown, hasCursor: cursor !== undefined, problem };
 }
 
-export async function readPayloads(source: ConsoleSource, ticket: string): Promise<Payloads> {
-  const queues = await queuesOfTicket(source, ticket);
-  const { pod } = await explain(source, queues, ticket);
+export async function readPayloads(source: ConsoleSource, id: string): Promise<Payloads> {
+  const queues = await queuesOfJobId(source, id);
+  const { pod } = await explain(source, queues, id);
   const endpoint = queues.endpoints.find(({ name }) => name === pod);
-  const fetched = endpoint && (await fetchPayloads(endpoint, ticket));
+  const fetched = endpoint && (await fetchPayloads(endpoint, id));
   if (fetched?.ok !== true) {
     const text = `the sidecar of ${pod} does not answer: ${fetched?.reason ?? "it is not running"}`;
     throw new InspectError("NOTHING_ANSWERS", text, "Try again.");

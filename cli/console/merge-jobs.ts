@@ -7,7 +7,7 @@
  *
  * Cursors alone are not enough. A pod that has restarted refuses its cursor, and a new primary has
  * none, so they are asked from the top, and their times may differ slightly. So a position also has
- * all tickets that were listed. A pod that has reached its end is still asked, because it may
+ * all job ids that were listed. A pod that has reached its end is still asked, because it may
  * become the primary.
  */
 import type { ReportedJob, ReportedJobPage } from "../inspect/index.ts";
@@ -49,7 +49,7 @@ export function mergeJobs(
   const unfinished = new Set<string>();
   const jobs: MergedJobs["jobs"][number][] = [];
   for (const { cursor, ...job } of candidates) {
-    const isNew = !listed.has(job.ticket) && job.createdAtMs <= (from.untilMs ?? Infinity);
+    const isNew = !listed.has(job.id) && job.createdAtMs <= (from.untilMs ?? Infinity);
     if (unfinished.has(job.nodeId)) continue;
     if (isNew && (jobs.length === limit || job.createdAtMs < completeToMs)) {
       unfinished.add(job.nodeId);
@@ -57,7 +57,7 @@ export function mergeJobs(
     }
     cursors.set(job.nodeId, cursor);
     if (!isNew) continue;
-    listed.add(job.ticket);
+    listed.add(job.id);
     jobs.push(job);
   }
   for (const { nodeId, next } of pages) {

@@ -47,7 +47,7 @@ const securityHeaders = {
   "cross-origin-resource-policy": "same-origin",
 };
 
-const views = ["/", "/demands/:name", "/jobs", "/jobs/:ticket", "/workers", "/sessions"];
+const views = ["/", "/demands/:name", "/jobs", "/jobs/:id", "/workers", "/sessions"];
 
 const pageFiles = [
   { name: "index.html", type: "text/html; charset=utf-8", paths: views },
@@ -70,7 +70,7 @@ const statusCodes = {
 export async function startServer(routes: Routes, isReadOnly: boolean): Promise<ConsoleServer> {
   const token = randomBytes(32).toString("base64url");
   const app = fastify({
-    // A ticket has up to 256 characters.
+    // A job id has up to 256 characters.
     routerOptions: { maxParamLength: 256 },
     forceCloseConnections: true,
     // No hook runs for a path that the router cannot read.

@@ -9,13 +9,13 @@ import { readDemand, readOverview, readWorkers } from "./demand-views.ts";
 import {
   cancelParent,
   changeMatching,
-  changeTickets,
+  changeJobsById,
   countMatching,
   liftDemandHolds,
   setDemandPaused,
 } from "./job-changes.ts";
 import {
-  demandOfTicket,
+  demandOfJobId,
   listControls,
   readBatchView,
   readJob,
@@ -32,10 +32,10 @@ import { type ConsoleSource, openSource } from "./source.ts";
 const pageJobs = 100;
 
 /** Enough for an hour of polling the first page, or to go back from the 50th. */
-const maxRememberedTickets = 200_000;
+const maxRememberedJobIds = 200_000;
 
 const text = z.string().min(1);
-const ticket = z.object({ ticket: text });
+const id = z.object({ id: text });
 /** An empty field of a form selects nothing. */
 const optional = <T>(schema: z.ZodType<T>) =>
   z.preprocess((value) => value || undefined, schema.optional());
@@ -98,10 +98,10 @@ function readRoutes(
     counts: route(bulkFilter, (filter) => countMatching(source, filter)),
     progress: route(z.object({ id: text }), ({ id }) => long.progress(id)),
     search: route(z.object({ text: z.string() }), async (query) => ({
-      isTicket: demandOfTicket(query.text) !== undefined,
+      isJobId: demandOfJobId(query.text) !== undefined,
     })),
-    job: route(ticket, (query) => readJob(source, query.ticket)),
-    payloads: route(ticket, (query) => readPayloads(source, query.ticket)),
+    job: route(id, (query) => readJob(source, query.id)),
+    payloads: route(id, (query) => readPayloads(source, query.id)),
     workers: () => readWorkers(source),
     tiers: () => readTiers(source),
     sessions: route(sessionFilter, (filter) => readSessions(source, filter)),
@@ -113,11 +113,11 @@ function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes
   const handle = text.refine((it) => it !== "all", "Leave it out to end all").optional();
   return {
     "change-jobs": route(
-      z.object({ action, tickets: z.array(text.max(256)).min(1).max(pageJobs) }),
-      (change) => changeTickets(source, change),
+      z.object({ action, ids: z.array(text.max(256)).min(1).max(pageJobs) }),
+      (change) => changeJobsById(source, change),
     ),
-    "cancel-parent": route(ticket, (change) =>
-      long.start((onProgress) => cancelParent(source, change.ticket, onProgress)),
+    "cancel-parent": route(id, (change) =>
+      long.start((onProgress) => cancelParent(source, change.id, onProgress)),
     ),
     "change-matching": route(
       bulkFilter.extend({ action, limit: z.int().min(1).optional() }),
@@ -138,7 +138,7 @@ function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes
 /** A position is too large for an address, so it stays here, and the cursor only names it. */
 function jobsRoute(source: ConsoleSource): Routes["reads"]["jobs"] {
   const positions = new LRUCache<string, ListPosition>({
-    maxSize: maxRememberedTickets,
+    maxSize: maxRememberedJobIds,
     sizeCalculation: ({ listed }) => listed.size + pageJobs,
   });
   return route(jobsQuery, async ({ cursor, ...filter }) => {

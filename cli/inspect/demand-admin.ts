@@ -261,7 +261,7 @@ async function atEachQueue(
   call: QueueCall,
 ): Promise<string[]> {
   if (/[A-Z]/.test(demand)) {
-    const remedy = "Name a Demand, or copy the whole ticket.";
+    const remedy = "Name a Demand, or copy the whole id.";
     throw new InspectError("UNKNOWN_DEMAND", `"${demand}" is not the name of a Demand`, remedy);
   }
   const problems: string[] = [];

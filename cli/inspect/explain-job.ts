@@ -69,14 +69,14 @@ export interface ExplainResult {
 
 const timeoutMs = 10_000;
 
-/** How many characters of an invalid ticket are quoted. */
-const maxQuotedTicket = 64;
+/** How many characters of an invalid job id are quoted. */
+const maxQuotedJobId = 64;
 
 /** The maximum number of sidecars to try. Those without the Demand do not count. */
 const maxQueried = 20;
 
 /**
- * Queries the sidecar that issued the ticket first, and then the others, because every pod of the
+ * Queries the sidecar that issued the id first, and then the others, because every pod of the
  * Demand can find the job.
  * @param pods All pods that the explanation may name.
  * @param endpointsOf It is asked for the Demands of the job's batches.
@@ -84,31 +84,31 @@ const maxQueried = 20;
  */
 export async function explainJob(
   endpoints: readonly SidecarEndpoint[],
-  ticket: string,
+  id: string,
   pods: Pods = endpoints,
   endpointsOf: EndpointsOf = async () => endpoints,
 ): Promise<ExplainResult> {
-  if (!/^[A-Za-z0-9_-]{1,256}$/.test(ticket)) {
-    const text = `"${ticket.slice(0, maxQuotedTicket)}" is not a ticket`;
+  if (!/^[A-Za-z0-9_-]{1,256}$/.test(id)) {
+    const text = `"${id.slice(0, maxQuotedJobId)}" is not a job id`;
     throw new InspectError(
       "ARGUMENT_INVALID",
       text,
-      "Write the ticket that `spillway send` printed.",
+      "Write the job id that `spillway send` printed.",
     );
   }
-  const reply = await queryEach(issuerFirst(endpoints, ticket), ticket);
+  const reply = await queryEach(issuerFirst(endpoints, id), id);
   const redacted = explanation.safeParse(reply.response.body).data;
-  if (redacted === undefined) return toRefusal(reply, ticket, pods);
+  if (redacted === undefined) return toRefusal(reply, id, pods);
   const { nodeId: node = reply.endpoint.nodeId } = redacted;
   const owner = endpoints.find(({ nodeId }) => nodeId === node);
-  const details = await fetchDetails(owner, ticket, pods);
-  // Only a call with a token gets the tickets of other jobs and the text of an error.
-  const call = { method: "GET", path: pathOf(ticket), timeoutMs, needsToken: true } as const;
+  const details = await fetchDetails(owner, id, pods);
+  // Only a call with a token gets the ids of other jobs and the text of an error.
+  const call = { method: "GET", path: pathOf(id), timeoutMs, needsToken: true } as const;
   const whole = details.job && (await owner?.request(call));
   const explained = explanation.safeParse(whole?.ok === true && whole.body).data ?? redacted;
   const sizeBytes = details.job?.checkpointBytes;
   const checkpoint =
-    owner && sizeBytes ? await readProgress(owner, { ticket, sizeBytes }, endpointsOf) : undefined;
+    owner && sizeBytes ? await readProgress(owner, { id, sizeBytes }, endpointsOf) : undefined;
   // The parent of a batch wakes often, so the two responses may disagree.
   const isSleeping =
     details.job?.isSleeping === true || explained.reasons.some(({ code }) => code === "SLEEPING");
@@ -136,16 +136,16 @@ export async function explainJob(
     checkpoint,
     withheld,
   };
-  return { found, body, text: formatFound(ticket, found), good: true };
+  return { found, body, text: formatFound(id, found), good: true };
 }
 
 /** The explanation needs only a port forward, so a missing right is not an error here. */
 async function fetchDetails(
   owner: SidecarEndpoint | undefined,
-  ticket: string,
+  id: string,
   pods: Pods,
 ): Promise<Pick<FoundJob, "job" | "withheld">> {
-  const fetched = await (owner && fetchJob(owner, ticket))?.catch((error: unknown) => {
+  const fetched = await (owner && fetchJob(owner, id))?.catch((error: unknown) => {
     if (!(error instanceof CodedError)) throw error;
     return { ok: false, reason: error.message } as const;
   });
@@ -166,15 +166,15 @@ async function fetchDetails(
 function inputOf(job: ReportedJobDetail | undefined): Record<string, string | undefined> {
   const { idempotencyKey, orderingKey, fairnessKey, uniqueKey, preview: request } = job ?? {};
   const { kind, batch } = job ?? {};
-  const parent = batch && parseBatchId(batch)?.parentTicket;
+  const parent = batch && parseBatchId(batch)?.parentId;
   return { kind, batch, parent, idempotencyKey, orderingKey, fairnessKey, uniqueKey, request };
 }
 
-function formatFound(ticket: string, found: FoundJob): string {
+function formatFound(id: string, found: FoundJob): string {
   const { state, pod, reasons, job, checkpoint, redriveWarning, withheld } = found;
   const attempts = job?.attempts.flatMap(formatAttempt) ?? [];
   const lines = [
-    `${ticket} is ${state}, in the queue of ${pod}`,
+    `${id} is ${state}, in the queue of ${pod}`,
     ...reasons.map(({ text }) => `  ${text}`),
     ...(checkpoint === undefined ? [] : formatProgress(checkpoint)),
     ...(redriveWarning === undefined ? [] : [redriveWarning]),
@@ -207,12 +207,12 @@ interface Reply {
   readonly response: Extract<OpsResult, { readonly ok: true }>;
 }
 
-/** A ticket contains the id of the node that issued it. */
+/** A job id contains the id of the node that issued it. */
 function issuerFirst(
   endpoints: readonly SidecarEndpoint[],
-  ticket: string,
+  id: string,
 ): readonly SidecarEndpoint[] {
-  const content = Buffer.from(ticket, "base64url");
+  const content = Buffer.from(id, "base64url");
   const issuers = endpoints.filter(({ nodeId }) => nodeId !== "" && content.includes(nodeId));
   return [...issuers, ...endpoints.filter((endpoint) => !issuers.includes(endpoint))];
 }
@@ -234,13 +234,13 @@ function codeOf({ response }: Reply): string {
 }
 
 /** Returns the first explanation, or else the most informative refusal. */
-async function queryEach(endpoints: readonly SidecarEndpoint[], ticket: string): Promise<Reply> {
+async function queryEach(endpoints: readonly SidecarEndpoint[], id: string): Promise<Reply> {
   let unreachable: InspectError | undefined;
   const refusals: Reply[] = [];
   let queriedCount = 0;
   for (const endpoint of endpoints) {
     if (queriedCount >= maxQueried) break;
-    const response = await endpoint.request({ method: "GET", path: pathOf(ticket), timeoutMs });
+    const response = await endpoint.request({ method: "GET", path: pathOf(id), timeoutMs });
     if (response.ok && response.status === 200) return { endpoint, response };
     if (response.ok) refusals.push({ endpoint, response });
     else unreachable ??= noResponseError(endpoint, response);
@@ -264,16 +264,16 @@ function noResponseError(
   return new InspectError("NOTHING_ANSWERS", text, remedy);
 }
 
-function pathOf(ticket: string): string {
-  return `/v1/jobs/${ticket}/explain`;
+function pathOf(id: string): string {
+  return `/v1/jobs/${id}/explain`;
 }
 
-function toRefusal({ endpoint, response }: Reply, ticket: string, pods: Pods): ExplainResult {
+function toRefusal({ endpoint, response }: Reply, id: string, pods: Pods): ExplainResult {
   const { body } = response;
   const problem = parseProblem(body);
   if (problem === undefined)
     throw noResponseError(endpoint, { reason: `it answered ${String(response.status)}` });
-  throwIfBadInput(body, `"${ticket.slice(0, maxQuotedTicket)}"`);
+  throwIfBadInput(body, `"${id.slice(0, maxQuotedJobId)}"`);
   const { code, detail } = problem;
   const text = code === "NOT_CONFIGURED" ? `not configured yet: ${detail}` : `${code}: ${detail}`;
   return { code, body, text: `${withNames(text, pods)}\n`, good: false };

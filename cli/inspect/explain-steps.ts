@@ -45,10 +45,10 @@ const barWidth = 20;
 /** @param owner The sidecar that has the job. */
 export async function readProgress(
   owner: SidecarEndpoint,
-  job: { readonly ticket: string; readonly sizeBytes: number },
+  job: { readonly id: string; readonly sizeBytes: number },
   endpointsOf: EndpointsOf,
 ): Promise<ExplainedProgress | undefined> {
-  const fetched = await fetchPayloads(owner, job.ticket, "checkpoint");
+  const fetched = await fetchPayloads(owner, job.id, "checkpoint");
   if (!fetched.ok) {
     const problem = sentence(`Its steps cannot be read: ${fetched.reason}`);
     return { sizeBytes: job.sizeBytes, problem };

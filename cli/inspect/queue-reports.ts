@@ -74,7 +74,7 @@ export const jobStates = [
 ] as const;
 
 const job = z.object({
-  ticket: z.string(),
+  id: z.string(),
   demand: z.string(),
   state: z.enum(jobStates),
   kind: z.string().optional(),
@@ -146,10 +146,10 @@ const payloads = z.object({
   checkpoint: z.string().optional(),
 });
 
-/** A ticket whose job the sidecar does not have is in neither list. */
+/** An id whose job the sidecar does not have is in neither list. */
 const jobChanges = z.object({
   changed: z.array(z.string()),
-  refused: z.array(z.object({ ticket: z.string(), code: z.string(), detail: z.string() })),
+  refused: z.array(z.object({ id: z.string(), code: z.string(), detail: z.string() })),
 });
 
 export type ReportedStep = z.output<typeof step>;
@@ -180,7 +180,7 @@ export interface QueueJobsQuery {
   readonly code?: string | undefined;
   /** The node id of a worker that has run one of the last attempts. */
   readonly worker?: string | undefined;
-  /** A key, a kind, the name of a Demand, the end of a ticket, or a part of an error. */
+  /** A key, a kind, the name of a Demand, the end of a job id, or a part of an error. */
   readonly search?: string | undefined;
   /** From an earlier response. After a restart or a failover: INVALID_ARGUMENT. */
   readonly cursor?: string | undefined;
@@ -228,18 +228,18 @@ export function fetchJobs(
 }
 
 /** Ask the sidecar that the job's explanation names. Others refuse with QUEUE_LOST. */
-export function fetchJob(endpoint: Endpoint, ticket: string): Promise<Fetched<ReportedJobDetail>> {
-  const path = `/v1/queues/jobs/${encodeURIComponent(ticket)}`;
+export function fetchJob(endpoint: Endpoint, id: string): Promise<Fetched<ReportedJobDetail>> {
+  const path = `/v1/queues/jobs/${encodeURIComponent(id)}`;
   return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, jobDetail);
 }
 
 /** The refusals are those of `fetchJob`. */
 export function fetchPayloads(
   endpoint: Endpoint,
-  ticket: string,
+  id: string,
   only?: "checkpoint",
 ): Promise<Fetched<ReportedPayloads>> {
-  const path = `/v1/queues/jobs/${encodeURIComponent(ticket)}/payloads${queryString({ only })}`;
+  const path = `/v1/queues/jobs/${encodeURIComponent(id)}/payloads${queryString({ only })}`;
   return fetchParsed(endpoint, { method: "GET", path, needsToken: true }, payloads);
 }
 
@@ -250,9 +250,9 @@ export function fetchPayloads(
 export function changeJobs(
   endpoint: Endpoint,
   action: "cancel" | "redrive" | "restart" | "discard",
-  tickets: readonly string[],
+  ids: readonly string[],
 ): Promise<Fetched<ReportedChanges>> {
-  const [path, body] = ["/v1/queues/changes", JSON.stringify({ action, tickets })];
+  const [path, body] = ["/v1/queues/changes", JSON.stringify({ action, ids })];
   return fetchParsed(endpoint, { method: "POST", path, body, needsToken: true }, jobChanges);
 }
 

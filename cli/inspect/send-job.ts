@@ -10,7 +10,7 @@ export interface SendRequest {
   readonly demand: string;
   /** A message in the protobuf JSON mapping, or any value for a JSON contract. */
   readonly json: string;
-  /** How long to wait for the outcome. If undefined, only the ticket is awaited. */
+  /** How long to wait for the outcome. If undefined, only the job id is awaited. */
   readonly waitSeconds: number | undefined;
   readonly kind?: string | undefined;
 }

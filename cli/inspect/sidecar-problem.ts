@@ -20,7 +20,7 @@ const badInput: ReadonlySet<string> = new Set([
   "PAYLOAD_TOO_LARGE",
   "SEARCH_TOO_LARGE",
   "UNKNOWN_INDEX",
-  "UNKNOWN_TICKET",
+  "UNKNOWN_JOB",
 ]);
 
 /** Returns undefined if the body is not a problem. */

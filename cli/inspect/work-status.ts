@@ -379,7 +379,7 @@ function isSameRoute(left: Route, right: Route): boolean {
   return left.request === right.request && left.response === right.response;
 }
 
-/** Names and tickets come from sidecars. Only safe ones go into a command that users paste. */
+/** Names and job ids come from sidecars. Only safe ones go into a command that users paste. */
 const shellSafe = /^\w[-\w.]{0,255}$/;
 
 /** Jobs and a free worker may wait for each other this long, as during a failover. */
@@ -519,7 +519,7 @@ export function deadProblems(
     const dead = queues.reduce((sum, { counts }) => sum + counts.dead, 0);
     const [jobs, areDead] =
       dead === 1 ? ["1 job", "is dead,"] : [`${dead} jobs`, "are dead, the last"];
-    // A pod names no ticket without a token.
+    // A pod names no job id without a token.
     const why = last.jobId
       ? `explain ${target} ${last.jobId}`
       : `jobs ${target} ${name} --state dead`;

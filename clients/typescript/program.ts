@@ -38,7 +38,7 @@ export interface TestMode extends WorkBackend {
   isInPostgres(demand: string): boolean | undefined;
   /** Records an accepted add. */
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void;
-  /** The tickets of the jobs that a batch has gained since the last call, in order. */
+  /** The ids of the jobs that a batch has gained since the last call, in order. */
   newChildren(demand: string, batch: string): Promise<string[]>;
   /** The time of the test's clock. */
   nowEpochMs(): number;
@@ -58,7 +58,7 @@ export interface TestMode extends WorkBackend {
 /** One add that the queue has accepted. */
 export interface ObservedAdd {
   readonly demand: string;
-  readonly ticket: string;
+  readonly id: string;
   readonly request: unknown;
   readonly options: JobOptions;
 }

@@ -11,11 +11,11 @@ CML.Config.onWarning((warning) => console.error(`${warning.code}: ${warning.mess
 
 const thumbnails = new Capability(
   { name: "thumbnails", request: ThumbnailRequestSchema, response: ThumbnailSchema },
-  async (request, { ticket, attempt }) => {
+  async (request, { id, attempt }) => {
     const startedAtMs = performance.now();
     const thumbnail = await makeThumbnail(request);
     const tookMs = Math.round(performance.now() - startedAtMs);
-    console.log(`${ticket} attempt ${attempt}: ${thumbnail.width} wide in ${tookMs} ms`);
+    console.log(`${id} attempt ${attempt}: ${thumbnail.width} wide in ${tookMs} ms`);
     return { ...thumbnail, madeBy };
   },
 );

@@ -158,7 +158,7 @@ const keys = z
   })
   .meta({
     description:
-      "Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket.",
+      "Idempotency keys whose outcomes were deleted. An add with such a key still gets the first id.",
   });
 
 const retention = z

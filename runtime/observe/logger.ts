@@ -1,6 +1,6 @@
 /**
  * One logger for the process, of which each component gets a child. Lines are JSON. Five field
- * names are the same in all processes, so that one grep follows a ticket through all of them.
+ * names are the same in all processes, so that one grep follows a job id through all of them.
  * Payloads and secrets are never logged. Source: https://getpino.io (pino 10).
  */
 import { pino, stdTimeFunctions } from "pino";

@@ -72,6 +72,6 @@ export const apiLimits = {
   pageResultBytes: 4 * 1024 * 1024,
   /** JSON of one page of jobs. The page ends with the job that exceeds it. */
   pageJsonBytes: 16 * 1024 * 1024,
-  /** Length of a ticket or lease in a path. */
+  /** Length of a job id or lease in a path. */
   tokenLength: 512,
 } as const;

@@ -44,7 +44,7 @@ const sharingHeaders = ["Idempotency-Key", "Spillway-Unique-Key", "Spillway-Orde
  * waits, administers Demands, and shows when sessions were used and when they expire.
  *
  * In a pod it listens on loopback, so anybody who may forward the pod's ports can call it. Under
- * `spillway up` it is a unix socket. Showing or changing jobs, the tickets of others, workers'
+ * `spillway up` it is a unix socket. Showing or changing jobs, the ids of others, workers'
  * errors and search results therefore need a token from the application's listener
  * (`ops-tokens.ts`). Even with it, nobody can pull or settle jobs here, or read sessions.
  */
@@ -80,7 +80,7 @@ export class OpsServer {
         this.#hasToken(call) ? view : redactedExplanation(view),
       );
       listDemandsRoute(open, components, "pod", (report, call) =>
-        this.#isOnPort && !this.#hasToken(call) ? withoutTickets(report) : report,
+        this.#isOnPort && !this.#hasToken(call) ? withoutJobIds(report) : report,
       );
       activityRoute(open, components);
       listCapabilitiesRoute(open, components);
@@ -173,7 +173,7 @@ export class OpsServer {
   }
 }
 
-function withoutTickets({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
+function withoutJobIds({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
   return {
     ...report,
     lastDead: lastDead && { ...lastDead, jobId: "" },
@@ -184,7 +184,7 @@ function withoutTickets({ lastDead, progress, schedules, ...report }: DemandRepo
 }
 
 /**
- * A client that guessed such a key would get another client's ticket, replace its request, or hold
+ * A client that guessed such a key would get another client's id, replace its request, or hold
  * up its jobs.
  */
 function refuseSharingKeys(app: FastifyInstance): void {

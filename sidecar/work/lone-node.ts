@@ -4,7 +4,7 @@ import { silentLogger } from "../../runtime/index.ts";
 import { Neighbourhood } from "../peers/neighbourhood.ts";
 import { Node, type NodeComponents } from "./node.ts";
 
-/** No node takes the tickets of an earlier one for its own. */
+/** No node takes the job ids of an earlier one for its own. */
 let lastIncarnation = 0;
 
 /** Each retry waits for its longest backoff, and a Capability joins a Demand without a delay. */

@@ -181,24 +181,24 @@ async function scaledTo(replicas: number): Promise<void> {
   );
 }
 
-/** Adds jobs to both queues. @returns their tickets. */
+/** Adds jobs to both queues. @returns their ids. */
 async function addJobs(count: number): Promise<string[]> {
-  const tickets: string[] = [];
+  const ids: string[] = [];
   for (const { name } of routes) {
     for (let index = 0; index < count; index++) {
       const headers = { "content-type": "application/json" };
       const call = { method: "POST", path: `/v1/demands/${name}/jobs`, headers, body: "{}" };
       const { status, text } = await socketCall(web.appSocket, call);
       expect([status, text]).toEqual([202, text]);
-      tickets.push((JSON.parse(text) as { ticket: string }).ticket);
+      ids.push((JSON.parse(text) as { id: string }).id);
     }
   }
-  return tickets;
+  return ids;
 }
 
-async function cancelJobs(tickets: readonly string[]): Promise<void> {
-  for (const ticket of tickets) {
-    await socketCall(web.appSocket, { method: "DELETE", path: `/v1/jobs/${ticket}` });
+async function cancelJobs(ids: readonly string[]): Promise<void> {
+  for (const id of ids) {
+    await socketCall(web.appSocket, { method: "DELETE", path: `/v1/jobs/${id}` });
   }
 }
 
@@ -313,9 +313,9 @@ async function provokeAll(mode: Mode): Promise<void> {
   await scaledTo(1);
   // Twice, since the same event said again is a patch.
   for (let round = 0; round < 2; round++) {
-    const tickets = await addJobs(3);
+    const ids = await addJobs(3);
     await scaledTo(3);
-    await cancelJobs(tickets);
+    await cancelJobs(ids);
     await scaledTo(1);
   }
   await eventually(

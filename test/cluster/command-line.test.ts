@@ -138,8 +138,8 @@ async function spillway(
   return { code, stdout, stderr };
 }
 
-function ticketOf({ stdout }: Ended): string {
-  return (JSON.parse(stdout) as { readonly ticket: string }).ticket;
+function idOf({ stdout }: Ended): string {
+  return (JSON.parse(stdout) as { readonly id: string }).id;
 }
 
 beforeAll(async () => {
@@ -197,23 +197,23 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
   );
 });
 
-let ticket = "";
+let id = "";
 
 test("send adds a job, and explain reports that the application is not listening", async () => {
   const sent = await spillway(ann, "send", "-n", namespace, "texts", '"hello"');
   expect(sent).toMatchObject({ code: 0, stderr: "" });
-  ticket = ticketOf(sent);
-  const explained = await spillway(ann, "explain", "-n", namespace, ticket);
+  id = idOf(sent);
+  const explained = await spillway(ann, "explain", "-n", namespace, id);
   expect(explained).toEqual({
     code: 0,
     stdout: expect.stringMatching(
-      `^${ticket} is ready, in the queue of shop-0\n` +
+      `^${id} is ready, in the queue of shop-0\n` +
         `  application not listening on port ${appPort} at worker shop-0\n` +
         "Its attempts cannot be shown: .*pods/exec.*\n$",
     ),
     stderr: "",
   });
-  const json = await spillway(ann, "explain", "-n", namespace, ticket, "--json");
+  const json = await spillway(ann, "explain", "-n", namespace, id, "--json");
   expect(JSON.parse(json.stdout)).toMatchObject({
     state: "ready",
     reasons: [
@@ -235,7 +235,7 @@ test("send --wait prints the outcome once the application listens", async () => 
   const sent = await spillway(ann, "send", "-n", namespace, "texts", '"again"', "--wait", "20");
   expect(sent).toMatchObject({ code: 0, stderr: "" });
   expect(JSON.parse(sent.stdout)).toMatchObject({ state: "done", outcome: { result: "done" } });
-  const explained = await spillway(ann, "explain", "-n", namespace, ticket);
+  const explained = await spillway(ann, "explain", "-n", namespace, id);
   expect(explained.stdout).toContain("ended as done: result");
 });
 
@@ -518,7 +518,7 @@ test("explain reports a sidecar that no operator has configured", async () => {
   const pod = await createPod(cluster.admin.api, { namespace: "fresh", name: "fresh-0" });
   const fresh = await startSidecar(cluster, pod, `127.0.0.1:${await reservePort()}`);
   kubelet.opsPorts.set("fresh/fresh-0", Number(new URL(fresh.opsUrl).port));
-  const explained = await spillway(cluster.admin, "explain", "-n", "fresh", ticket);
+  const explained = await spillway(cluster.admin, "explain", "-n", "fresh", id);
   await fresh.process.stop();
   expect(explained).toMatchObject({ code: 1, stderr: "" });
   expect(explained.stdout).toMatch(/^not configured yet: The sidecar has no configuration yet\./);
@@ -526,7 +526,7 @@ test("explain reports a sidecar that no operator has configured", async () => {
 
 test("explain reports a dead sidecar, with the command to read its log", async () => {
   await sidecar.process.kill();
-  const explained = await spillway(ann, "explain", "-n", namespace, ticket);
+  const explained = await spillway(ann, "explain", "-n", namespace, id);
   expect(explained).toEqual({
     code: 2,
     stdout: "",
@@ -538,7 +538,7 @@ test("explain reports a dead sidecar, with the command to read its log", async (
 
 test("a namespace without sidecars and an unreachable API server each give a one-line message", async () => {
   await cluster.admin.api.delete("/api/v1/namespaces/shop/pods/shop-0");
-  const empty = await spillway(ann, "explain", "-n", namespace, ticket);
+  const empty = await spillway(ann, "explain", "-n", namespace, id);
   expect(empty).toMatchObject({ code: 2, stdout: "" });
   expect(empty.stderr).toBe(
     "spillway: no pod with a sidecar runs in namespace shop. " +

@@ -25,7 +25,7 @@ let web: SidecarProcess;
 let worker: SidecarProcess;
 /** Started while the contract is gone. */
 let late: SidecarProcess | undefined;
-let ticket = "";
+let id = "";
 
 async function ask(sidecar: SidecarProcess, path: string, body?: object) {
   const answer = await fetch(`${sidecar.opsUrl}${path}`, {
@@ -43,7 +43,7 @@ async function capabilitiesOf(sidecar: SidecarProcess): Promise<string[] | undef
 /** What the two sidecars have of the Demand and the Capability. */
 async function held() {
   const { body: queues } = await ask(web, "/v1/demands");
-  const { body: job } = await ask(web, `/v1/jobs/${ticket}/explain`);
+  const { body: job } = await ask(web, `/v1/jobs/${id}/explain`);
   return {
     demands: (queues["demands"] as { name: string; workers: { id: string }[] }[]).map(
       ({ name, workers }) => ({ name, workers: workers.map(({ id }) => id).toSorted() }),
@@ -124,7 +124,7 @@ test("a Demand is not Ready while its job waits for the application", async () =
   await condition(capability, "Ready", waiting);
   const added = await ask(web, "/v1/demands/thumbnails/jobs", { width: 1 });
   expect(added).toMatchObject({ status: 202 });
-  ticket = String(added.body["ticket"]);
+  id = String(added.body["id"]);
   await eventually(async () => expect(await held()).toEqual(whole()));
 });
 

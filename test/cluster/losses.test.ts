@@ -66,26 +66,26 @@ async function startProducers(namespace: string, names: readonly string[], durab
   return started;
 }
 
-/** @returns the last ticket. */
+/** @returns the last job id. */
 async function add(sidecar: SidecarProcess, count: number): Promise<string> {
   const headers = { "content-type": "application/x-protobuf" };
   const call = { method: "POST", path: "/v1/demands/jobs/jobs", headers, body: "" } as const;
-  let ticket = "";
+  let id = "";
   for (let job = 0; job < count; job++) {
-    ticket = await eventually(async () => {
+    id = await eventually(async () => {
       const { text } = await socketCall(sidecar.appSocket, call);
-      return (JSON.parse(text) as { ticket?: string }).ticket;
+      return (JSON.parse(text) as { id?: string }).id;
     });
   }
-  return ticket;
+  return id;
 }
 
 /** Adds one job, and waits until the operator has heard of it. */
 async function addReported(sidecar: SidecarProcess): Promise<string> {
-  const ticket = await add(sidecar, 1);
+  const id = await add(sidecar, 1);
   const { namespace } = sidecar.pod;
   await eventually(async () => (await statusOf(namespace, "demands")).jobs?.ready > 0, patient);
-  return ticket;
+  return id;
 }
 
 /** Notes of the events with a reason, once there is one. */
@@ -138,9 +138,9 @@ test(
     };
     const [finished] = await startProducers("job", ["job-0"], "Disk");
     if (finished === undefined) expect.fail("no pod");
-    const ticket = await addReported(finished);
+    const id = await addReported(finished);
     // Only the report that the sidecar sends as it ends can say that nothing is left.
-    await socketCall(finished.appSocket, { method: "DELETE", path: `/v1/jobs/${ticket}` });
+    await socketCall(finished.appSocket, { method: "DELETE", path: `/v1/jobs/${id}` });
     await succeed(finished);
     await eventually(async () => (await statusOf("job", "demands")).selectedPods === 0, patient);
     const job = await startPod("job", "job-1", { app: "web" });

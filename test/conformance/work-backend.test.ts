@@ -76,15 +76,15 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     });
   });
 
-  test("looks up a job by its ticket, without waiting", async () => {
+  test("looks up a job by its id, without waiting", async () => {
     const queue = demand();
     const { id, outcome } = queue.addWorkItem({ value: "a" });
-    const ticket = await id;
-    expect(await queue.lookup(ticket)).toMatchObject({ state: "ready", outcome: undefined });
+    const jobId = await id;
+    expect(await queue.lookup(jobId)).toMatchObject({ state: "ready", outcome: undefined });
     capability(({ value }) => ({ value: `${value}!` }));
     const done = { state: "done", attempts: 1, failedAttempts: 0, outcome: await outcome };
-    const found = await Promise.all(Array.from({ length: 100 }, () => queue.lookup(ticket)));
-    expect(found).toMatchObject(Array(100).fill({ ...done, id: ticket }));
+    const found = await Promise.all(Array.from({ length: 100 }, () => queue.lookup(jobId)));
+    expect(found).toMatchObject(Array(100).fill({ ...done, id: jobId }));
     expect([await queue.lookup("?"), await queue.lookup("x".repeat(2 ** 25))]).toEqual([
       undefined,
       undefined,
@@ -175,20 +175,20 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
       idempotencyKey: "東京😀.pdf",
       traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
     };
-    const ticket = await demand().addWorkItem({ value: "a" }, options).id;
-    expect(node.optionsOf(ticket)).toMatchObject(options);
+    const id = await demand().addWorkItem({ value: "a" }, options).id;
+    expect(node.optionsOf(id)).toMatchObject(options);
   });
 
   test("passes the remaining deadline and the trace context to the function", async () => {
     const seen: unknown[] = [];
-    capability((job, { deadlineMs, traceparent, ticket }) => {
-      seen.push({ deadlineMs, traceparent, ticket });
+    capability((job, { deadlineMs, traceparent, id }) => {
+      seen.push({ deadlineMs, traceparent, id });
       return job;
     });
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     const ticket = demand().addWorkItem({ value: "a" }, { deadlineMs: 60_000, traceparent });
     await ticket.outcome;
-    expect(seen).toEqual([{ deadlineMs: 60_000, traceparent, ticket: await ticket.id }]);
+    expect(seen).toEqual([{ deadlineMs: 60_000, traceparent, id: await ticket.id }]);
   });
 
   test("reports progress; long text is truncated and does not abort the work", async () => {
@@ -254,7 +254,7 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
     expect(node.settled.map(({ verb }) => verb.kind)).toEqual(["release", "complete"]);
   });
 
-  test("cancels no shared job by giving up on an add that has no ticket yet", async () => {
+  test("cancels no shared job by giving up on an add that has no id yet", async () => {
     const [queue, options] = [demand(), { idempotencyKey: "order-1" }];
     const acknowledged = queue.addWorkItem({ value: "a" }, options);
     await acknowledged.id;

@@ -105,7 +105,7 @@ rooted("outside Linux", () => {
     expect(overview.demands).toMatchObject([{ name: "prices" }]);
     expect(await system.run(command, "up", ".")).toMatchObject({ code: 2 });
 
-    const { ticket } = JSON.parse(await system.cli("send . prices 5 --wait"));
+    const { id } = JSON.parse(await system.cli("send . prices 5 --wait"));
     const { programs } = JSON.parse(await system.cli("status . --json"));
     const pids: number[] = programs.flatMap((it: { pid: number; sidecar: { pid: number } }) => [
       it.pid,
@@ -116,7 +116,7 @@ rooted("outside Linux", () => {
     await eventually(() => !pids.some(isAlive), { what: "the end of programs and sidecars" });
     const again = system.start(command, "up", ".");
     await waitForOutput(again, "Ctrl-C stops everything");
-    expect(await system.cli(`explain . ${ticket}`)).toContain("is done");
+    expect(await system.cli(`explain . ${id}`)).toContain("is done");
     again.child.kill("SIGINT");
     expect(await again.exited).toBe(0);
   });

@@ -53,13 +53,13 @@ async function starter() {
   };
 }
 
-/** Makes the adds 1 to `count` at once. @returns their tickets. */
+/** Makes the adds 1 to `count` at once. @returns their ids. */
 function addAll({ service }: RunningNode, count: number, isRepeat: boolean): Promise<string[]> {
   const adds = Array.from({ length: count }, async (_, index) => {
     const origin = { producerId: "program", number: index + 1, confirmedThrough: 0, isRepeat };
     const added = await service.work.add("echo", new Uint8Array(), {}, { origin });
     if (!added.ok) throw new Error(added.refusal.detail);
-    return added.value.ticket;
+    return added.value.id;
   });
   return Promise.all(adds);
 }
@@ -68,18 +68,17 @@ function readyAt({ service }: RunningNode): number | undefined {
   return service.work.demands()[0]?.counts.ready;
 }
 
-test("after restarts from disk, a repeated add gets the ticket of a job that was dropped", async () => {
+test("after restarts from disk, a repeated add gets the id of a job that was dropped", async () => {
   const start = await starter();
   let node = await start("a");
-  const tickets = await addAll(node, 5, false);
-  for (const ticket of tickets.slice(0, 4))
-    await node.service.work.call({ case: "cancel", value: ticket });
+  const ids = await addAll(node, 5, false);
+  for (const id of ids.slice(0, 4)) await node.service.work.call({ case: "cancel", value: id });
   for (let restarts = 0; restarts < 2; restarts++) {
     await node.close("it restarts");
     node = await start("a");
-    expect(await addAll(node, 5, true)).toEqual(tickets);
+    expect(await addAll(node, 5, true)).toEqual(ids);
     expect(readyAt(node)).toBe(1);
   }
-  const dropped = await node.service.work.call({ case: "lookup", value: tickets[0] ?? "" });
+  const dropped = await node.service.work.call({ case: "lookup", value: ids[0] ?? "" });
   expect(dropped).toMatchObject({ refusal: { code: "OUTCOME_DROPPED" } });
 });

@@ -117,7 +117,7 @@ test("all workers in the docs return results, and each call responds as document
   const web = running.status().programs.find(({ name }) => name === "web");
   const own = { SPILLWAY_SOCKET: web?.sidecar.socketPath };
   expect(JSON.parse(await runIn(repository, String(textsOf("sh")[0]), own))).toMatchObject({
-    ticket: expect.any(String),
+    id: expect.any(String),
     outcome: { result: { sha256: helloHash } },
   });
 
@@ -128,7 +128,7 @@ test("all workers in the docs return results, and each call responds as document
     const [shown] = JSON.parse(shownPull).jobs;
     // The job that failed here may come back.
     const attempt = expect.toBeOneOf([shown.attempt, shown.attempt + 1]);
-    const ids = { ticket: expect.any(String), lease: expect.any(String) };
+    const ids = { id: expect.any(String), lease: expect.any(String) };
     expect(jobs).toEqual([{ ...shown, ...ids, attempt, createdAt: expect.any(String) }]);
     const message = /`(\{.*?\})`/.exec(body)?.[1] ?? "{}";
     const answer = await call("by-hand", `leases/${jobs[0].lease}/${verb}`, message);

@@ -54,7 +54,7 @@ export class Producers {
     return found;
   }
 
-  /** Adds jobs. @returns tickets of those that were accepted, also when the pod ends meanwhile. */
+  /** Adds jobs. @returns job ids of those that were accepted, also when the pod ends meanwhile. */
   async add(pod: string, count: number): Promise<readonly string[]> {
     const args = [...this.#program(pod), "add", String(count)];
     const told = await kubectlAside(args, { mayFail: true });
@@ -63,8 +63,8 @@ export class Producers {
   }
 
   /** How many jobs are how, as one pod knows. */
-  look(pod: string, tickets: readonly string[]): Readonly<Record<string, number>> {
-    const told = kubectl([...this.#program(pod), "look"], { input: tickets.join("\n") });
+  look(pod: string, ids: readonly string[]): Readonly<Record<string, number>> {
+    const told = kubectl([...this.#program(pod), "look"], { input: ids.join("\n") });
     return JSON.parse(told) as Record<string, number>;
   }
 

@@ -48,8 +48,8 @@ export function demandOf(pod: PodName): DemandReport | undefined {
   return demands.find(({ name }) => name === "asks");
 }
 
-/** Adds a job as a person does. @returns its ticket. */
+/** Adds a job as a person does. @returns its id. */
 export function send(namespace: string): string {
   const sent = spillway(["send", "-n", namespace, "asks", "{}"]);
-  return (JSON.parse(sent) as { ticket: string }).ticket;
+  return (JSON.parse(sent) as { id: string }).id;
 }

@@ -1,7 +1,7 @@
 /**
  * How many thumbnails the workers made, from what they print. Each worker pod's log is followed
  * while it lives, so that nothing is missed when the pod goes; lines are told apart by their
- * tickets and attempts, so that a log that is read twice counts once.
+ * job ids and attempts, so that a log that is read twice counts once.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -10,7 +10,7 @@ import { kubectlAside, shellEnvironment } from "./pod-cluster.ts";
 
 /** New pods are looked for this often. */
 const lookEveryMs = 1_000;
-/** A worker's line for a thumbnail: its ticket and the attempt. Source: examples, worker.ts. */
+/** A worker's line for a thumbnail: its id and the attempt. Source: examples, worker.ts. */
 const madeLine = /^(\S+ attempt \d+): \d+ wide in/;
 
 export class MadeThumbnails {

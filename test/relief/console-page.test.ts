@@ -70,7 +70,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await use(button(page, "Try these again: SMTP_AUTH"));
       await use(button(page.getByRole("dialog"), `Try ${dead.length} jobs again`));
       await expectText(page.getByRole("status"), `${dead.length} of ${dead.length} jobs`);
-      for (const ticket of dead) expect((await shop.job(ticket, "30s")).state).toBe("done");
+      for (const id of dead) expect((await shop.job(id, "30s")).state).toBe("done");
       expect((await shop.job(other)).state).toBe("dead");
       await group.filter({ hasText: "SMTP_AUTH" }).waitFor({ state: "detached" });
     },
@@ -78,10 +78,10 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   test("plain errors have a row for each message, which lists only its own jobs", async () => {
     const messages = ["Order 17 has no address", "Order 4711 has no address", "No template"];
-    const tickets = await Promise.all(
+    const ids = await Promise.all(
       messages.map((throwWith) => shop.add("order-mails", { to: "x", throwWith })),
     );
-    for (const ticket of tickets) await shop.job(ticket, "30s");
+    for (const id of ids) await shop.job(id, "30s");
     const page = await openAt("/demands/order-mails");
     await link(rows(page, "Errors"), "Error: No template").waitFor();
     await link(rows(page, "Errors"), "Error: Order * has no address").click();
@@ -90,7 +90,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await button(page, "Discard 2 jobs").click();
     await button(page.getByRole("dialog"), "Discard 2 jobs").click();
     await expectText(page.getByRole("status"), "2 of 2 jobs");
-    expect((await shop.job(tickets[2] ?? "")).state).toBe("dead");
+    expect((await shop.job(ids[2] ?? "")).state).toBe("dead");
   });
 
   test("sessions can be found by tag or query and revoked, and no id or value is sent", async () => {
@@ -152,7 +152,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     });
 
     test("a page on another port can neither read, change nor frame the console", async () => {
-      const ticket = await shop.add("invoices", {});
+      const id = await shop.add("invoices", {});
       const stranger = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
       await once(stranger, "listening");
       onTestFinished(() => void stranger.close());
@@ -174,13 +174,13 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
         );
       const cancel = {
         method: "POST",
-        body: JSON.stringify({ action: "cancel", tickets: [ticket] }),
+        body: JSON.stringify({ action: "cancel", ids: [id] }),
       };
       const headers = { authorization, "content-type": "application/json" };
       expect(await attempt("/api/overview", { headers })).toBe("");
       await attempt("/api/change-jobs", { ...cancel, headers });
       await attempt("/api/change-jobs", { ...cancel, mode: "no-cors", credentials: "include" });
-      expect((await shop.job(ticket)).state).toBe("ready");
+      expect((await shop.job(id)).state).toBe("ready");
       expect(await page.evaluate("localStorage.length")).toBe(0);
 
       await page.setContent(`<iframe src="${shop.origin}/"></iframe>`);
@@ -192,7 +192,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       shop.setRepaired(true);
       const dead = await shop.add("order-mails", { to: markup, rejectWith: markup }, markup);
       const done = await shop.add("order-mails", { to: markup });
-      for (const ticket of [dead, done]) await shop.job(ticket, "30s");
+      for (const id of [dead, done]) await shop.job(id, "30s");
       const page = await shop.open();
       const expectOnlyText = async (count: number): Promise<void> => {
         await eventually(async () => {
@@ -209,11 +209,11 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await page.keyboard.press("Escape");
       await link(page, markup).click();
       await expectOnlyText(3);
-      for (const [ticket, count] of [
+      for (const [id, count] of [
         [dead, 4],
         [done, 1],
       ] as const) {
-        await page.goto(`${shop.origin}/jobs/${ticket}`);
+        await page.goto(`${shop.origin}/jobs/${id}`);
         await button(page, "Show request and result").click();
         await expectOnlyText(count);
       }
@@ -228,7 +228,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     });
 
     test("a read-only console shows that it is read-only, and disables its actions", async () => {
-      const ticket = await shop.add("invoices", {});
+      const id = await shop.add("invoices", {});
       const cli = join(repository, "dist/cli/main.js");
       const flags = ["console", shop.running.folder, "--read-only", "--no-open"];
       const command = spawn(process.execPath, [cli, ...flags]);
@@ -237,7 +237,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       command.stdout.on("data", (chunk) => (output += String(chunk)));
       const page = await shop.open({}, await eventually(() => /http:\S+(?=\s)/.exec(output)?.[0]));
       await expectText(page.getByRole("banner"), "Read-only");
-      await page.getByRole("searchbox").fill(ticket);
+      await page.getByRole("searchbox").fill(id);
       await page.keyboard.press("Enter");
       expect(await button(page, "Cancel 1 job").isDisabled()).toBe(true);
     });

@@ -40,7 +40,7 @@ afterAll(() => up.remove());
 async function add(pod: string, length: number, options = {}): Promise<string[]> {
   const jobs = Array.from({ length }, () => ({ request: { width: 7 }, options }));
   const added = await up.call(pod, `/v1/demands/${demand}/jobs/bulk`, { jobs });
-  return added.jobs.map(({ ticket }: Json) => ticket);
+  return added.jobs.map(({ id }: Json) => id);
 }
 
 /** Works as `worker-0`, until `count` jobs are settled. */
@@ -62,7 +62,7 @@ async function listAll(filter: JobFilter, from?: string): Promise<JobRow[]> {
   return [...jobs, ...(next === undefined ? [] : await listAll(filter, next))];
 }
 
-const ticketsOf = (jobs: readonly JobRow[]) => jobs.map(({ ticket }) => ticket).sort();
+const idsOf = (jobs: readonly JobRow[]) => jobs.map(({ id }) => id).sort();
 
 test("the overview, Demand and workers routes aggregate all pods, and name them", async () => {
   const row = { name: demand, dead: 1_030, waiting: 0, isPartial: false, workers: 1 };
@@ -93,7 +93,7 @@ test("the overview, Demand and workers routes aggregate all pods, and name them"
 
 test("a paginated list has each job of each pod once, newest first", async () => {
   const jobs = await listAll({ state: "dead", worker: "worker-0", search: error.code });
-  expect(ticketsOf(jobs)).toEqual(dead.toSorted());
+  expect(idsOf(jobs)).toEqual(dead.toSorted());
   expect([jobs[0], jobs.at(-1)]).toMatchObject([
     { pod: "web-1", worker: "worker-0", ...error },
     { pod: "web-0" },
@@ -101,27 +101,27 @@ test("a paginated list has each job of each pod once, newest first", async () =>
   expect(await listAll({ worker: "web-0" })).toEqual([]);
 });
 
-test("a job has its pod, attempts and payloads, and search recognizes tickets", async () => {
-  const ticket = dead.at(-1) ?? "";
-  expect(await client.read("job", { ticket })).toMatchObject({
+test("a job has its pod, attempts and payloads, and search recognizes ids", async () => {
+  const id = dead.at(-1) ?? "";
+  expect(await client.read("job", { id })).toMatchObject({
     state: "dead",
     pod: "web-1",
     job: { attempts: [{ worker: "worker-0", end: "failed", ...error }] },
   });
-  expect(await client.read("payloads", { ticket })).toEqual({ request: '{\n  "width": 7\n}' });
-  const found = [ticket, error.code, "order-17"].map((text) => client.read("search", { text }));
-  expect((await Promise.all(found)).map(({ isTicket }) => isTicket)).toEqual([true, false, false]);
+  expect(await client.read("payloads", { id })).toEqual({ request: '{\n  "width": 7\n}' });
+  const found = [id, error.code, "order-17"].map((text) => client.read("search", { text }));
+  expect((await Promise.all(found)).map(({ isJobId }) => isJobId)).toEqual([true, false, false]);
 });
 
 test("spillway jobs and explain print the same data, with untrusted text escaped", () => {
   const all = runCli(["jobs", up.folder, "--code", error.code, "--limit", "2000", "--json"]);
   expect(JSON.parse(all.stdout)).toMatchObject({ hasMore: false, problems: [] });
-  expect(ticketsOf(JSON.parse(all.stdout).jobs)).toEqual(dead.toSorted());
+  expect(idsOf(JSON.parse(all.stdout).jobs)).toEqual(dead.toSorted());
   const escaped = "NO_IMAGE: first\\nsecond \\u001b[2J";
   const { code, stdout } = runCli(["jobs", up.folder, demand, "--limit", "1"]);
   const [title, , row = "", end] = stdout.split("\n");
   expect([code, title, end]).toEqual([0, expect.stringContaining("the newest 1 job"), ""]);
-  const [ticket = "", ...cells] = row.trim().split(/ {2,}/);
+  const [id = "", ...cells] = row.trim().split(/ {2,}/);
   expect(cells).toEqual([
     demand,
     "web-1",
@@ -133,7 +133,7 @@ test("spillway jobs and explain print the same data, with untrusted text escaped
     '{"width":7}',
     escaped,
   ]);
-  const explained = runCli(["explain", up.folder, ticket]).stdout;
+  const explained = runCli(["explain", up.folder, id]).stdout;
   expect(explained).toMatch(/in the queue of web-1\n.*\nattempts\n.*worker-0 {2}failed after/);
   expect(explained).toContain(escaped);
   expect(explained).toContain('{"width":7}');
@@ -141,16 +141,16 @@ test("spillway jobs and explain print the same data, with untrusted text escaped
 
 test("an action reports how many jobs it changed, and why it skipped the others", async () => {
   const [delayed = ""] = await add("web-1", 1, { delay: "1h" });
-  const tickets = [...dead.splice(0, 1), ...dead.splice(-1), delayed];
-  expect(await client.change("change-jobs", { action: "discard", tickets })).toEqual({
+  const ids = [...dead.splice(0, 1), ...dead.splice(-1), delayed];
+  expect(await client.change("change-jobs", { action: "discard", ids })).toEqual({
     changed: 2,
     problems: [expect.stringMatching(/^1 of the jobs: .*delayed/)],
   });
-  expect(await client.change("change-jobs", { action: "cancel", tickets })).toMatchObject({
+  expect(await client.change("change-jobs", { action: "cancel", ids })).toMatchObject({
     changed: 1,
     problems: [expect.stringMatching(/^2 of the jobs: /)],
   });
-  await expect(client.read("job", { ticket: tickets[0] ?? "" })).rejects.toThrow(/^404 /);
+  await expect(client.read("job", { id: ids[0] ?? "" })).rejects.toThrow(/^404 /);
 });
 
 test("a change by filter counts all pods, and touches no more than the confirmed count", async () => {
@@ -205,7 +205,7 @@ test("pagination neither skips nor repeats jobs when a queue gets another primar
   await up.remove();
   up = await startConsoleFolder();
   client = up.client;
-  const tickets = await add("web-0", 150);
+  const ids = await add("web-0", 150);
   const replication = async () => (await client.read("demand", { name: demand })).replication;
   // The worker holds a role only until both producers run, so the test waits for them.
   const { primary = "", backup } = await eventually(async () => {
@@ -220,5 +220,5 @@ test("pagination neither skips nor repeats jobs when a queue gets another primar
     expect(await replication()).toMatchObject({ primary: backup, state }),
   );
   const listed = [...first.jobs, ...(await listAll({ demand }, first.next))];
-  expect(ticketsOf(listed)).toEqual(tickets.toSorted());
+  expect(idsOf(listed)).toEqual(ids.toSorted());
 });

@@ -62,7 +62,7 @@ changes.scenario("discardMany deletes dead jobs, and no others", async (queue) =
   expect([await queue.result(id), await refusalOf(queue.cancel(id))]).toEqual(
     queue.has("dropped outcomes")
       ? [{ system: "OUTCOME_DROPPED" }, undefined]
-      : [{ system: "UNKNOWN_TICKET" }, "UNKNOWN_TICKET"],
+      : [{ system: "UNKNOWN_JOB" }, "UNKNOWN_JOB"],
   );
 });
 

@@ -54,7 +54,7 @@ export const differences = {
       lacks: "dropped outcomes",
       text:
         "They stay in their rows for their `maxAge`, however many there are. After that, or " +
-        "after a discard, their ids get `UNKNOWN_TICKET` instead of `OUTCOME_DROPPED`. So " +
+        "after a discard, their ids get `UNKNOWN_JOB` instead of `OUTCOME_DROPPED`. So " +
         "`cancel` fails, where the default queue returns false.",
     },
     {
@@ -119,7 +119,7 @@ export const differences = {
     {
       subject: "finished and dead jobs",
       lacks: "dropped outcomes",
-      text: "They stay until the test ends. The id of a discarded job gets `UNKNOWN_TICKET`.",
+      text: "They stay until the test ends. The id of a discarded job gets `UNKNOWN_JOB`.",
     },
     {
       subject: "running jobs",

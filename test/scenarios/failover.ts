@@ -121,7 +121,7 @@ failover.scenario(
     const id = await queue.add({ hang: true });
     await queue.seen("started", id);
     await queue.sql(
-      "delete from spillway.jobs where spillway.ticket($1, row_id, secret) = $2",
+      "delete from spillway.jobs where spillway.job_id($1, row_id, secret) = $2",
       queue.name,
       id,
     );

@@ -32,7 +32,7 @@ for (const ifExists of ["replace", "keep"] as const) {
       for (const it of kinds) await queue.add({ hang: true }, { ...it, ...options });
       await queue.resume();
       await queue.until(() => queue.events("started").length === 3);
-      for (const { ticket } of queue.events("started")) await queue.finish(ticket);
+      for (const { id } of queue.events("started")) await queue.finish(id);
     },
   );
 }

@@ -21,7 +21,7 @@ outcomes.scenario(
     const last = await queue.add();
     await queue.seen("outcome", last);
     for (const type of ["started", "outcome"] as const) {
-      const reported = queue.events(type).map(({ ticket }) => ticket);
+      const reported = queue.events(type).map(({ id }) => id);
       expect(reported.toSorted()).toEqual([...ids, last].toSorted());
     }
   },
@@ -93,8 +93,8 @@ outcomes.scenario(
 outcomes.scenario("an id is of no use without its secret", async (queue) => {
   for (const id of [await queue.add({}, { delayMs: hourMs }), await queue.addEnded()].map(forged)) {
     expect(await queue.lookup(id)).toBeUndefined();
-    expect(await queue.result(id)).toEqual({ system: "UNKNOWN_TICKET" });
-    expect(await refusalOf(queue.cancel(id))).toBe("UNKNOWN_TICKET");
+    expect(await queue.result(id)).toEqual({ system: "UNKNOWN_JOB" });
+    expect(await refusalOf(queue.cancel(id))).toBe("UNKNOWN_JOB");
     expect(await queue.cancelMany({ ids: [id] })).toEqual({ changed: 0 });
   }
   expect(await queue.counts()).toEqual({ delayed: 1, done: 1 });

@@ -24,7 +24,7 @@ retention.scenario(
     });
     await queue.wait(1_800);
     expect(await queue.counts()).toEqual({ delayed: 1, dead: 1 });
-    const system = queue.has("dropped outcomes") ? "OUTCOME_DROPPED" : "UNKNOWN_TICKET";
+    const system = queue.has("dropped outcomes") ? "OUTCOME_DROPPED" : "UNKNOWN_JOB";
     expect([await queue.lookup(done), await queue.result(done)]).toEqual([undefined, { system }]);
     await queue.wait(2_800);
     expect(await queue.counts()).toEqual({ delayed: 1 });

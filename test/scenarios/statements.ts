@@ -419,7 +419,7 @@ rule("a search goes both ways, finds any key, and stays within its range", async
 
 rule("the id of another Demand's job is unknown", async (table, queue) => {
   await table.add();
-  const [id] = (await table.column("jobs", `spillway.ticket('${queue.name}', row_id, secret)`)).map(
+  const [id] = (await table.column("jobs", `spillway.job_id('${queue.name}', row_id, secret)`)).map(
     String,
   );
   expect([await queue.lookup(id ?? ""), await queue.counts({ ids: [id ?? ""] })]).toEqual([

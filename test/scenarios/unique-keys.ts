@@ -15,7 +15,7 @@ uniqueKeys.scenario("an add replaces the request, and shortens the delay", async
   expect(second === first).toBe(queue.has("one id for merged adds"));
   expect(await queue.result(second)).toEqual({ result: "new" });
   expect(await queue.result(first)).toEqual({ result: "new" });
-  expect(queue.events("started")).toMatchObject([{ ticket: first }]);
+  expect(queue.events("started")).toMatchObject([{ id: first }]);
 });
 
 uniqueKeys.scenario(

@@ -17,8 +17,8 @@ async function addRows(queue: Queue, count: number, task: Task, more = ""): Prom
   return (await queue.sql(text, queue.name, task, count)).map(({ id }) => id);
 }
 
-function ticketsStarted(queue: Queue): string[] {
-  return queue.events("started").map(({ ticket }) => ticket);
+function idsStarted(queue: Queue): string[] {
+  return queue.events("started").map(({ id }) => id);
 }
 
 window.scenario("a backlog runs in order, each job once", { spec: small }, async (queue) => {
@@ -26,7 +26,7 @@ window.scenario("a backlog runs in order, each job once", { spec: small }, async
   // A lookup loads a row, but must not let it overtake.
   await queue.lookup(ids.at(-1) ?? "");
   await queue.result(ids.at(-1) ?? "");
-  expect(ticketsStarted(queue)).toEqual(ids);
+  expect(idsStarted(queue)).toEqual(ids);
 });
 
 window.scenario("a job that is larger than the window runs", { spec: small }, async (queue) => {

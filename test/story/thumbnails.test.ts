@@ -195,7 +195,7 @@ test("another user of the host cannot drain a sidecar: no TCP port accepts a dra
 
 describe("the command line", () => {
   test.each([
-    [["explain", "abc"], /^spillway: "abc" is refused as UNKNOWN_TICKET\. .+\.\n$/],
+    [["explain", "abc"], /^spillway: "abc" is refused as UNKNOWN_JOB\. .+\.\n$/],
     [
       ["send", "thumbnails", '{"colour": 1}'],
       /^spillway: the request message is refused as INVALID_PAYLOAD\. .*colour.*\.\n$/,
@@ -212,8 +212,8 @@ describe("the command line", () => {
     const message = JSON.stringify({ image: bytes, width: 128 });
     const sent = runCli(["send", running.folder, "thumbnails", message, "--wait"]);
     expect(sent.code).toBe(1);
-    const { ticket } = JSON.parse(sent.stdout) as { ticket: string };
-    const explained = runCli(["explain", running.folder, ticket]);
+    const { id } = JSON.parse(sent.stdout) as { id: string };
+    const explained = runCli(["explain", running.folder, id]);
     expect(explained).toMatchObject({ code: 0, stderr: "" });
     expect(explained.stdout).toMatch(/\n {2}ended as dead: NOT_AN_IMAGE after 1 attempt: .+\n/);
     expect(explained.stdout).toMatch(

@@ -18,8 +18,8 @@ import type {
 } from "../../sidecar/work/worker/capability-events.ts";
 import type { CapabilityOptions } from "../../sidecar/work/worker/capability-options.ts";
 import { CapabilityPool } from "../../sidecar/work/worker/capability-pool.ts";
-import type { Tickets } from "../../sidecar/work/core/ticket.ts";
-import { rigContract, rigTickets } from "./demand-rig.ts";
+import type { JobIdIssuer } from "../../sidecar/work/core/job-id.ts";
+import { rigContract, rigIdIssuer } from "./demand-rig.ts";
 import { poolOptions } from "./engine-options.ts";
 
 type Kind = NonNullable<Parameters<typeof create<typeof ToWorkerSchema>>[1]>["kind"];
@@ -179,13 +179,13 @@ export class RigDemand {
   readonly channel: number;
   readonly nodeId: string;
   readonly #rig: CapabilityRig;
-  readonly #tickets: Tickets;
+  readonly #idIssuer: JobIdIssuer;
 
   constructor(rig: CapabilityRig, channel: number, nodeId: string) {
     this.#rig = rig;
     this.channel = channel;
     this.nodeId = nodeId;
-    this.#tickets = rigTickets(nodeId, 1);
+    this.#idIssuer = rigIdIssuer(nodeId, 1);
   }
 
   send(kind: Kind): CapabilityEffect[] {
@@ -267,7 +267,7 @@ export class RigDemand {
   #delivery(sequence: number) {
     return {
       lease: { sequence: BigInt(sequence), delivery: 1 },
-      ticket: this.#tickets.write(sequence),
+      id: this.#idIssuer.write(sequence),
       request: new Uint8Array([sequence]),
       attempt: 1,
       traceparent: "",

@@ -88,7 +88,7 @@ export class ControlledPod {
     return socketCall(this.#file("app.sock"), call);
   }
 
-  /** Adds a job to the demand `echo`. @returns its ticket. */
+  /** Adds a job to the demand `echo`. @returns its id. */
   async add(size: number): Promise<string> {
     const response = await this.call({
       method: "POST",
@@ -97,7 +97,7 @@ export class ControlledPod {
       body: JSON.stringify({ size }),
     });
     if (response.status >= 300) throw new Error(response.text);
-    return (JSON.parse(response.text) as { ticket: string }).ticket;
+    return (JSON.parse(response.text) as { id: string }).id;
   }
 
   /** Takes one job of the capability `echo` and completes it with its size doubled. */
@@ -123,8 +123,8 @@ export class ControlledPod {
   }
 
   /** Waits for the result of a job. */
-  async result(ticket: string): Promise<unknown> {
-    const response = await this.call({ path: `/v1/jobs/${ticket}?wait=10s` });
+  async result(id: string): Promise<unknown> {
+    const response = await this.call({ path: `/v1/jobs/${id}?wait=10s` });
     return (JSON.parse(response.text) as { outcome?: { result?: unknown } }).outcome?.result;
   }
 

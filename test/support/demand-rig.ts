@@ -25,7 +25,7 @@ import { DemandQueue } from "../../sidecar/work/queue/demand-queue.ts";
 import type { JobInfo } from "../../sidecar/work/core/job.ts";
 import { chargeOf, noCharge } from "../../sidecar/work/core/memory-charge.ts";
 import type { Calendar, ContractComparer, PayloadCheck } from "../../sidecar/work/core/ports.ts";
-import { Tickets } from "../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../sidecar/work/core/job-id.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
 import { queueOptions, type PartialDemandOptions } from "./engine-options.ts";
 import { splitAdd, type TestAdd } from "./split-add.ts";
@@ -38,9 +38,9 @@ export const rigContract: WorkContract = {
   descriptorSet: new Uint8Array([9]),
 };
 
-/** The ticket issuer of a node, with a key of zeros. */
-export function rigTickets(nodeId: string, incarnation: number): Tickets {
-  return new Tickets({ nodeId, incarnation }, new Uint8Array(16));
+/** The job id issuer of a node, with a key of zeros. */
+export function rigIdIssuer(nodeId: string, incarnation: number): JobIdIssuer {
+  return new JobIdIssuer({ nodeId, incarnation }, new Uint8Array(16));
 }
 
 type Kind = NonNullable<Parameters<typeof create<typeof ToDemandSchema>>[1]>["kind"];
@@ -78,7 +78,7 @@ export class DemandRig {
       { name: "thumbs", contract: rigContract, options: queueOptions(options) },
       {
         self,
-        tickets: rigTickets(self.nodeId, self.incarnation),
+        idIssuer: rigIdIssuer(self.nodeId, self.incarnation),
         random: { next: () => extra.random ?? 0.5 },
         ...(extra.calendar !== undefined && { calendar: extra.calendar }),
         ...(extra.queueId !== undefined && { queueId: extra.queueId }),

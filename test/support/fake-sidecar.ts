@@ -87,7 +87,7 @@ function responseTo(method: string, url: string): [number, Json] {
     case "POST /v1/demands/thumbnails/redrive":
       return [200, { changed: 2, skipped: 0, isFull: false }];
     case "POST /v1/demands/thumbnails/jobs":
-      return [202, { ticket: "t-1", state: "ready" }];
+      return [202, { id: "t-1", state: "ready" }];
     default:
       return [404, { code: "UNKNOWN_ROUTE", detail: `${method} ${url} is not here.` }];
   }

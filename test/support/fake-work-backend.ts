@@ -63,7 +63,7 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   readonly unwatched: string[] = [];
   readonly cancelled: string[] = [];
   window = { windowCommands: 1_000, windowBytes: 1_000_000 };
-  /** Accepts each add at once, with the ticket `ticket-NUMBER`. */
+  /** Accepts each add at once, with the job id `id-NUMBER`. */
   autoAccept = true;
   readonly #numbers = new Map<string, Set<bigint>>();
 
@@ -71,22 +71,18 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
     this.listener?.onEvent(create(ProduceEventSchema, { kind }));
   }
 
-  accept(number: bigint, ticket = `ticket-${number}`): void {
+  accept(number: bigint, id = `id-${number}`): void {
     const add = this.adds.findLast((it) => it.number === number);
-    if (add?.withoutOutcome !== true || this.watched.includes(ticket)) {
-      this.#numbers.set(ticket, (this.#numbers.get(ticket) ?? new Set<bigint>()).add(number));
+    if (add?.withoutOutcome !== true || this.watched.includes(id)) {
+      this.#numbers.set(id, (this.#numbers.get(id) ?? new Set<bigint>()).add(number));
     }
-    this.send({ case: "added", value: { number, ticket } });
+    this.send({ case: "added", value: { number, id } });
   }
 
   /** Sends the outcome for each add and watch that awaits it. */
-  sendOutcome(
-    ticket: string,
-    kind: MessageInitShape<typeof OutcomeSchema>["kind"],
-    worker = "",
-  ): void {
-    for (const number of this.#numbers.get(ticket) ?? []) {
-      this.send({ case: "outcome", value: { number, ticket, run: 1, worker, kind } });
+  sendOutcome(id: string, kind: MessageInitShape<typeof OutcomeSchema>["kind"], worker = ""): void {
+    for (const number of this.#numbers.get(id) ?? []) {
+      this.send({ case: "outcome", value: { number, id, run: 1, worker, kind } });
     }
   }
 
@@ -95,12 +91,12 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
     if (kind.case === "cancel") this.cancelled.push(kind.value);
     if (kind.case === "call") this.calls.push(kind.value);
     if (kind.case === "watch") {
-      this.watched.push(kind.value.ticket);
-      this.accept(kind.value.number, kind.value.ticket);
+      this.watched.push(kind.value.id);
+      this.accept(kind.value.number, kind.value.id);
     }
     if (kind.case === "unwatch") {
-      this.unwatched.push(kind.value.ticket);
-      this.#numbers.get(kind.value.ticket)?.delete(kind.value.number);
+      this.unwatched.push(kind.value.id);
+      this.#numbers.get(kind.value.id)?.delete(kind.value.number);
     }
     if (kind.case !== "add") return;
     this.adds.push(kind.value);
@@ -135,7 +131,7 @@ export class FakeCapabilityEndpoint extends FakeEndpoint<WorkCommand, WorkEvent>
     while (this.credit === 0) await new Promise(setImmediate);
     this.credit -= 1;
     const delivery = ++this.#lastDelivery;
-    const value = { delivery, ticket: `t${delivery}`, attempt: 1, request, ...fields };
+    const value = { delivery, id: `t${delivery}`, attempt: 1, request, ...fields };
     this.send({ case: "job", value });
     return delivery;
   }

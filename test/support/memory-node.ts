@@ -38,7 +38,7 @@ import { readQuery, sliceMessage } from "../../sidecar/work/wire/call-messages.t
 
 /** Mutable half of a job. */
 interface Job {
-  readonly ticket: string;
+  readonly id: string;
   readonly sequence: number;
   readonly request: Uint8Array;
   readonly options: AddOptions & LocalCaller;
@@ -152,13 +152,13 @@ export class MemoryNode implements NodeService, WorkService {
     request: Uint8Array,
     options: AddOptions,
     { signal, ...caller }: LocalCaller = {},
-  ): Promise<Result<{ readonly ticket: string; readonly state: JobState }>> {
+  ): Promise<Result<{ readonly id: string; readonly state: JobState }>> {
     if (demand !== this.#options.demand) return refuse("UNKNOWN_DEMAND");
     const origin = caller.origin && `${caller.origin.producerId}/${caller.origin.number}`;
     const known = this.#byKey.get(options.idempotencyKey ?? origin ?? "");
     if (known !== undefined) {
       return Buffer.compare(known.request, request) === 0
-        ? { ok: true, value: { ticket: known.ticket, state: known.state } }
+        ? { ok: true, value: { id: known.id, state: known.state } }
         : refuse("IDEMPOTENCY_CONFLICT");
     }
     while (this.#pending() >= this.maxJobs) {
@@ -168,9 +168,9 @@ export class MemoryNode implements NodeService, WorkService {
       await this.#waitForChange(signal);
     }
     this.#sequence += 1;
-    const ticket = `t${String(this.#sequence)}`;
+    const id = `t${String(this.#sequence)}`;
     const job: Job = {
-      ticket,
+      id,
       sequence: this.#sequence,
       request: new Uint8Array(request),
       options: { ...options, $typeName: undefined, ...caller },
@@ -182,26 +182,24 @@ export class MemoryNode implements NodeService, WorkService {
       outcome: undefined,
       isDelayed: false,
     };
-    this.#jobs.set(ticket, job);
+    this.#jobs.set(id, job);
     const key = options.idempotencyKey ?? origin;
     if (key !== undefined) this.#byKey.set(key, job);
     this.#notifyChange();
-    return { ok: true, value: { ticket, state: job.state } };
+    return { ok: true, value: { id, state: job.state } };
   }
 
-  async job(ticket: string): Promise<Result<JobInfo>> {
+  async job(id: string): Promise<Result<JobInfo>> {
     const gone: ProblemCode | undefined =
-      ticket === "lost" ? "QUEUE_LOST" : ticket === "far" ? "QUEUE_AWAY" : undefined;
-    const job = this.#jobs.get(ticket);
-    return job === undefined
-      ? refuse(gone ?? "UNKNOWN_TICKET")
-      : { ok: true, value: this.#view(job) };
+      id === "lost" ? "QUEUE_LOST" : id === "far" ? "QUEUE_AWAY" : undefined;
+    const job = this.#jobs.get(id);
+    return job === undefined ? refuse(gone ?? "UNKNOWN_JOB") : { ok: true, value: this.#view(job) };
   }
 
   unwatch(): void {}
 
-  watch(ticket: string): boolean {
-    return this.#jobs.has(ticket);
+  watch(id: string): boolean {
+    return this.#jobs.has(id);
   }
 
   addsMayWait(): boolean {
@@ -217,25 +215,25 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: { jobs, more: found.length > limit } };
   }
 
-  async explain(ticket: string): Promise<Result<ExplanationView>> {
-    const found = await this.job(ticket);
+  async explain(id: string): Promise<Result<ExplanationView>> {
+    const found = await this.job(id);
     if (!found.ok) return found;
     const reasons = [{ code: "NO_WORKER", message: "no worker", facts: {} }] as const;
     return { ok: true, value: { state: found.value.state, nodeId: "web-0", reasons } };
   }
 
-  async waitForJob(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<JobInfo>> {
+  async waitForJob(id: string, waitMs: number, signal?: AbortSignal): Promise<Result<JobInfo>> {
     const limit = AbortSignal.any([AbortSignal.timeout(waitMs), ...(signal ? [signal] : [])]);
-    while (this.#jobs.has(ticket) && !limit.aborted) {
-      if (this.#jobs.get(ticket)?.outcome !== undefined) break;
+    while (this.#jobs.has(id) && !limit.aborted) {
+      if (this.#jobs.get(id)?.outcome !== undefined) break;
       await this.#waitForChange(limit);
     }
-    return this.job(ticket);
+    return this.job(id);
   }
 
-  async cancel(ticket: string): Promise<Result<JobInfo>> {
-    const job = this.#jobs.get(ticket);
-    if (job === undefined) return this.job(ticket);
+  async cancel(id: string): Promise<Result<JobInfo>> {
+    const job = this.#jobs.get(id);
+    if (job === undefined) return this.job(id);
     if (job.state === "done" || job.state === "dead") return refuse("ALREADY_ENDED");
     if (job.state !== "cancelled") {
       this.endLease(job.lease ?? "", "cancelled by the producer");
@@ -245,15 +243,15 @@ export class MemoryNode implements NodeService, WorkService {
     return { ok: true, value: this.#view(job) };
   }
 
-  async redrive(ticket: string, restart = false): Promise<Result<JobInfo>> {
-    const job = this.#jobs.get(ticket);
-    if (job === undefined) return this.job(ticket);
+  async redrive(id: string, restart = false): Promise<Result<JobInfo>> {
+    const job = this.#jobs.get(id);
+    if (job === undefined) return this.job(id);
     if (job.state !== "dead") return refuse("INVALID_ARGUMENT");
     if (restart) [job.checkpoint, job.generation] = [undefined, (job.generation ?? 0) + 1];
     job.outcome = undefined;
     job.failed = 0;
     this.#requeue(job);
-    return this.job(ticket);
+    return this.job(id);
   }
 
   async bulk(demand: string, bulk: Bulk): Promise<Result<BulkResult>> {
@@ -263,16 +261,16 @@ export class MemoryNode implements NodeService, WorkService {
     const found = this.#matching(filter, Number(cursor));
     const counts = noJobs();
     let last = cursor;
-    for (const [index, { ticket, sequence, state, outcome }] of found.entries()) {
+    for (const [index, { id, sequence, state, outcome }] of found.entries()) {
       if (index === this.sliceJobs || totalOf(counts) === limit) {
         return { ok: true, value: { counts, skipped: 0, isFull: false, next: last } };
       }
       last = String(sequence);
       if (action === "cancel" ? outcome : action !== "count" && state !== "dead") continue;
       counts[state] += 1;
-      if (action === "cancel") await this.cancel(ticket);
-      if (action === "redrive") await this.redrive(ticket, bulk.restart);
-      if (action === "discard") this.#jobs.delete(ticket);
+      if (action === "cancel") await this.cancel(id);
+      if (action === "redrive") await this.redrive(id, bulk.restart);
+      if (action === "discard") this.#jobs.delete(id);
     }
     return { ok: true, value: { counts, skipped: 0, isFull: false } };
   }
@@ -300,9 +298,9 @@ export class MemoryNode implements NodeService, WorkService {
         return query.ok ? named("page", await this.jobs(demand, query.value)) : query;
       }
       case "bulk": {
-        // The tickets of this fake would not pass `readBulk`.
-        const { tickets = [], ...fields } = call.value.filter ?? {};
-        const filter = { ...fields, ...(tickets.length > 0 && { tickets }) };
+        // The job ids of this fake would not pass `readBulk`.
+        const { ids = [], ...fields } = call.value.filter ?? {};
+        const filter = { ...fields, ...(ids.length > 0 && { ids }) };
         const slice = await this.bulk(demand, { ...call.value, filter } as Bulk);
         return slice.ok ? { ok: true, case: "slice", value: sliceMessage(slice.value) } : slice;
       }
@@ -481,18 +479,18 @@ export class MemoryNode implements NodeService, WorkService {
   }
 
   /** Options of the job, as `add` got them. */
-  optionsOf(ticket: string): Job["options"] | undefined {
-    return this.#jobs.get(ticket)?.options;
+  optionsOf(id: string): Job["options"] | undefined {
+    return this.#jobs.get(id)?.options;
   }
 
-  /** It knows only the state, the kind and the tickets of a filter. */
-  #matching({ state, kind, tickets }: JobFilter, after: number): Job[] {
+  /** It knows only the state, the kind and the job ids of a filter. */
+  #matching({ state, kind, ids }: JobFilter, after: number): Job[] {
     return [...this.#jobs.values()].filter(
       (job) =>
         job.sequence > after &&
         job.state === (state ?? job.state) &&
         job.options.kind === (kind ?? job.options.kind) &&
-        tickets?.includes(job.ticket) !== false,
+        ids?.includes(job.id) !== false,
     );
   }
 
@@ -514,11 +512,11 @@ export class MemoryNode implements NodeService, WorkService {
   #grant(job: Job): PulledJob {
     job.state = "running";
     job.acquired += 1;
-    job.lease = `${job.ticket}-${String(job.acquired)}`;
+    job.lease = `${job.id}-${String(job.acquired)}`;
     this.#occupied.add(job.lease);
     const { deadlineMs, traceparent, kind } = job.options;
     return {
-      ticket: job.ticket,
+      id: job.id,
       lease: job.lease,
       attempt: job.failed + 1,
       request: job.request,
@@ -545,7 +543,7 @@ export class MemoryNode implements NodeService, WorkService {
 
   #view(job: Job): JobInfo {
     return {
-      ticket: job.ticket,
+      id: job.id,
       demand: this.#options.demand,
       state: job.state,
       sequence: job.sequence,

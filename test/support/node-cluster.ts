@@ -241,7 +241,7 @@ export class NodeCluster {
     return 1_800_000_000_000 + this.time.nowMs();
   }
 
-  /** Adds a job. @param job its request, else empty, and options. @returns its ticket. */
+  /** Adds a job. @param job its request, else empty, and options. @returns its id. */
   async add(
     producer: ClusterNode,
     demand: string,
@@ -250,7 +250,7 @@ export class NodeCluster {
     const { request = new Uint8Array(), ...options } = job;
     const added = await producer.work.add(demand, request, options);
     if (!added.ok) throw new Error(`${added.refusal.code}: ${added.refusal.detail}`);
-    return added.value.ticket;
+    return added.value.id;
   }
 
   /** Pulls one job within 5 s of fake time; fails when none comes. */

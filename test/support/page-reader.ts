@@ -38,7 +38,7 @@ export async function runIn(terminal: Terminal, commands: string): Promise<strin
 
 /** These parts of the output vary between runs and between hosts. */
 const changing: readonly (readonly [pattern: RegExp, instead: string])[] = [
-  [/\bKg[\w-]{30,}/g, "TICKET"],
+  [/\bKg[\w-]{30,}/g, "JOB_ID"],
   [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "TIME"],
   [/\bafter \d+ ms/g, "after N ms"],
   [/[^\s=]+\/spillway-[^/\s]+\//g, "STATE/"],
@@ -68,7 +68,7 @@ class Reader {
   #up: ChildProcessWithoutNullStreams | undefined;
   /** The output of `up` since the last edit. */
   #news = "";
-  #ticket = "";
+  #id = "";
   /** The assignment that `up` has printed for an app without a command. */
   #socket = "";
 
@@ -85,9 +85,7 @@ class Reader {
       this.#socket = socketVariable.exec(this.#news)?.[0] ?? "";
       return;
     }
-    const command = commands
-      .replaceAll("TICKET", this.#ticket)
-      .replace(socketVariable, this.#socket);
+    const command = commands.replaceAll("JOB_ID", this.#id).replace(socketVariable, this.#socket);
     // Asking again harms nobody, and the workers may need another moment.
     const isQuestion = /^(cat|tail|npx --no spillway (status|explain)) /.test(command);
     const look = async (): Promise<true> => {
@@ -100,7 +98,7 @@ class Reader {
 
   async #print(command: string): Promise<string> {
     const stdout = await runIn(this.#terminal, command);
-    this.#ticket = /"ticket": "([\w-]+)"/.exec(stdout)?.[1] ?? this.#ticket;
+    this.#id = /"id": "([\w-]+)"/.exec(stdout)?.[1] ?? this.#id;
     return stdout;
   }
 

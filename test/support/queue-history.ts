@@ -3,7 +3,7 @@
  * of one machine. Each checker returns its violations as sentences.
  */
 
-/** One add. It has a ticket if it was acknowledged, and otherwise a code. */
+/** One add. It has a job id if it was acknowledged, and otherwise a code. */
 export interface AddLine {
   readonly what: "add";
   readonly pod: string;
@@ -12,14 +12,14 @@ export interface AddLine {
   readonly tookMs: number;
   /** No pod has sent this key earlier, not even one whose last lines were lost. */
   readonly notBeforeMs: number;
-  readonly ticket?: string;
+  readonly id?: string;
   readonly code?: string;
 }
 
 /** One lease, and a time during which it was certainly valid. */
 export interface LeaseLine {
   readonly what: "lease";
-  readonly ticket: string;
+  readonly id: string;
   /** The idempotency key, `schedule`, or empty if the job has none. */
   readonly key: string;
   /** Empty if the job has none. */
@@ -59,19 +59,19 @@ export function historyOf(lines: readonly HistoryLine[]): History {
 }
 
 export function lostJobs({ adds, leases }: History): string[] {
-  const worked = new Set(leases.filter(({ isWorked }) => isWorked).map(({ ticket }) => ticket));
-  const lost = adds.filter(({ ticket }) => ticket !== undefined && !worked.has(ticket));
+  const worked = new Set(leases.filter(({ isWorked }) => isWorked).map(({ id }) => id));
+  const lost = adds.filter(({ id }) => id !== undefined && !worked.has(id));
   return lost.map(({ key, pod }) => `${key} was acknowledged at ${pod}, and never done`);
 }
 
 /** Leases count too, because an add whose response was lost may have made a second job. */
-export function keysWithTwoTickets({ adds, leases }: History): string[] {
+export function keysWithTwoJobIds({ adds, leases }: History): string[] {
   const uses = [...adds, ...leases].filter(
-    (it) => it.ticket !== undefined && !["", "schedule"].includes(it.key),
+    (it) => it.id !== undefined && !["", "schedule"].includes(it.key),
   );
   return [...Map.groupBy(uses, ({ key }) => key)].flatMap(([key, ofKey]) => {
-    const tickets = new Set(ofKey.map(({ ticket }) => ticket));
-    return tickets.size > 1 ? `${key} has the tickets ${[...tickets].join(" and ")}` : [];
+    const ids = new Set(ofKey.map(({ id }) => id));
+    return ids.size > 1 ? `${key} has the job ids ${[...ids].join(" and ")}` : [];
   });
 }
 
@@ -88,7 +88,7 @@ export function jobsOutOfOrder({ adds, leases }: History): string[] {
       const [first] = ofKey;
       if (first !== undefined && first.notBeforeMs > latest.notBeforeMs) latest = first;
       const isOvertaken = ofKey.some(
-        (it) => it.ticket !== undefined && it.atMs + it.tookMs < before.notBeforeMs,
+        (it) => it.id !== undefined && it.atMs + it.tookMs < before.notBeforeMs,
       );
       return isOvertaken ? `${before.key} ran before ${key}` : [];
     });
@@ -113,7 +113,7 @@ export function maxConcurrentLeases(leases: readonly LeaseLine[]): number {
 }
 
 export function overlappingLeases({ leases }: History, maxRunning: number): string[] {
-  const groups = Map.groupBy(leases, ({ orderingKey, ticket }) => orderingKey || ticket);
+  const groups = Map.groupBy(leases, ({ orderingKey, id }) => orderingKey || id);
   const overlaps = [...groups].filter(([, group]) => maxConcurrentLeases(group) > 1);
   const most = maxConcurrentLeases(leases);
   return [
@@ -149,7 +149,7 @@ export function scheduleViolations({ schedule, leases }: History): string[] {
   const miscounted = schedule.filter(
     (it) => countOf(it) - countOf(first) !== (it.lastMs - first.lastMs) / minuteMs,
   );
-  const jobs = new Set(leases.filter(({ key }) => key === "schedule").map((it) => it.ticket)).size;
+  const jobs = new Set(leases.filter(({ key }) => key === "schedule").map((it) => it.id)).size;
   return [
     ...miscounted.map((it) => `the schedule counts ${countOf(it)} times until ${it.lastMs}`),
     ...(last.atMs - last.lastMs < minuteMs ? [] : [`the schedule stopped at ${last.lastMs}`]),

@@ -63,7 +63,7 @@ export function restoreQueue({ queue, nowMs }: DemandRig, to: DemandRig): Demand
 
 /** A job as its producer and its worker have seen it. */
 export interface SeenJob {
-  readonly ticket: string;
+  readonly id: string;
   readonly options: AddOptions;
   /** The request of each of its grants. */
   readonly granted: number[];
@@ -75,8 +75,8 @@ export class QueuePlayer {
   worker: RigWorker;
   /** In the order of adding or redriving. */
   readonly jobs = new Map<string, SeenJob>();
-  /** Each add, with the ticket that it got. Its request is its index. */
-  readonly adds: { readonly options: AddOptions; readonly ticket: string | undefined }[] = [];
+  /** Each add, with the job id that it got. Its request is its index. */
+  readonly adds: { readonly options: AddOptions; readonly id: string | undefined }[] = [];
   readonly #options: PartialDemandOptions;
   readonly #sequences = new Map<string, number>();
   #incarnation = 7;
@@ -103,8 +103,8 @@ export class QueuePlayer {
     );
   }
 
-  sequenceOf({ ticket }: SeenJob): number {
-    return this.#sequences.get(ticket) ?? 0;
+  sequenceOf({ id }: SeenJob): number {
+    return this.#sequences.get(id) ?? 0;
   }
 
   leaseOf(job: SeenJob): Lease {
@@ -115,10 +115,10 @@ export class QueuePlayer {
 
   #add(options: AddOptions): void {
     const reply = this.rig.tryAdd(options, Uint8Array.of(this.adds.length));
-    this.adds.push({ options, ticket: reply?.kind === "added" ? reply.ticket : undefined });
+    this.adds.push({ options, id: reply?.kind === "added" ? reply.id : undefined });
     if (reply?.kind !== "added" || !reply.created) return;
-    this.jobs.set(reply.ticket, { ticket: reply.ticket, options, granted: [] });
-    this.#sequences.set(reply.ticket, reply.sequence);
+    this.jobs.set(reply.id, { id: reply.id, options, granted: [] });
+    this.#sequences.set(reply.id, reply.sequence);
   }
 
   #pull(): SeenJob | undefined {
@@ -126,7 +126,7 @@ export class QueuePlayer {
     this.worker.credit(1);
     const [delivery] = this.worker.deliveries();
     if (delivery === undefined) this.worker.credit(-1);
-    const job = this.jobs.get(delivery?.ticket ?? "");
+    const job = this.jobs.get(delivery?.id ?? "");
     job?.granted.push(delivery?.request[0] ?? -1);
     return job;
   }
@@ -150,8 +150,8 @@ export class QueuePlayer {
     if (action === "cancel") this.rig.cancel(this.sequenceOf(job));
     else if (action !== "redrive") this.worker[action](this.leaseOf(job));
     else if (this.rig.redrive(this.sequenceOf(job))?.kind === "redriven") {
-      this.jobs.delete(job.ticket);
-      this.jobs.set(job.ticket, job);
+      this.jobs.delete(job.id);
+      this.jobs.set(job.id, job);
     }
   }
 }

@@ -80,7 +80,7 @@ export class ReplicatedPods {
 
   async add(pod: Pod, add: TestAdd = {}): Promise<string> {
     const { options, caller } = splitAdd(add);
-    return (await this.value(pod.work.add("echo", new Uint8Array(), options, caller))).ticket;
+    return (await this.value(pod.work.add("echo", new Uint8Array(), options, caller))).id;
   }
 
   /** Subscribes to the outcomes at a pod. @returns a list that grows. */
@@ -96,13 +96,13 @@ export class ReplicatedPods {
     return (this.#worker ??= await this.cluster.start("worker", spec));
   }
 
-  /** Pulls one job, and settles it. @returns its ticket. */
+  /** Pulls one job, and settles it. @returns its id. */
   async work(settlement: Settlement = { kind: "complete", result: echoResult }): Promise<string> {
     const worker = await this.worker();
-    const { lease, ticket } = await this.cluster.pull(worker, "echo");
+    const { lease, id } = await this.cluster.pull(worker, "echo");
     await this.value(worker.node.capabilities.settle(lease, settlement));
     await this.cluster.time.elapse(20);
-    return ticket;
+    return id;
   }
 
   /** Silently stops all traffic of a pod with the other nodes, or lets it go on. */

@@ -28,36 +28,36 @@ export async function startOffice() {
       headers: { "content-type": "application/json", ...headers },
       body: JSON.stringify(request),
     });
-    return JSON.parse(text).ticket;
+    return JSON.parse(text).id;
   }
 
-  /** Resolves to its ticket when it has got that far. It is cancelled after the test. */
+  /** Resolves to its id when it has got that far. It is cancelled after the test. */
   async function place(order: Order): Promise<string> {
-    const ticket = await add("orders", { order });
+    const id = await add("orders", { order });
     onTestFinished(async () => {
-      await client.change("change-jobs", { action: "cancel", tickets: [ticket] });
+      await client.change("change-jobs", { action: "cancel", ids: [id] });
     });
     await eventually(async () => {
-      const { state, unsavedStep } = await client.read("job", { ticket });
+      const { state, unsavedStep } = await client.read("job", { id });
       if (order === "runs") return unsavedStep?.name === "print the invoice";
       return state === (order === "dies" ? "dead" : "delayed");
     });
-    return ticket;
+    return id;
   }
 
   /** Resolves when all its mails but the reminders have ended, and it sleeps or is dead. */
   async function send(newsletter: Newsletter) {
-    const ticket = await add("newsletters", newsletter);
+    const id = await add("newsletters", newsletter);
     const open = newsletter.mails.reminder ?? 0;
     const added = Object.values(newsletter.mails).reduce((sum, count) => sum + count, 0);
     const detail = await eventually(async () => {
-      const found = await client.read("job", { ticket });
+      const found = await client.read("job", { id });
       expect(found.checkpoint?.steps?.[1]).toMatchObject({ counts: { added, open } });
       expect(found.checkpoint?.steps?.[1]).toMatchObject({ isAwaited: open > 0 });
       expect(found.reasons[0]?.code).toBe(newsletter.fails === true ? "ENDED" : "SLEEPING");
       return found;
     });
-    return { ticket, batch: `1.${ticket}.0.send`, detail };
+    return { id, batch: `1.${id}.0.send`, detail };
   }
 
   return { ...running, client, add, send, place };

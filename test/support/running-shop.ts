@@ -66,7 +66,7 @@ export class RunningShop {
     await this.running.remove();
   }
 
-  /** Adds a job at the two producers in turn. @returns Its ticket. */
+  /** Adds a job at the two producers in turn. @returns Its id. */
   async add(demand: string, request: Mail | object, key?: string): Promise<string> {
     const response = await socketCall(this.#sockets[this.#added++ % 2] ?? "", {
       method: "POST",
@@ -75,25 +75,25 @@ export class RunningShop {
       body: JSON.stringify(request),
     });
     expect(response.status, response.text).toBe(202);
-    return JSON.parse(response.text).ticket;
+    return JSON.parse(response.text).id;
   }
 
   /** The job as its producer sees it. */
-  async job(ticket: string, wait = "0s") {
-    const path = `/v1/jobs/${ticket}?wait=${wait}`;
+  async job(id: string, wait = "0s") {
+    const path = `/v1/jobs/${id}?wait=${wait}`;
     const { text } = await socketCall(this.#sockets[0] ?? "", { path });
     return JSON.parse(text) as { state?: string; code?: string };
   }
 
-  /** Adds mails until at least `count` have died at the broken mailer. @returns Their tickets. */
+  /** Adds mails until at least `count` have died at the broken mailer. @returns Their ids. */
   async killMails(count: number): Promise<string[]> {
     const dead: string[] = [];
     await eventually(async () => {
       const sending = Array.from({ length: 12 }, async () => {
         const order = 10_000 + this.#added;
         const mail = { to: `customer-${order}@example.com` };
-        const ticket = await this.add("order-mails", mail, `order-${order}`);
-        if ((await this.job(ticket, "30s")).state === "dead") dead.push(ticket);
+        const id = await this.add("order-mails", mail, `order-${order}`);
+        if ((await this.job(id, "30s")).state === "dead") dead.push(id);
       });
       await Promise.all(sending);
       return dead.length >= count;

@@ -117,8 +117,8 @@ export async function streamRig(options: StreamRigOptions = {}) {
     /** The jobs of the queue by state. */
     counts: () => web.node.service.work.demands()[0]?.counts,
     /** A job as the queue has it. */
-    async job(ticket: string) {
-      const found = await web.node.service.work.call({ case: "lookup", value: ticket });
+    async job(id: string) {
+      const found = await web.node.service.work.call({ case: "lookup", value: id });
       if (!found.ok) throw new Error(found.refusal.detail);
       return found.value;
     },

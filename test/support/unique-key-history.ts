@@ -8,13 +8,13 @@ export interface KeyedAdd {
   /** It was committed between these times. The second is Infinity if that is not known. */
   commitFromMs: number;
   commitByMs: number;
-  ticket?: string | undefined;
+  id?: string | undefined;
 }
 
 export interface KeyedRun {
   /** The add whose request it has. */
   readonly add: KeyedAdd;
-  readonly ticket: string;
+  readonly id: string;
   readonly fromMs: number;
   /** Undefined unless the queue has accepted its settlement, which proves the lease. */
   validUntilMs?: number | undefined;
@@ -24,8 +24,8 @@ export interface KeyedHistory {
   readonly adds: readonly KeyedAdd[];
   /** They are in the order of their starts. */
   readonly runs: readonly KeyedRun[];
-  /** The job that the ticket of an add leads to, and by when it had ended for the last time. */
-  jobOf(ticket: string): { readonly endedByMs: number; readonly isCancelled: boolean };
+  /** The job that the id of an add leads to, and by when it had ended for the last time. */
+  jobOf(id: string): { readonly endedByMs: number; readonly isCancelled: boolean };
 }
 
 /** @returns the name of the checker and a sentence for each promise that was broken. */
@@ -33,16 +33,13 @@ export function brokenKeyPromises(history: KeyedHistory): [checker: string, what
   const broken: [string, string][] = [];
   const runsByKey = Map.groupBy(history.runs, ({ add }) => add.key);
   for (const add of history.adds) {
-    if (add.ticket === undefined || add.commitByMs === Infinity) continue;
-    const { endedByMs, isCancelled } = history.jobOf(add.ticket);
+    if (add.id === undefined || add.commitByMs === Infinity) continue;
+    const { endedByMs, isCancelled } = history.jobOf(add.id);
     const serves = (run: KeyedRun) => run.fromMs >= add.commitFromMs && !isBefore(run.add, add);
     if (add.keeps && endedByMs < add.commitFromMs) {
-      broken.push(["keep", `${add.ticket} was merged into a job that had ended before its commit`]);
+      broken.push(["keep", `${add.id} was merged into a job that had ended before its commit`]);
     } else if (!add.keeps && !isCancelled && runsByKey.get(add.key)?.some(serves) !== true) {
-      broken.push([
-        "newest-runs",
-        `no job started with the request of ${add.ticket} or a newer one`,
-      ]);
+      broken.push(["newest-runs", `no job started with the request of ${add.id} or a newer one`]);
     }
   }
   for (const [key, runs] of runsByKey) {
@@ -51,9 +48,9 @@ export function brokenKeyPromises(history: KeyedHistory): [checker: string, what
       const last = valid[index - 1];
       if (last === undefined) continue;
       if (run.fromMs < (last.validUntilMs ?? 0)) {
-        broken.push(["one-lease", `${run.ticket} and ${last.ticket} of ${key} had leases at once`]);
+        broken.push(["one-lease", `${run.id} and ${last.id} of ${key} had leases at once`]);
       } else if (isBefore(run.add, last.add)) {
-        broken.push(["newest-last", `${run.ticket} started after a newer request of ${key}`]);
+        broken.push(["newest-last", `${run.id} started after a newer request of ${key}`]);
       }
     }
   }

@@ -86,11 +86,10 @@ export function judgeOutbox(
 ): string[] {
   const failed = Math.floor(readers / wrongEvery);
   const report = `To: editor@example.com  Report: ${readers - failed} sent, ${failed} failed`;
-  const [wrong, tickets] = [new Set<string>(), new Map<string, string>()];
+  const [wrong, ids] = [new Set<string>(), new Map<string, string>()];
   let [url, reports, mails] = ["", 0, 0];
   for (const line of lines) {
-    const [, to, link, ticket = ""] =
-      /^To: (\S+) {2}Read (\S+) {2}Message-Id: (\S+)$/.exec(line) ?? [];
+    const [, to, link, id = ""] = /^To: (\S+) {2}Read (\S+) {2}Message-Id: (\S+)$/.exec(line) ?? [];
     if (line.includes("Proof of")) {
       // The first page is added only after this step was saved.
       if (mails > 0) wrong.add("the saved step render has run again");
@@ -101,15 +100,15 @@ export function judgeOutbox(
     } else {
       mails += 1;
       if (link !== url) wrong.add("a mail has another address than the last proof");
-      if ((tickets.get(to) ?? ticket) !== ticket) wrong.add(`${to} has two jobs`);
+      if ((ids.get(to) ?? id) !== id) wrong.add(`${to} has two jobs`);
       if (reports > 0) wrong.add("a mail has followed the report");
-      tickets.set(to, ticket);
+      ids.set(to, id);
     }
   }
-  if (tickets.size !== readers - failed) wrong.add(`only ${tickets.size} readers got their mail`);
+  if (ids.size !== readers - failed) wrong.add(`only ${ids.size} readers got their mail`);
   // No kill comes that late, so nothing excuses a second one.
   if (reports !== 1) wrong.add(`there are ${reports} reports`);
-  print(`${tickets.size} readers, ${mails - tickets.size} repeated attempts, ${reports} report`);
+  print(`${ids.size} readers, ${mails - ids.size} repeated attempts, ${reports} report`);
   return [...wrong];
 }
 

@@ -56,40 +56,40 @@ export class KeyedLoad {
     }
     add.commitFromMs = Date.now();
     await client.query("commit");
-    Object.assign(add, { ticket: rows[0].add, commitByMs: Date.now() });
+    Object.assign(add, { id: rows[0].add, commitByMs: Date.now() });
   }
 
   async addAt(nodes: PostgresNodes, node: string): Promise<void> {
     const { add, request, kind, uniqueKey, ifExists, wait } = this.#next();
-    const { ticket } = await nodes.call(node, `POST /v1/demands/${this.#demand}/jobs`, request, {
+    const { id } = await nodes.call(node, `POST /v1/demands/${this.#demand}/jobs`, request, {
       "spillway-kind": kind,
       "spillway-unique-key": uniqueKey,
       "spillway-if-exists": ifExists,
       "spillway-delay": wait,
     });
-    if (ticket !== undefined) Object.assign(add, { ticket, commitByMs: Date.now() });
+    if (id !== undefined) Object.assign(add, { id, commitByMs: Date.now() });
   }
 
   /** Call it when every row has ended. The database has the clock of this process. */
   async violations(pool: pg.Pool): Promise<string[]> {
     const { rows } = await pool.query(
-      `select spillway.ticket($1, own.row_id, own.secret) as ticket, job.state_at
+      `select spillway.job_id($1, own.row_id, own.secret) as id, job.state_at
         from spillway.jobs own join spillway.jobs job on job.row_id = coalesce(own.merged_into, own.row_id)
         where own.kind is not null and job.state in ('done', 'cancelled')`,
       [this.#demand],
     );
-    const ends = new Map(rows.map(({ ticket, state_at }) => [ticket, state_at.getTime()]));
-    const jobOf = (ticket: string) => ({ endedByMs: ends.get(ticket) ?? 0, isCancelled: false });
+    const ends = new Map(rows.map(({ id, state_at }) => [id, state_at.getTime()]));
+    const jobOf = (id: string) => ({ endedByMs: ends.get(id) ?? 0, isCancelled: false });
     const { runs } = this;
-    const lost = this.adds.filter(({ ticket }) => ticket !== undefined && !ends.has(ticket));
+    const lost = this.adds.filter(({ id }) => id !== undefined && !ends.has(id));
     const phantoms = runs.filter(({ add }) => this.#rolledBack.has(add));
     const broken = brokenKeyPromises({ adds: this.adds, runs, jobOf });
     return [
       ...[...Map.groupBy(broken, ([checker]) => checker)].map(
         ([checker, all]) => `${checker}, ${all.length} times: ${all[0]?.[1]}`,
       ),
-      ...lost.map(({ ticket }) => `${ticket} leads to no job that has ended`),
-      ...phantoms.map(({ ticket }) => `${ticket} ran with a request that was rolled back`),
+      ...lost.map(({ id }) => `${id} leads to no job that has ended`),
+      ...phantoms.map(({ id }) => `${id} ran with a request that was rolled back`),
     ];
   }
 

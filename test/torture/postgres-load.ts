@@ -15,7 +15,7 @@ export class Load {
   readonly adds: AddLine[] = [];
   readonly leases: LeaseLine[] = [];
   readonly rolledBack = new Set<string>();
-  /** When a worker first learned that the queue had stored the result, by ticket. */
+  /** When a worker first learned that the queue had stored the result, by job id. */
   readonly doneAtMs = new Map<string, number>();
   readonly keyed: KeyedLoad;
   readonly #neighbours: NeighbourLoad;
@@ -95,7 +95,7 @@ export class Load {
     const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
       const headers = orderingKey === null ? {} : { "spillway-ordering-key": orderingKey };
       const route = `POST /v1/demands/${demand}/jobs`;
-      return (await this.#nodes.call(node, route, this.#request(key, orderingKey), headers)).ticket;
+      return (await this.#nodes.call(node, route, this.#request(key, orderingKey), headers)).id;
     };
     this.#producers.push(this.#produce(node, add));
     this.#producers.push(this.#repeat(() => this.keyed.addAt(this.#nodes, node)));
@@ -109,16 +109,16 @@ export class Load {
       const [job] = (await call(`capabilities/${demand}/pull`, { wait: "5s" })).jobs ?? [];
       const fromMs = Date.now();
       const add = this.keyed.adds[job?.request.keyed];
-      const run: KeyedRun | undefined = add && { add, ticket: job.ticket, fromMs };
+      const run: KeyedRun | undefined = add && { add, id: job.id, fromMs };
       if (run !== undefined) this.keyed.runs.push(run);
       const durationsMs = run === undefined ? [5, 5, 20, 20, 50, 400] : [5, 100, 400];
       await delay(job === undefined ? 100 : this.#random.pick(durationsMs));
       if (job === undefined) continue;
-      const { ticket, lease, request } = job;
+      const { id, lease, request } = job;
       this.#newestStartedMs = Math.max(this.#newestStartedMs, request.atMs ?? 0);
       const [isWorked, untilMs] = [this.#random.chance(0.95), Date.now()];
       const { state } = await call(`leases/${lease}/${isWorked ? "complete" : "fail"}`, {});
-      if (state === "done" && !this.doneAtMs.has(ticket)) this.doneAtMs.set(ticket, Date.now());
+      if (state === "done" && !this.doneAtMs.has(id)) this.doneAtMs.set(id, Date.now());
       // A settlement that succeeds proves that the lease was valid when the call began.
       if (run !== undefined) {
         if (state !== undefined) run.validUntilMs = untilMs;
@@ -126,7 +126,7 @@ export class Load {
       }
       const times = { fromMs, validUntilMs: state === undefined ? fromMs : untilMs };
       const keys = { key: request.key, orderingKey: request.orderingKey ?? "" };
-      this.leases.push({ what: "lease", ticket, ...keys, ...times, isWorked });
+      this.leases.push({ what: "lease", id, ...keys, ...times, isWorked });
     }
   }
 
@@ -157,9 +157,9 @@ export class Load {
     while (this.#isAdding) {
       const [key, atMs] = [`order-${++this.#lastKey}`, Date.now()];
       const orderingKey = this.#random.pick([null, null, null, ..."abcdefgh"]);
-      const ticket = await add(key, orderingKey).catch(() => undefined);
+      const id = await add(key, orderingKey).catch(() => undefined);
       const times = { atMs, notBeforeMs: atMs, tookMs: Date.now() - atMs };
-      this.adds.push({ what: "add", pod, key, ...times, ...(ticket && { ticket }) });
+      this.adds.push({ what: "add", pod, key, ...times, ...(id && { id }) });
       await delay(this.#random.integer(100, 600));
     }
   }

@@ -135,13 +135,13 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   wrong.push(...(await load.keyed.violations(database.server.poolOf("shop"))));
   const { rows } = await database.server.poolOf("shop").query("select key from orders");
   const notDone = await database.server.poolOf("shop").query(
-    `select spillway.ticket(d.name, i.row_id, secret) as ticket, state
+    `select spillway.job_id(d.name, i.row_id, secret) as id, state
       from spillway.jobs i join spillway.demands d on d.id = i.demand
       where state not in ('done', 'merged') and code is distinct from 'SUPERSEDED'`,
   );
-  for (const { ticket, state } of notDone.rows) {
-    const stored = load.doneAtMs.has(ticket) ? ", although its result was stored" : "";
-    wrong.push(`the job ${ticket} is ${state}${stored}`);
+  for (const { id, state } of notDone.rows) {
+    const stored = load.doneAtMs.has(id) ? ", although its result was stored" : "";
+    wrong.push(`the job ${id} is ${state}${stored}`);
   }
   await nodes.remove();
   await database.remove();
@@ -150,7 +150,7 @@ export async function torturePostgres(plan: PostgresPlan): Promise<boolean> {
   const logFile = join(tmpdir(), `spillway-postgres-${process.pid}.log`);
   if (wrong.length > 0) writeFileSync(logFile, nodes.log);
   if (wrong.length > 0) plan.print(`The sidecars' log is ${logFile}`);
-  const acknowledged = load.adds.filter(({ ticket }) => ticket !== undefined).length;
+  const acknowledged = load.adds.filter(({ id }) => id !== undefined).length;
   plan.print(
     `${plan.faults} faults, ${acknowledged} adds acknowledged, ${load.rolledBack.size} rolled back, ` +
       `${load.leases.length} attempts, ${load.keyed.adds.length} adds with unique keys and ` +
@@ -213,7 +213,7 @@ function violationsOf(load: Load, committed: ReadonlySet<string>, log: string): 
   const worked = new Set(seen.leases.flatMap(({ key, isWorked }) => (isWorked ? key : [])));
   const ofSql = new Set(seen.adds.flatMap(({ key, pod }) => (pod === "SQL" ? key : [])));
   const phantoms = seen.leases.filter(({ key }) => ofSql.has(key) && !committed.has(key));
-  const late = seen.leases.filter((it) => it.fromMs > (load.doneAtMs.get(it.ticket) ?? Infinity));
+  const late = seen.leases.filter((it) => it.fromMs > (load.doneAtMs.get(it.id) ?? Infinity));
   const isBug = (line: string) =>
     /"level":"(error|fatal)"/.test(line) && !/database cannot be used|node is alone/.test(line);
   return [
@@ -223,7 +223,7 @@ function violationsOf(load: Load, committed: ReadonlySet<string>, log: string): 
     ...phantoms.map(({ key }) => `${key} ran, although its transaction did not commit`),
     ...late.map(({ key }) => `${key} ran again after its result was stored`),
     ...history.lostJobs(seen),
-    ...history.keysWithTwoTickets(seen),
+    ...history.keysWithTwoJobIds(seen),
     ...history.jobsOutOfOrder(seen),
     ...history.overlappingLeases(seen, maxRunning),
     ...log.split("\n").filter(isBug),

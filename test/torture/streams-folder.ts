@@ -79,7 +79,7 @@ export class StreamsFolder {
       entries,
       sidecarKills,
       retained: await listEnds(this.#queuesAt(sockets)),
-      endOf: async (ticket) => endOfJob(await get(socketPath, `/v1/jobs/${ticket}`)),
+      endOf: async (id) => endOfJob(await get(socketPath, `/v1/jobs/${id}`)),
     });
     const output = readFileSync(join(this.folder, "up.log"), "utf8").split("\n");
     wrong.push(...output.filter((line) => /\berror\b|ended \(exit code/i.test(line)));
@@ -191,7 +191,7 @@ async function listEnds(queues: readonly Queue[]): Promise<Map<string, string>> 
   for (const [socketPath, demand] of queues) {
     for (let query: string | undefined = ""; query !== undefined; ) {
       const page = await get(socketPath, `/v1/demands/${demand}/jobs?limit=1000${query}`);
-      for (const job of page.jobs) ends.set(job.ticket, endOfJob(job));
+      for (const job of page.jobs) ends.set(job.id, endOfJob(job));
       query = page.next && `&cursor=${encodeURIComponent(page.next)}`;
     }
   }

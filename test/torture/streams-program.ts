@@ -26,12 +26,12 @@ function log(entry: LogEntry): void {
 async function produce(name: string): Promise<void> {
   const demand = new Demand<string, string>({ name, json: name });
   let [count, pending] = [0, 0];
-  demand.handler((payload, outcome, { ticket }) => {
+  demand.handler((payload, outcome, { id }) => {
     const end =
       outcome.kind === "result"
         ? outcome.result
         : (outcome.kind === "error" ? outcome.error : outcome.system).code;
-    log({ type: "outcome", payload, ticket, end });
+    log({ type: "outcome", payload, id, end });
   });
   demand.announce();
   await demand.announced;
@@ -39,11 +39,11 @@ async function produce(name: string): Promise<void> {
     const [payload, sentAtMs] = [`${name}/${program}/${count++}`, Date.now()];
     pending += 1;
     // The handler logs a refusal.
-    const ticket = await demand.addWorkItem(payload).id.catch(() => undefined);
+    const id = await demand.addWorkItem(payload).id.catch(() => undefined);
     pending -= 1;
-    if (ticket === undefined) return;
+    if (id === undefined) return;
     const times = { sentAtMs, addedAtMs: Date.now() };
-    log({ type: "added", payload, ticket, demand: name, program, socketPath, ...times });
+    log({ type: "added", payload, id, demand: name, program, socketPath, ...times });
   };
   for (; !existsSync("stop"); await delay(Number(pauseMs))) {
     if (pending < maxPending) void add();
@@ -55,7 +55,7 @@ async function produce(name: string): Promise<void> {
 async function sleeper(payload: string, job: WorkContext): Promise<string> {
   const saved = await job.step("only once", () => {
     const result = randomUUID();
-    log({ type: "stepped", payload, ticket: job.ticket, result });
+    log({ type: "stepped", payload, id: job.id, result });
     return result;
   });
   for (let count = 0; !existsSync("stop"); count++) await job.sleep(`sleep ${count}`, 5_000);
@@ -64,7 +64,7 @@ async function sleeper(payload: string, job: WorkContext): Promise<string> {
 
 function work(name: string): Capability<string, string> {
   return new Capability<string, string>({ name, json: name }, async (payload, job) => {
-    log({ type: "delivered", payload, ticket: job.ticket });
+    log({ type: "delivered", payload, id: job.id });
     if (payload === `${name}/sleeper`) return sleeper(payload, job);
     await delay(Math.random() * 40);
     // Each attempt has another result, so a second outcome would differ from the first.

@@ -101,7 +101,7 @@ path of the folder, so a folder that has moved starts with nothing.
 
 Write \`name: shop\` above \`apps:\` before the first start if each release has its own folder, as with a link \`current\`. All folders with
 this name are one project: they have the same state and sockets, only one runs at a time, and \`spillway status\` finds it from any of
-them. A new or changed name starts with nothing, and tickets from before get \`QUEUE_AWAY\`. To keep the queues, stop \`up\` and rename the
+them. A new or changed name starts with nothing, and job ids from before get \`QUEUE_AWAY\`. To keep the queues, stop \`up\` and rename the
 old state directory to the new one before you start. \`up\` warns while a named project still has a directory under its folder's path.
 
 ## Fields

@@ -144,7 +144,7 @@ export const opsRoutes = [
   },
   {
     method: "GET",
-    path: "/v1/jobs/{ticket}/explain",
+    path: "/v1/jobs/{id}/explain",
     what: "says why a job is not moving. Only with a token does it name other jobs, or quote an error",
   },
   ...(
@@ -166,7 +166,7 @@ export const opsRoutes = [
   {
     method: "GET",
     path: "/v1/demands",
-    what: "lists Demands. On the port, their tickets and the ids of batches are empty without a token",
+    what: "lists Demands. On the port, their ids and the ids of batches are empty without a token",
   },
   {
     method: "GET",
@@ -181,22 +181,22 @@ export const opsRoutes = [
   {
     method: "GET",
     path: "/v1/queues/jobs",
-    what: "with a token: lists this pod's jobs, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key, a Demand, the end of a ticket or a part of an error. A call looks at 10,000 jobs at most, so go on with `next.cursor` even after an empty page",
+    what: "with a token: lists this pod's jobs, the newest first. Filters: `demand`, `state`, `key`, `code`, `worker`, and `search` for a key, a Demand, the end of a job id or a part of an error. A call looks at 10,000 jobs at most, so go on with `next.cursor` even after an empty page",
   },
   {
     method: "GET",
-    path: "/v1/queues/jobs/{ticket}",
+    path: "/v1/queues/jobs/{id}",
     what: "with a token: shows a job of this pod, and its last 10 attempts",
   },
   {
     method: "GET",
-    path: "/v1/queues/jobs/{ticket}/payloads",
+    path: "/v1/queues/jobs/{id}/payloads",
     what: "with a token: shows the first MiB of its request or result",
   },
   {
     method: "POST",
     path: "/v1/queues/changes",
-    what: "with a token: cancels, redrives or discards (`action`) up to 100 `tickets` of this pod",
+    what: "with a token: cancels, redrives or discards (`action`) up to 100 `ids` of this pod",
   },
   { method: "GET", path: "/v1/capabilities", what: "lists Capabilities" },
   { method: "GET", path: "/v1/tiers", what: "lists SessionTiers" },
@@ -299,7 +299,7 @@ function pushSection(): string {
   return `## Push
 
 If a Capability has \`deliver\`, the sidecar sends each job as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
-JSON. The headers are \`Spillway-Ticket\`, \`Spillway-Lease\`, \`Spillway-Attempt\`, \`Spillway-Created-At\` and, if they apply,
+JSON. The headers are \`Spillway-Job-Id\`, \`Spillway-Lease\`, \`Spillway-Attempt\`, \`Spillway-Created-At\` and, if they apply,
 \`Spillway-Is-Last-Attempt: true\`, \`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`,
 \`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the job:
 

@@ -130,7 +130,7 @@ ${table(
 
 ## Why a job is not moving
 
-\`spillway explain TICKET\` and \`GET /v1/jobs/{ticket}/explain\` return these reasons: \`{state, nodeId, reasons: [{code, message, facts}]}\`.
+\`spillway explain JOB_ID\` and \`GET /v1/jobs/{id}/explain\` return these reasons: \`{state, nodeId, reasons: [{code, message, facts}]}\`.
 \`nodeId\` is the node whose queue has the job.
 
 ${wordTable("sidecar/work/service/reason-code.ts", "reasonCodes")}

@@ -6,11 +6,11 @@ import { queryString } from "./client.ts";
 
 export const paths = {
   demand: (name: string) => `/demands/${encodeURIComponent(name)}`,
-  job: (ticket: string) => `/jobs/${encodeURIComponent(ticket)}`,
+  job: (id: string) => `/jobs/${encodeURIComponent(id)}`,
   jobs: (filter: JobFilter & { readonly cursor?: string }) => `/jobs${queryString(filter)}`,
 };
 
-/** A batch's id is `LEVEL.TICKET.GENERATION.NAME`, with the ticket of its parent. */
+/** A batch's id is `LEVEL.JOB_ID.GENERATION.NAME`, with the job id of its parent. */
 export function parseBatchId(id: string): { parent: string; name: string } | undefined {
   const [, parent, name] = /^\d\.([-\w]+)\.\d+\.(.+)$/.exec(id) ?? [];
   return parent === undefined || name === undefined ? undefined : { parent, name };

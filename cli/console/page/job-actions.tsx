@@ -17,7 +17,7 @@ const wording = {
   redrive: {
     question: (jobs: string) => `Try ${jobs} again?`,
     consequence:
-      "Each keeps its ticket and its saved steps, and gets all its attempts again. If a failed " +
+      "Each keeps its id and its saved steps, and gets all its attempts again. If a failed " +
       "step has ended one, that step runs again, but later steps stay done.",
     past: "Queued again:",
   },
@@ -82,7 +82,7 @@ export function JobButtons(
   props: OnEnd & {
     readonly jobs: readonly Pick<
       JobRow,
-      "ticket" | "state" | "waitsForRetry" | "isSleeping" | "checkpointBytes"
+      "id" | "state" | "waitsForRetry" | "isSleeping" | "checkpointBytes"
     >[];
     /** Only the page of one job has read its checkpoint. */
     readonly detail?: Pick<JobDetail, "waits" | "redriveWarning">;
@@ -91,11 +91,11 @@ export function JobButtons(
   const { jobs, detail, onEnd } = props;
   const coveredBy = (action: JobAction) => jobs.filter((it) => statesOf[action].includes(it.state));
   const button = (kind: keyof typeof wording, chosen: typeof jobs) => {
-    const tickets = chosen.map((it) => it.ticket);
-    if (tickets.length === 0) return null;
+    const ids = chosen.map((it) => it.id);
+    if (ids.length === 0) return null;
     const action: JobAction = kind === "run" ? "redrive" : kind;
-    const run = () => change("change-jobs", { action, tickets });
-    const texts = describe(kind, tickets.length);
+    const run = () => change("change-jobs", { action, ids });
+    const texts = describe(kind, ids.length);
     const consequence = (kind === "redrive" && detail?.redriveWarning) || texts.consequence;
     return <ActionButton action={{ ...texts, consequence, run, onEnd }}>{texts.verb}</ActionButton>;
   };
@@ -200,9 +200,9 @@ function describeFilter({ demand, kind, batch, fairnessKey, code }: BulkFilter):
 
 /** @param batches Its batches that have not ended. */
 export function CancelParent(
-  props: OnEnd & { readonly ticket: string; readonly batches: readonly BatchView[] },
+  props: OnEnd & { readonly id: string; readonly batches: readonly BatchView[] },
 ) {
-  const { ticket, batches, onEnd } = props;
+  const { id, batches, onEnd } = props;
   const which = batches.length === 1 ? "its batch" : `its ${batches.length} batches`;
   const open = countOf(
     batches.reduce((sum, it) => sum + (it.counts?.open ?? 0), 0),
@@ -217,7 +217,7 @@ export function CancelParent(
     verb: `Cancel it and ${which}`,
     isFinal: true,
     report: reportOf("cancel"),
-    run: (onProgress) => change("cancel-parent", { ticket }, onProgress),
+    run: (onProgress) => change("cancel-parent", { id }, onProgress),
     onEnd,
   };
   return <ActionButton action={action}>Cancel with {which}</ActionButton>;

@@ -5,17 +5,17 @@ import { Link, parseBatchId, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
 import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
 import { CancelParent, JobButtons, statesOf } from "./job-actions.tsx";
-import { shortTicket } from "./jobs-page.tsx";
+import { shortJobId } from "./jobs-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";
 import { mayBeOpen, Steps } from "./steps.tsx";
 import { State, Time } from "./values.tsx";
 
 type Job = NonNullable<JobDetail["job"]>;
 
-export function JobPage({ ticket }: { readonly ticket: string }) {
-  const reading = useRead("job", { ticket }, 2_000);
+export function JobPage({ id }: { readonly id: string }) {
+  const reading = useRead("job", { id }, 2_000);
   return (
-    <Page title={shortTicket(ticket)} kind="Job" reading={reading}>
+    <Page title={shortJobId(id)} kind="Job" reading={reading}>
       {(detail) => (
         <>
           <div class="card explanation">
@@ -38,7 +38,7 @@ export function JobPage({ ticket }: { readonly ticket: string }) {
             <Details {...detail} job={detail.job} onChange={reading.reload} />
           )}
           <p class="footnote">
-            Ticket: <code class="command">{ticket}</code>
+            Id: <code class="command">{id}</code>
           </p>
         </>
       )}
@@ -49,7 +49,7 @@ export function JobPage({ ticket }: { readonly ticket: string }) {
 type DetailProps = JobDetail & { readonly job: Job; readonly onChange: () => void };
 
 function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps) {
-  const { ticket, demand, state, fairnessKey = "" } = job;
+  const { id, demand, state, fairnessKey = "" } = job;
   const batches = checkpoint?.steps?.filter((it) => it.type === "batch").filter(mayBeOpen) ?? [];
   return (
     <div class="buttons">
@@ -58,7 +58,7 @@ function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps)
       )}
       <JobButtons jobs={[job]} detail={detail} onEnd={onChange} />
       {batches.length > 0 && statesOf.cancel.includes(state) && (
-        <CancelParent ticket={ticket} batches={batches} onEnd={onChange} />
+        <CancelParent id={id} batches={batches} onEnd={onChange} />
       )}
     </div>
   );
@@ -75,7 +75,7 @@ function JobFacts({ job, nowMs }: { readonly job: Job; readonly nowMs: number })
     ["Demand", <Link href={paths.demand(demand)}>{demand}</Link>],
     ["Kind", listLink(kind, { kind })],
     ["Batch", listLink(name, { batch })],
-    ["Parent", parent && <Link href={paths.job(parent)}>{shortTicket(parent)}</Link>],
+    ["Parent", parent && <Link href={paths.job(parent)}>{shortJobId(parent)}</Link>],
     ["Pod", job.pod],
     ["Added", <Time atMs={job.createdAtMs} nowMs={nowMs} />],
     ["Priority", job.priority],
@@ -105,7 +105,7 @@ function Details({ job, checkpoint, unsavedStep, readAtMs: nowMs, onChange }: De
       </Section>
       <Section title="Request and result" aside={toggle}>
         {arePayloadsShown ? (
-          <Payloads key={`${job.state} ${checkpoint?.steps?.length}`} ticket={job.ticket} />
+          <Payloads key={`${job.state} ${checkpoint?.steps?.length}`} id={job.id} />
         ) : (
           <p class="muted">They may contain personal data, so this page waits until you ask.</p>
         )}
@@ -168,8 +168,8 @@ function Timeline({ attempts, createdAtMs, demand }: Job) {
   );
 }
 
-function Payloads({ ticket }: { readonly ticket: string }) {
-  const { value, failure } = useRead("payloads", { ticket });
+function Payloads({ id }: { readonly id: string }) {
+  const { value, failure } = useRead("payloads", { id });
   if (failure !== undefined) return <Banner failure={failure} />;
   if (value === undefined) return <p class="loading">Loading…</p>;
   const block = (title: string, text: string | undefined, absent = "") => (

@@ -214,15 +214,14 @@ function NoJobs({ filter, hasMore }: { readonly filter: JobFilter; readonly hasM
 
 /** Says how the list would change if it were read again, or returns undefined if it would not. */
 function describeChanges(list: JobList, latest: JobList): string | undefined {
-  const shown = new Set(list.jobs.map(({ ticket }) => ticket));
+  const shown = new Set(list.jobs.map(({ id }) => id));
   // Older jobs that have moved up from the next page are not new.
   const fromMs = list.next === undefined ? 0 : (list.jobs.at(-1)?.createdAtMs ?? 0);
-  const added = latest.jobs.filter((it) => !shown.has(it.ticket) && it.createdAtMs > fromMs);
+  const added = latest.jobs.filter((it) => !shown.has(it.id) && it.createdAtMs > fromMs);
   if (added.length > 0) return `${added.length}${added.length === pageSize ? "+" : ""} new`;
-  const states = new Map(latest.jobs.map(({ ticket, state }) => [ticket, state]));
+  const states = new Map(latest.jobs.map(({ id, state }) => [id, state]));
   const changed = list.jobs.filter(
-    ({ ticket, state, pod }) =>
-      states.get(ticket) !== state && !latest.silent.some((it) => it.pod === pod),
+    ({ id, state, pod }) => states.get(id) !== state && !latest.silent.some((it) => it.pod === pod),
   );
   return changed.length === 0 ? undefined : `${changed.length} changed`;
 }
@@ -233,13 +232,11 @@ function Rows(props: {
   readonly refresh: () => void;
 }) {
   const { jobs, readAtMs } = props.list;
-  const [tickets, setTickets] = useState<readonly string[]>([]);
-  const selected = jobs.filter(({ ticket }) => tickets.includes(ticket));
+  const [ids, setJobIds] = useState<readonly string[]>([]);
+  const selected = jobs.filter(({ id }) => ids.includes(id));
   const isAll = selected.length === jobs.length;
-  const toggle = (ticket: string): void =>
-    setTickets(
-      tickets.includes(ticket) ? tickets.filter((it) => it !== ticket) : [...tickets, ticket],
-    );
+  const toggle = (id: string): void =>
+    setJobIds(ids.includes(id) ? ids.filter((it) => it !== id) : [...ids, id]);
   const selection: Column<JobRow> = {
     kind: "narrow",
     title: (
@@ -248,23 +245,23 @@ function Rows(props: {
         <input
           type="checkbox"
           checked={isAll}
-          onChange={() => setTickets(isAll ? [] : jobs.map(({ ticket }) => ticket))}
+          onChange={() => setJobIds(isAll ? [] : jobs.map(({ id }) => id))}
         />
       </label>
     ),
-    cell: ({ ticket }) => (
+    cell: ({ id }) => (
       <input
         type="checkbox"
-        aria-label={`Select ${shortTicket(ticket)}`}
-        checked={tickets.includes(ticket)}
-        onChange={() => toggle(ticket)}
+        aria-label={`Select ${shortJobId(id)}`}
+        checked={ids.includes(id)}
+        onChange={() => toggle(id)}
       />
     ),
   };
   const hasKinds = jobs.some(({ kind }) => kind !== undefined);
   const changes = describeChanges(props.list, props.latest);
   const onEnd = (): void => {
-    setTickets([]);
+    setJobIds([]);
     props.refresh();
   };
   return (
@@ -291,24 +288,24 @@ function Rows(props: {
           ...jobColumns(readAtMs).filter(({ title }) => title !== "Kind" || hasKinds),
         ]}
         rows={jobs}
-        keyOf={({ ticket }) => ticket}
+        keyOf={({ id }) => id}
       />
     </>
   );
 }
 
-/** Tickets of one queue differ only at their ends. */
-export function shortTicket(ticket: string): string {
-  return `…${ticket.slice(-10)}`;
+/** Job ids of one queue differ only at their ends. */
+export function shortJobId(id: string): string {
+  return `…${id.slice(-10)}`;
 }
 
 function jobColumns(nowMs: number): readonly Column<JobRow>[] {
   return [
     {
-      title: "Ticket",
-      cell: ({ ticket }) => (
-        <Link class="code" href={paths.job(ticket)} title={ticket}>
-          {shortTicket(ticket)}
+      title: "Id",
+      cell: ({ id }) => (
+        <Link class="code" href={paths.job(id)} title={id}>
+          {shortJobId(id)}
         </Link>
       ),
     },

@@ -67,7 +67,7 @@ function pageOf(section: string, name: string | undefined, query: URLSearchParam
     case "demands":
       return <DemandPage name={name ?? ""} />;
     case "jobs":
-      return name === undefined ? <JobsPage query={query} /> : <JobPage ticket={name} />;
+      return name === undefined ? <JobsPage query={query} /> : <JobPage id={name} />;
     case "workers":
       return <WorkersPage />;
     case "sessions":
@@ -80,7 +80,7 @@ function pageOf(section: string, name: string | undefined, query: URLSearchParam
 function Search() {
   const search = async (text = ""): Promise<void> => {
     const found = await read("search", { text });
-    navigate(found.ok && found.value.isTicket ? paths.job(text) : paths.jobs({ search: text }));
+    navigate(found.ok && found.value.isJobId ? paths.job(text) : paths.jobs({ search: text }));
   };
   return (
     <form role="search" onSubmit={(event) => void search(takeFields(event)["text"])}>
@@ -88,8 +88,8 @@ function Search() {
         type="search"
         name="text"
         required
-        aria-label="Search for a ticket, a key, an error or a Demand"
-        placeholder="Ticket, key, error or Demand"
+        aria-label="Search for a job id, a key, an error or a Demand"
+        placeholder="Id, key, error or Demand"
         spellcheck={false}
       />
     </form>

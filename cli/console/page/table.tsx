@@ -16,7 +16,7 @@ const phone = matchMedia("(max-width: 600px)");
 
 /** The titles of the columns that a phone shows first, after the one that names the row. */
 const urgentTitles: readonly ComponentChildren[] = [
-  "Ticket",
+  "Id",
   "State",
   "Last error",
   "Dead",

@@ -115,29 +115,29 @@ class Driver:
         except spillway.SpillwayError as error:
             return {"system": error.code}
 
-    def report(self, type: str, ticket: str, **more: Any) -> None:
-        write(demand=self.name, event={"type": type, "ticket": ticket, **fields_of(more)})
+    def report(self, type: str, id: str, **more: Any) -> None:
+        write(demand=self.name, event={"type": type, "id": id, **fields_of(more)})
 
     def on_outcome(self, outcome: spillway.Outcome[Any]) -> None:
-        self.report("outcome", outcome.ticket)
+        self.report("outcome", outcome.id)
 
     def work(self, task: Any) -> Any:
         attempt = spillway.current_attempt()
         names = ("holds", "kind", "batch_id", "scheduled_at", "traceparent")
         seen = {it: getattr(attempt, it) for it in names} | {"name": task.get("name")}
-        self.report("started", attempt.ticket, attempt=attempt.attempt, **seen)
-        while "hang" in task and attempt.ticket not in self.finished:
+        self.report("started", attempt.id, attempt=attempt.attempt, **seen)
+        while "hang" in task and attempt.id not in self.finished:
             if attempt.cancelled.wait(0.02):
-                self.report("cancelled", attempt.ticket)
+                self.report("cancelled", attempt.id)
                 raise InterruptedError
-        self.finished.discard(attempt.ticket)
+        self.finished.discard(attempt.id)
         results = [self.run_step(attempt, it) for it in task["steps"]] if "steps" in task else None
         fail_as_told(task, attempt)
         return task.get("result", results)
 
     def run_step(self, attempt: spillway.Attempt, it: Any) -> Any:
         def function(key: str) -> Any:
-            self.report("step", attempt.ticket, name=it["step"])
+            self.report("step", attempt.id, name=it["step"])
             fail_as_told(it, attempt)
             return {"key": key, "attempt": attempt.attempt}
 

@@ -12,7 +12,7 @@ def facts(job: JobStatus | None) -> object:
     return job and (job.state, job.attempts, job.failed_attempts, job.progress, job.outcome)
 
 
-def test_another_producer_follows_a_job_by_its_ticket(rig: Rig) -> None:
+def test_another_producer_follows_a_job_by_its_id(rig: Rig) -> None:
     may_end = threading.Event()
 
     def work(number: int) -> int:
@@ -58,10 +58,10 @@ def test_a_lookup_fails_without_its_demand_or_its_sidecar(
 ) -> None:
     unknown = Demand("unknown", JsonContract("unknown"), socket=rig.producer_socket)
     with unknown, pytest.raises(SpillwayError, match="UNKNOWN_DEMAND"):
-        unknown.lookup("ticket")
+        unknown.lookup("id")
     monkeypatch.setattr("spillway._producer._CALL_SECONDS", 0)
     with pytest.raises(SpillwayError, match="SIDECAR_UNREACHABLE"):
-        rig.demand(socket=str(rig.folder / "none.sock")).lookup("ticket")
+        rig.demand(socket=str(rig.folder / "none.sock")).lookup("id")
 
 
 def test_a_wait_by_id_fails_if_the_sidecar_has_no_such_demand(rig: Rig) -> None:

@@ -108,7 +108,7 @@ def test_no_id_of_a_visitor_ends_the_stream(rig: Rig) -> None:
     connection = demand._producer()._connection
     for text in ("", "?", "\ud800", "\0", "🐍" * 512, "x" * 2**25):
         for call in (demand.result, demand.cancel):
-            with pytest.raises(SpillwayError, match=r"^UNKNOWN_TICKET"):
+            with pytest.raises(SpillwayError, match=r"^UNKNOWN_JOB"):
                 call(text)
     assert demand._producer()._connection is connection
 
@@ -147,7 +147,7 @@ def test_adds_that_wait_for_a_full_queue_hold_up_no_watch(rig: Rig) -> None:
 def test_a_watch_ends_with_its_last_wait_and_can_begin_again(rig: Rig, sent: list[str]) -> None:
     async def cancel_a_wait() -> None:
         task = asyncio.create_task(async_demand.add_and_wait(1))
-        await asyncio.to_thread(eventually, lambda: async_demand._producer()._watched_by_ticket)
+        await asyncio.to_thread(eventually, lambda: async_demand._producer()._watched_by_id)
         task.cancel()
 
     demand, async_demand = rig.demand(), rig.async_demand()
@@ -163,7 +163,7 @@ def test_a_watch_ends_with_its_last_wait_and_can_begin_again(rig: Rig, sent: lis
             demand.add_and_wait(5, timeout=0.1, idempotency_key="never cancelled")
         eventually(lambda: not async_demand._producer()._entries and "unwatch" in sent)
         eventually(lambda: len(demand._producer()._entries) == 2)
-        assert set(demand._producer()._watched_by_ticket) == {promised.id, shared.id}
+        assert set(demand._producer()._watched_by_id) == {promised.id, shared.id}
         rig.work(echo)
         assert (staying.result(), left.result()) == (3, 4)
 

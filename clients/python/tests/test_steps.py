@@ -33,7 +33,7 @@ class Wire(_WorkStream):
         worker.capability("jobs")(function)
         super().__init__("", "jobs", worker._capabilities["jobs"], middleware)
         self._is_open, self._loop = True, asyncio.new_event_loop()
-        self.job = pb.Job(delivery=1, ticket="T", request=b"null", generation=2)
+        self.job = pb.Job(delivery=1, id="T", request=b"null", generation=2)
         if checkpoint is not None:
             self.job.checkpoint = json.dumps(checkpoint).encode()
         self.saves: list[Any] = []

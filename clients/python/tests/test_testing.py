@@ -111,7 +111,7 @@ def test_calls_by_id_work_as_with_a_sidecar(environment: Environment) -> None:
     assert (mails.result(done), mails.add_and_wait("c")) == ("A", "C")
     assert [mails.cancel(it) for it in (done, cancelled, cancelled)] == [False, True, True]
     for call in (orders.result, orders.cancel):
-        with pytest.raises(spillway.SpillwayError, match="UNKNOWN_TICKET"):
+        with pytest.raises(spillway.SpillwayError, match="UNKNOWN_JOB"):
             call(done)
 
 
@@ -146,7 +146,7 @@ def test_a_function_can_wait_for_another_job(environment: Environment) -> None:
         return request.upper()
 
     def order(request: str) -> Any:
-        return [mails.add(request).result(), spillway.current_attempt().ticket]
+        return [mails.add(request).result(), spillway.current_attempt().id]
 
     async def async_order(request: str) -> Any:
         return [mails.add(request).result(), await (await async_mails.add(request)).result()]

@@ -65,7 +65,7 @@ def test_a_retry_comes_after_its_own_delay(rig: Rig) -> None:
         attempt = current_attempt()
         if attempt.attempt == 1:
             raise RetryableError("LATER", "not now", delay_seconds=0.01)
-        return [attempt.ticket, attempt.attempt, attempt.deadline_seconds]
+        return [attempt.id, attempt.attempt, attempt.deadline_seconds]
 
     rig.work(work)
     handle = rig.demand().add(None, deadline_seconds=100)
@@ -381,6 +381,6 @@ def test_a_worker_with_a_free_slot_is_not_stuck(rig: Rig, monkeypatch: pytest.Mo
     rig.stack.callback(may_return.set)
     handles = {it.id: it for it in rig.demand().add_many([None, None])}
     for attempt, is_stuck in [(running.get(), False), (running.get(), True)]:
-        handles[attempt.ticket].cancel()
+        handles[attempt.id].cancel()
         attempt.cancelled.wait()
         assert (cast(_WorkStream, attempt._stream).check_for_hangs() is not None) == is_stuck

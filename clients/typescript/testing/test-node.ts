@@ -135,15 +135,15 @@ export class TestNode {
 
   /** See `TestMode.newChildren`. */
   async newChildren(demand: string, batch: string): Promise<string[]> {
-    const tickets: string[] = [];
+    const ids: string[] = [];
     for (;;) {
       const query = { filter: { batch }, limit: 1_000, cursor: this.#batchCursors.get(batch) };
       const page = await this.context.work.call(listCall(demand, query));
       const last = page.ok ? page.value.jobs.at(-1) : undefined;
-      if (!page.ok || last === undefined) return tickets;
-      tickets.push(...page.value.jobs.map(({ ticket }) => ticket));
+      if (!page.ok || last === undefined) return ids;
+      ids.push(...page.value.jobs.map(({ id }) => id));
       this.#batchCursors.set(batch, cursorAfter(last));
-      if (!page.value.more) return tickets;
+      if (!page.value.more) return ids;
     }
   }
 

@@ -122,9 +122,9 @@ export class TestRuntime implements TestMode {
   }
 
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void {
-    if (add.options.ifExists === "keep" && this.#jobs.has(add.ticket)) return;
+    if (add.options.ifExists === "keep" && this.#jobs.has(add.id)) return;
     const job = { ...add, outcome: undefined };
-    this.#jobs.set(add.ticket, job);
+    this.#jobs.set(add.id, job);
     void outcome.then((it) => Object.assign(job, { outcome: it }));
   }
 

@@ -32,7 +32,7 @@ export interface TestOptions {
 /** A job that the program has added. */
 export interface AddedJob<Req, Res> {
   /** Its id, for `Demand.result` and `Demand.lookup`. */
-  readonly ticket: string;
+  readonly id: string;
   /** The request as a worker gets it. */
   readonly request: Req;
   /** The options of the add. */

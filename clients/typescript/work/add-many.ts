@@ -97,9 +97,9 @@ export async function addMany<Req, Res>(
     const { accepted, sizeBytes } = add(request, index);
     pending.count += 1;
     pending.bytes += sizeBytes;
-    void accepted.then((ticket: string | Refusal) => {
-      if (typeof ticket === "string") jobs[index] = handleOf(ticket);
-      else failed.push({ index, request, error: new JobError(ticket) });
+    void accepted.then((id: string | Refusal) => {
+      if (typeof id === "string") jobs[index] = handleOf(id);
+      else failed.push({ index, request, error: new JobError(id) });
       pending.count -= 1;
       pending.bytes -= sizeBytes;
       pending.wake();

@@ -15,7 +15,7 @@ import { noJobs } from "../../../sidecar/work/jobs/kinds.ts";
 import { readBulk, readQuery } from "../../../sidecar/work/wire/call-messages.ts";
 import { checkOptions, type OptionTypes } from "../option-types.ts";
 import { SdkError } from "../sdk-error.ts";
-import { type Caller, refusalOf, refused, refuseTicket } from "./calls.ts";
+import { type Caller, refusalOf, refused, refuseJobId } from "./calls.ts";
 import { JobError } from "./job-error.ts";
 import { decodeOutcome, type Outcome } from "./outcome.ts";
 
@@ -191,7 +191,7 @@ export class Admin<Req, Res> {
     const response = await this.#callWithId("lookup", id);
     if (response.case === "job") return this.#statusOf(response.value);
     const refusal = refusalOf(response);
-    if (refusal.code === "UNKNOWN_TICKET" || refusal.code === "OUTCOME_DROPPED") return undefined;
+    if (refusal.code === "UNKNOWN_JOB" || refusal.code === "OUTCOME_DROPPED") return undefined;
     throw new JobError(refusal);
   }
 
@@ -202,7 +202,7 @@ export class Admin<Req, Res> {
     const value = { $typeName: "spillway.app.v1.ListJobs", filter, limit, cursor } as const;
     checkValid(readQuery(value));
     if (!Number.isInteger(limit)) throw invalid(`limit is ${limit}. It must be a whole number.`);
-    if (refuseTicket(cursor ?? "")) throw invalid("cursor is not the `next` of a page.");
+    if (refuseJobId(cursor ?? "")) throw invalid("cursor is not the `next` of a page.");
     const response = await this.#call({ case: "list", value });
     if (response.case !== "page") throw new JobError(refusalOf(response));
     const { jobs, next } = response.value;
@@ -268,7 +268,7 @@ export class Admin<Req, Res> {
   }
 
   async #callWithId(call: "lookup" | "cancel", id: string): ReturnType<Caller> {
-    const refusal = refuseTicket(id);
+    const refusal = refuseJobId(id);
     return refusal === undefined ? this.#call({ case: call, value: id }) : refused(refusal);
   }
 
@@ -285,7 +285,7 @@ export class Admin<Req, Res> {
   #statusOf(job: StatusMessage): JobStatus<Res, Req> {
     const { kind, attempts, failedAttempts, progress, failure, outcome } = job;
     return {
-      id: job.ticket,
+      id: job.id,
       state: jobStates.find((it) => it === job.state) ?? "ready",
       kind,
       batchId: job.batch,
@@ -322,7 +322,7 @@ function filterMessage(call: string, filter: JobFilter): FilterMessage {
     throw new SdkError("INVALID_OPTION", `${call}: ids must be an array of 1 to 1,000 strings.`);
   }
   const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
-  const fields = { state, kind, batch, ...keys, code, olderThanMs, tickets: [...(ids ?? [])] };
+  const fields = { state, kind, batch, ...keys, code, olderThanMs, ids: [...(ids ?? [])] };
   return { $typeName: "spillway.app.v1.JobFilter", ...fields };
 }
 

@@ -101,17 +101,17 @@ export class Calls {
 /** The size of the long parts of a call, by which the stream divides its messages. */
 function sizeBytesOf(kind: Call["kind"]): number {
   if (kind.case === "list" || kind.case === "bulk") {
-    return (kind.value.filter?.tickets.length ?? 0) * apiLimits.tokenLength;
+    return (kind.value.filter?.ids.length ?? 0) * apiLimits.tokenLength;
   }
   const page = kind.case === "batch" ? kind.value.page : undefined;
   return page === undefined ? 0 : pageBytes(page.jobs) + 3 * (page.next?.length ?? 0);
 }
 
-/** Tickets come from visitors, and an oversized message would end the stream for all its jobs. */
-export function refuseTicket(ticket: unknown): Refusal | undefined {
-  const isValid = typeof ticket === "string" && ticket.length <= apiLimits.tokenLength;
-  if (isValid && ticket.isWellFormed()) return undefined;
-  return { code: "UNKNOWN_TICKET", message: "This is not the id of a job." };
+/** Job ids come from visitors, and an oversized message would end the stream for all its jobs. */
+export function refuseJobId(id: unknown): Refusal | undefined {
+  const isValid = typeof id === "string" && id.length <= apiLimits.tokenLength;
+  if (isValid && id.isWellFormed()) return undefined;
+  return { code: "UNKNOWN_JOB", message: "This is not the id of a job." };
 }
 
 /** Says why a response is not the one that its call expects. */

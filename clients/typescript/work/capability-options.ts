@@ -73,7 +73,7 @@ export interface WorkContext {
   /** The time of the job's schedule, or its `runAt`. It is the same in every attempt. */
   readonly scheduledAt: Date | undefined;
   /** Id of the job, as the producer knows it. */
-  readonly ticket: string;
+  readonly id: string;
   /** The kind that the add has given the job. */
   readonly kind: string | undefined;
   /** The id of the batch that has added the job. */

@@ -172,12 +172,12 @@ export class Capability<Req = unknown, Res = unknown> {
   }
 
   #tracedAttempt(attempt: Attempt): Promise<Settlement> {
-    const { ticket, traceparent } = attempt.job;
+    const { id, traceparent } = attempt.job;
     const span = startSpan("process", this.name, traceparent);
     if (span === undefined) return this.#attempt(attempt);
     return span.run(async () => {
       const settlement = await this.#attempt(attempt);
-      span.end(ticket, errorCodeOf(settlement));
+      span.end(id, errorCodeOf(settlement));
       return settlement;
     });
   }
@@ -239,7 +239,7 @@ export class Capability<Req = unknown, Res = unknown> {
 
   /** The program has made a mistake that no retry could repair. */
   #giveUp(attempt: Attempt, error: RejectError): Settlement {
-    const subject = `Job ${attempt.job.ticket} of the Capability ${this.name}`;
+    const subject = `Job ${attempt.job.id} of the Capability ${this.name}`;
     const message = `${subject} is given up. ${error.message}`;
     this.#program.warn({ code: "ATTEMPT_FAILED", message });
     this.#program.testMode?.reportError(error);
@@ -273,8 +273,8 @@ export class Capability<Req = unknown, Res = unknown> {
     const asked = thrown instanceof RetryableError ? thrown : undefined;
     const isExpected = isRejection || asked !== undefined || savedName === "RetryableError";
     if (!isExpected && !attempt.isAborted) {
-      const { ticket, attempt: number } = attempt.job;
-      const message = `Attempt ${number} at job ${ticket} of the Capability ${this.name} failed.`;
+      const { id, attempt: number } = attempt.job;
+      const message = `Attempt ${number} at job ${id} of the Capability ${this.name} failed.`;
       this.#program.warn({ code: "ATTEMPT_FAILED", message: message + note, cause: thrown });
       this.#program.testMode?.reportError(thrown);
     }
@@ -336,7 +336,7 @@ function addGetters(context: PlainContext): asserts context is PlainContext & Wo
 /** @param stepsOf creates the steps at their first use, because most jobs have none. */
 function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
   const {
-    ticket,
+    id,
     attempt: number,
     isLastAttempt,
     checkpoint,
@@ -352,7 +352,7 @@ function contextOf(attempt: Attempt, stepsOf: () => Steps): WorkContext {
     holds,
     createdAt: new Date(createdEpochMs),
     scheduledAt: scheduledEpochMs === undefined ? undefined : new Date(Number(scheduledEpochMs)),
-    ticket,
+    id,
     deadlineMs,
     traceparent,
     progress: (text) => attempt.heartbeat(text && truncate(text, apiLimits.progressLength)),

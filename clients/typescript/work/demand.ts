@@ -28,7 +28,7 @@ import {
   type RedriveResult,
 } from "./admin.ts";
 import type { Children } from "./steps/batch.ts";
-import { type Caller, refusalOf, refused, refuseTicket } from "./calls.ts";
+import { type Caller, refusalOf, refused, refuseJobId } from "./calls.ts";
 import { resolveProgramContract, withJsonName } from "./contract-options.ts";
 import {
   type DemandOptions,
@@ -60,7 +60,7 @@ import type { DemandSpec } from "./work-backend.ts";
 /** The context that a handler gets besides the request and the outcome. */
 export interface HandlerContext {
   /** Id of the job. Undefined if it was refused. */
-  readonly ticket: string | undefined;
+  readonly id: string | undefined;
 }
 
 /** Gets each outcome. If it throws, the SDK reports a warning. */
@@ -106,7 +106,7 @@ export class Demand<Req = unknown, Res = unknown> {
   /** The waits for one id share a watch, which ends with the last of them. */
   readonly #watches = new Map<string, Watch>();
   readonly #ended = Promise.withResolvers<Refusal>();
-  /** The last run that the handler has seen, by ticket. */
+  /** The last run that the handler has seen, by job id. */
   readonly #handledRuns = new RecentMap<string, number>(maxHandledKeyed);
   #handler: OutcomeHandler<Req, Res> | undefined;
   #hold: Hold<Producer> | undefined;
@@ -159,7 +159,7 @@ export class Demand<Req = unknown, Res = unknown> {
     ...none: WithoutKinds<Req>
   ): Promise<JobHandle<Res>>;
   async add(request: MessageInput<Req>, options: JobOptions = {}): Promise<JobHandle<Res>> {
-    return new Handle(ticketOf(await this.#add("add", request, options).accepted), this);
+    return new Handle(idOf(await this.#add("add", request, options).accepted), this);
   }
 
   /** On a Demand with `Kinds`, the request and the result are those of the kind. */
@@ -248,11 +248,11 @@ export class Demand<Req = unknown, Res = unknown> {
     const ended = await this.#wait((resolve) => {
       void outcome.then(resolve);
       return () => {
-        if (add.ticket === undefined) this.#hold?.value.cancel(add);
+        if (add.id === undefined) this.#hold?.value.cancel(add);
         if (isOnlyWaiter) this.#hold?.value.unwatch(add);
       };
     }, signal);
-    if (add.ticket === undefined && add.refusal !== undefined) throw new JobError(add.refusal);
+    if (add.id === undefined && add.refusal !== undefined) throw new JobError(add.refusal);
     return resultOf(this.#decode(ended), true);
   }
 
@@ -299,7 +299,7 @@ export class Demand<Req = unknown, Res = unknown> {
    * unfinished, and then for as long as its outcome is retained. By default, failed attempts are
    * retried for about two hours.
    * @throws {WorkerError} if the worker has rejected the job, or its last attempt has failed.
-   * @throws {JobError} for example `CANCELLED`, `DEADLINE_EXCEEDED`, `UNKNOWN_TICKET` or
+   * @throws {JobError} for example `CANCELLED`, `DEADLINE_EXCEEDED`, `UNKNOWN_JOB` or
    *   `OUTCOME_DROPPED`.
    */
   async result(id: string, options: ResultOptions = {}): Promise<Res> {
@@ -313,7 +313,7 @@ export class Demand<Req = unknown, Res = unknown> {
   /**
    * Cancels a job, whichever pod has added it. If it runs, its worker's `signal` aborts.
    * @returns false if the job had already ended in another way.
-   * @throws {JobError} for example `UNKNOWN_TICKET` or `QUEUE_AWAY`.
+   * @throws {JobError} for example `UNKNOWN_JOB` or `QUEUE_AWAY`.
    */
   async cancel(id: string): Promise<boolean> {
     return this.#track(this.#admin.cancel(id));
@@ -431,12 +431,11 @@ export class Demand<Req = unknown, Res = unknown> {
       isRead = true;
       return promise;
     };
-    void add.accepted.then((ticket) => {
-      if (typeof ticket !== "string" && !isRead)
-        this.#program.unreadRefusals.add(this.name, ticket);
+    void add.accepted.then((id) => {
+      if (typeof id !== "string" && !isRead) this.#program.unreadRefusals.add(this.name, id);
     });
     return new IssuedTicket({
-      id: () => read(add.accepted.then(ticketOf)),
+      id: () => read(add.accepted.then(idOf)),
       outcome: async () => {
         const outcome = read(this.#outcomeOf(add));
         return this.#decode(await this.#wait((resolve) => void outcome.then(resolve)));
@@ -548,7 +547,7 @@ export class Demand<Req = unknown, Res = unknown> {
     );
     const { testMode, config } = this.#program;
     if (testMode !== undefined) void this.#track(this.#observeAdd(add, options, testMode));
-    if (span !== undefined) void add.accepted.then(() => span.end(add.ticket, add.refusal?.code));
+    if (span !== undefined) void add.accepted.then(() => span.end(add.id, add.refusal?.code));
     void this.#track(add.accepted);
     if (this.#handler !== undefined) void this.#track(this.#handle(add, message));
     // A queue in this process would end with it.
@@ -558,26 +557,26 @@ export class Demand<Req = unknown, Res = unknown> {
 
   async #observeAdd(add: Submission, options: JobOptions, testMode: TestMode): Promise<void> {
     const bytes = add.request;
-    const ticket = await add.accepted;
-    if (typeof ticket === "string") this.#observe(ticket, bytes, options, testMode);
+    const id = await add.accepted;
+    if (typeof id === "string") this.#observe(id, bytes, options, testMode);
   }
 
   async #observeChildren({ id, page }: BatchCall, options: readonly JobOptions[]) {
     const { testMode } = this.#program;
     if (testMode === undefined || page === undefined) return;
-    for (const [index, ticket] of (await testMode.newChildren(this.name, id)).entries()) {
+    for (const [index, jobId] of (await testMode.newChildren(this.name, id)).entries()) {
       const add = page.jobs[index];
-      if (add !== undefined) this.#observe(ticket, add.request, { ...options[index] }, testMode);
+      if (add !== undefined) this.#observe(jobId, add.request, { ...options[index] }, testMode);
     }
   }
 
   /** Keeps the test's queue open until the job has ended, as a sidecar does after `close`. */
-  #observe(ticket: string, bytes: Uint8Array, options: JobOptions, testMode: TestMode): void {
+  #observe(id: string, bytes: Uint8Array, options: JobOptions, testMode: TestMode): void {
     const { value: producer, release } = this.#program.holdProducer(this.#spec);
-    const watch = producer.submissionOf(testMode, ticket);
+    const watch = producer.submissionOf(testMode, id);
     const outcome = producer.outcomeOf(watch).then((ended) => this.#decode(ended));
     const request = this.#request.fromBinary(bytes);
-    testMode.observe({ demand: this.name, ticket, request, options }, outcome);
+    testMode.observe({ demand: this.name, id, request, options }, outcome);
     void outcome.then(release);
   }
 
@@ -604,7 +603,7 @@ export class Demand<Req = unknown, Res = unknown> {
 
   #watch(id: string, listener: (ended: Ended) => void): (() => void) | void {
     const producer = this.#hold?.value;
-    const refusal = refuseTicket(id);
+    const refusal = refuseJobId(id);
     if (producer === undefined || refusal !== undefined) return listener(refusal ?? closedRefusal);
     const { submission, listeners } = this.#watches.get(id) ?? this.#beginWatch(producer, id);
     listeners.add(listener);
@@ -664,23 +663,23 @@ export class Demand<Req = unknown, Res = unknown> {
 
   async #handle(add: Submission, request: Req): Promise<void> {
     const outcome = this.#decode(await this.#outcomeOf(add));
-    const { ticket, options } = add;
-    if (options.idempotencyKey !== undefined && ticket !== undefined) {
+    const { id, options } = add;
+    if (options.idempotencyKey !== undefined && id !== undefined) {
       // Two adds with one idempotency key are one job, and the handler sees each run of it once.
-      if (outcome.run <= (this.#handledRuns.get(ticket) ?? -1)) return;
-      this.#handledRuns.set(ticket, outcome.run);
+      if (outcome.run <= (this.#handledRuns.get(id) ?? -1)) return;
+      this.#handledRuns.set(id, outcome.run);
     }
     try {
-      await this.#handler?.(request, outcome, { ticket });
+      await this.#handler?.(request, outcome, { id });
     } catch (error) {
-      const message = `The handler of the Demand ${this.name} threw an error for job ${ticket ?? "(refused)"}.`;
+      const message = `The handler of the Demand ${this.name} threw an error for job ${id ?? "(refused)"}.`;
       this.#program.warn({ code: "HANDLER_FAILED", message, cause: error });
       this.#program.testMode?.reportError(error);
     }
   }
 }
 
-function ticketOf(response: string | Refusal): string {
+function idOf(response: string | Refusal): string {
   if (typeof response === "string") return response;
   throw new JobError(response);
 }

@@ -2,7 +2,7 @@
 import { brandError } from "../error-brand.ts";
 import type { ApplicationError, Outcome, SystemError } from "./outcome.ts";
 
-/** The fields of a {@link JobError}: why a call has ended without a ticket or an outcome. */
+/** The fields of a {@link JobError}: why a call has ended without a job id or an outcome. */
 export interface Refusal extends SystemError {
   readonly mayBeAdded?: boolean;
   readonly retryAfterMs?: number;

@@ -13,7 +13,7 @@
  * `watch`, and each pending add is sent again as a repeat.
  *
  * **Deduplication.** A producer has one random id for all its streams, and numbers its adds. The
- * queue stores a receipt for each (id, number), and responds to a repeat with the first ticket
+ * queue stores a receipt for each (id, number), and responds to a repeat with the first id
  * (work/jobs/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
  * in the order of their numbers, which also preserves the order within an ordering key.
  *
@@ -64,7 +64,7 @@ export const closedRefusal: Refusal = {
 
 const noBytes = new Uint8Array(0);
 
-/** One add, or one watch of a ticket. Only `Producer` changes it. */
+/** One add, or one watch of a job id. Only `Producer` changes it. */
 export class Submission {
   /** The Demand object that has made it. */
   readonly owner: object;
@@ -75,7 +75,7 @@ export class Submission {
   /** Dropped when the add is accepted. */
   request: Uint8Array;
   number = 0;
-  ticket: string | undefined;
+  id: string | undefined;
   refusal: Refusal | undefined;
   /** Set while the program wants the outcome. */
   ended: PromiseWithResolvers<Outcome | Refusal> | undefined;
@@ -92,18 +92,18 @@ export class Submission {
     this.options = options;
   }
 
-  /** The ticket, or why there is none. It never rejects. */
+  /** The job id, or why there is none. It never rejects. */
   get accepted(): Promise<string | Refusal> {
     return this.#accepted.promise;
   }
 
-  accept(ticket: string): void {
-    this.ticket = ticket;
+  accept(id: string): void {
+    this.id = id;
     this.isAccepted = true;
-    this.#accepted.resolve(ticket);
+    this.#accepted.resolve(id);
   }
 
-  /** Ends it without an outcome. A ticket that it has stays. */
+  /** Ends it without an outcome. A job id that it has stays. */
   refuse(refusal: Refusal): this {
     this.refusal = refusal;
     this.#accepted.resolve(refusal);
@@ -123,7 +123,7 @@ export class Producer {
   #unsentWatches: Submission[] = [];
   /** The sizes of the commands that the current stream has yet to respond to, by number. */
   readonly #pendingBytes = new Map<number, number>();
-  /** The adds without a ticket. */
+  /** The adds without a job id. */
   readonly #unaccepted = { count: 0, bytes: 0 };
   /** The window of the current stream, and the bytes that are in it. It is empty without one. */
   readonly #window = { commands: 0, bytes: 0, usedBytes: 0 };
@@ -174,11 +174,11 @@ export class Producer {
   }
 
   /** Stands for any job of the Demand, so that `outcomeOf` can request its outcome. */
-  submissionOf(owner: object, ticket: string): Submission {
+  submissionOf(owner: object, id: string): Submission {
     const watch = new Submission(owner);
     if (this.#refusal !== undefined) return watch.refuse(this.#refusal);
     watch.number = ++this.#lastNumber;
-    watch.ticket = ticket;
+    watch.id = id;
     return watch;
   }
 
@@ -187,7 +187,7 @@ export class Producer {
     if (add.ended !== undefined) return add.ended.promise;
     add.ended = Promise.withResolvers();
     if (add.refusal !== undefined) add.ended.resolve(add.refusal);
-    else if (add.ticket !== undefined) this.#enqueue(add);
+    else if (add.id !== undefined) this.#enqueue(add);
     return add.ended.promise;
   }
 
@@ -198,7 +198,7 @@ export class Producer {
   unwatch(it: Submission): void {
     if (!this.#open.has(it.number) || it.isCancelled) return;
     it.ended = undefined;
-    if (it.ticket !== undefined) this.#forget(it);
+    if (it.id !== undefined) this.#forget(it);
   }
 
   /**
@@ -209,9 +209,9 @@ export class Producer {
   cancel(add: Submission): void {
     if (!this.#open.has(add.number) || add.isCancelled) return;
     const mayBeShared = (add.options.idempotencyKey ?? add.options.uniqueKey) !== undefined;
-    if (mayBeShared && add.sendCount > 0 && add.ticket === undefined) return;
+    if (mayBeShared && add.sendCount > 0 && add.id === undefined) return;
     add.isCancelled = true;
-    if (add.ticket !== undefined) this.#send({ case: "cancel", value: add.ticket });
+    if (add.id !== undefined) this.#send({ case: "cancel", value: add.id });
     else if (add.sendCount === 0) {
       const message = "The job was cancelled before it was sent.";
       this.#refuse(add, { code: "CANCELLED", message });
@@ -247,7 +247,7 @@ export class Producer {
 
   #enqueue(it: Submission): void {
     this.#open.set(it.number, it);
-    (it.ticket === undefined ? this.#unsentAdds : this.#unsentWatches).push(it);
+    (it.id === undefined ? this.#unsentAdds : this.#unsentWatches).push(it);
     this.#sendSoon();
   }
 
@@ -281,10 +281,10 @@ export class Producer {
   }
 
   #sendCommandOf(add: Submission): void {
-    const { request, options, ticket } = add;
+    const { request, options, id } = add;
     const number = BigInt(add.number);
     add.isWatched = add.ended !== undefined;
-    if (ticket !== undefined) return this.#sendWatch("watch", number, ticket);
+    if (id !== undefined) return this.#sendWatch("watch", number, id);
     while (this.#isConfirmed(this.#confirmedThrough + 1)) this.#confirmedThrough += 1;
     const value = addMessage(request, options);
     value.number = number;
@@ -295,20 +295,20 @@ export class Producer {
     this.#send({ case: "add", value }, request.length);
   }
 
-  #sendWatch(name: "watch" | "unwatch", number: bigint, ticket: string): void {
-    this.#send({ case: name, value: { $typeName: "spillway.app.v1.Watch", number, ticket } });
+  #sendWatch(name: "watch" | "unwatch", number: bigint, id: string): void {
+    this.#send({ case: name, value: { $typeName: "spillway.app.v1.Watch", number, id } });
   }
 
   /** A pending command gets its `unwatch` when its response arrives. */
-  #forget({ number, ticket, isWatched }: Submission): void {
+  #forget({ number, id, isWatched }: Submission): void {
     this.#open.delete(number);
-    if (!isWatched || ticket === undefined || this.#pendingBytes.has(number)) return;
-    this.#sendWatch("unwatch", BigInt(number), ticket);
+    if (!isWatched || id === undefined || this.#pendingBytes.has(number)) return;
+    this.#sendWatch("unwatch", BigInt(number), id);
   }
 
   #isConfirmed(number: number): boolean {
     const add = this.#open.get(number);
-    return add === undefined ? number <= this.#lastNumber : add.ticket !== undefined;
+    return add === undefined ? number <= this.#lastNumber : add.id !== undefined;
   }
 
   #send(kind: ProduceCommand["kind"], payloadBytes = 0): void {
@@ -330,8 +330,8 @@ export class Producer {
     this.#pendingBytes.delete(number);
     if (this.#unsentAdds.length + this.#unsentWatches.length > 0) this.#sendSoon();
     if (add === undefined) {
-      if (kind.case === "added") this.#sendWatch("unwatch", kind.value.number, kind.value.ticket);
-    } else if (kind.case === "added") this.#onAdded(add, kind.value.ticket);
+      if (kind.case === "added") this.#sendWatch("unwatch", kind.value.number, kind.value.id);
+    } else if (kind.case === "added") this.#onAdded(add, kind.value.id);
     else this.#onRefused(add, kind.value);
   }
 
@@ -346,12 +346,12 @@ export class Producer {
     this.#opened.resolve(undefined);
   }
 
-  #onAdded(add: Submission, ticket: string): void {
-    if (add.ticket === undefined) this.#dropRequest(add);
-    add.accept(ticket);
+  #onAdded(add: Submission, id: string): void {
+    if (add.id === undefined) this.#dropRequest(add);
+    add.accept(id);
     if (add.ended === undefined) this.#forget(add);
     else if (!add.isWatched) this.#enqueue(add);
-    else if (add.isCancelled) this.#send({ case: "cancel", value: ticket });
+    else if (add.isCancelled) this.#send({ case: "cancel", value: id });
   }
 
   #onRefused(add: Submission, { refusal }: AddRefused): void {
@@ -362,8 +362,8 @@ export class Producer {
 
   #refuse(add: Submission, refusal: Refusal, isInDoubt = false): void {
     this.#open.delete(add.number);
-    if (add.ticket === undefined) this.#dropRequest(add);
-    if (add.ticket !== undefined || !isInDoubt) return void add.refuse(refusal);
+    if (add.id === undefined) this.#dropRequest(add);
+    if (add.id !== undefined || !isInDoubt) return void add.refuse(refusal);
     // The queue's own message says this already.
     const caveat =
       refusal.code === "QUEUE_AWAY" ? "" : " The job was sent, and may have been added.";

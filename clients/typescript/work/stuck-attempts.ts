@@ -8,7 +8,7 @@ import type { WarningListener } from "../warning.ts";
 const warnAfterMs = 5_000;
 
 /** An attempt, as far as a warning names it. */
-type Named = { readonly job: { readonly ticket: string } };
+type Named = { readonly job: { readonly id: string } };
 
 /** The aborted attempts of one Capability that still run. */
 export class StuckAttempts {
@@ -49,7 +49,7 @@ export class StuckAttempts {
 
   #warnOf({ job }: Named, slots: number): void {
     const message =
-      `The function of the Capability ${this.#name} still works on job ${job.ticket}, although its ` +
+      `The function of the Capability ${this.#name} still works on job ${job.id}, although its ` +
       `signal aborted ${warnAfterMs / 1_000} s ago. Such attempts hold ${this.#attempts.size} of ` +
       `${slots} slots. Pass the signal on, or give its calls a timeout.`;
     this.#warn({ code: "ATTEMPT_STUCK", message });

@@ -41,10 +41,10 @@ export interface JobSpan {
   /** Calls a function with the span active. */
   run<Result>(task: () => Result): Result;
   /**
-   * @param ticket undefined if the job was refused.
+   * @param id undefined if the job was refused.
    * @param errorCode undefined if it succeeded. Messages stay out, because they may quote payloads.
    */
-  end(ticket: string | undefined, errorCode: string | undefined): void;
+  end(id: string | undefined, errorCode: string | undefined): void;
 }
 
 /**
@@ -78,8 +78,8 @@ export function startSpan(
     traceparent: formatTraceparent(span.spanContext()) ?? traceparent,
     run: (task) =>
       manager === undefined ? task() : manager.with(parent.setValue(spanKey, span), task),
-    end(ticket, errorCode) {
-      if (ticket !== undefined) span.setAttribute("messaging.message.id", ticket);
+    end(id, errorCode) {
+      if (id !== undefined) span.setAttribute("messaging.message.id", id);
       if (errorCode !== undefined) {
         span.setAttribute("error.type", errorCode).setStatus({ code: errorStatus });
       }

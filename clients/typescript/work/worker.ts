@@ -207,8 +207,8 @@ export class Worker {
         this.#attempts.get(kind.value.delivery)?.onSaved?.(kind.value.refusal);
         break;
       case "refused": {
-        const { ticket, refusal } = kind.value;
-        const message = `The outcome of job ${ticket} was not accepted: ${refusal?.message}`;
+        const { id, refusal } = kind.value;
+        const message = `The outcome of job ${id} was not accepted: ${refusal?.message}`;
         warn({ code: "RESULT_LOST", message });
         break;
       }

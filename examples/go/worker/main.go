@@ -88,7 +88,7 @@ func work() error {
 					send(&pb.WorkCommand{Kind: settle}, credit(1))
 				})
 			case *pb.WorkEvent_Refused:
-				log.Printf("job %s: %s", kind.Refused.Ticket, kind.Refused.Refusal.Message)
+				log.Printf("job %s: %s", kind.Refused.Id, kind.Refused.Refusal.Message)
 			case *pb.WorkEvent_Suspended:
 				log.Print(kind.Suspended.Message)
 			case *pb.WorkEvent_Drained:

@@ -185,17 +185,17 @@ export function readAddOptions(from: WireReader, end: number): pb.AddOptions {
 
 export function writeWatch(to: WireWriter, it: Init<pb.Watch>): number {
   const end = to.size;
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
 
 export function readWatch(from: WireReader, end: number): pb.Watch {
   from.count(2);
-  const it: pb.Watch = { $typeName: "spillway.app.v1.Watch", number: 0n, ticket: "" };
+  const it: pb.Watch = { $typeName: "spillway.app.v1.Watch", number: 0n, id: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -266,7 +266,7 @@ export function writeJobStatus(to: WireWriter, it: Init<pb.JobStatus>): number {
   if (it.createdEpochMs !== undefined && it.createdEpochMs !== 0) to.double(73, it.createdEpochMs);
   if (it.batch !== undefined) to.string(66, it.batch);
   if (it.kind !== undefined) to.string(58, it.kind);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(50, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(50, it.id);
   if (it.outcome !== undefined) to.uint32(42, writeOutcome(to, it.outcome));
   if (it.progress !== undefined) to.string(34, it.progress);
   if (it.failedAttempts !== undefined && it.failedAttempts !== 0) to.uint32(24, it.failedAttempts);
@@ -277,14 +277,14 @@ export function writeJobStatus(to: WireWriter, it: Init<pb.JobStatus>): number {
 
 export function readJobStatus(from: WireReader, end: number): pb.JobStatus {
   from.count(13);
-  const it: pb.JobStatus = { $typeName: "spillway.app.v1.JobStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, ticket: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined, batches: [] };
+  const it: pb.JobStatus = { $typeName: "spillway.app.v1.JobStatus", state: "", attempts: 0, failedAttempts: 0, progress: undefined, outcome: undefined, id: "", kind: undefined, batch: undefined, createdEpochMs: 0, request: undefined, failure: undefined, fairnessKey: undefined, batches: [] };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 16: it.attempts = from.uint32(); break;
     case 24: it.failedAttempts = from.uint32(); break;
     case 34: it.progress = from.string(); break;
     case 42: it.outcome = readOutcome(from, from.end()); break;
-    case 50: it.ticket = from.string(); break;
+    case 50: it.id = from.string(); break;
     case 58: it.kind = from.string(); break;
     case 66: it.batch = from.string(); break;
     case 73: it.createdEpochMs = from.double(); break;
@@ -322,7 +322,7 @@ export function writeJobFilter(to: WireWriter, it: Init<pb.JobFilter>): number {
   if (it.orderingKey !== undefined) to.string(82, it.orderingKey);
   if (it.uniqueKey !== undefined) to.string(74, it.uniqueKey);
   if (it.idempotencyKey !== undefined) to.string(66, it.idempotencyKey);
-  for (let at = it.tickets?.length ?? 0; at-- > 0; ) to.string(58, it.tickets![at]!);
+  for (let at = it.ids?.length ?? 0; at-- > 0; ) to.string(58, it.ids![at]!);
   if (it.olderThanMs !== undefined) to.double(49, it.olderThanMs);
   if (it.code !== undefined) to.string(42, it.code);
   if (it.fairnessKey !== undefined) to.string(34, it.fairnessKey);
@@ -334,7 +334,7 @@ export function writeJobFilter(to: WireWriter, it: Init<pb.JobFilter>): number {
 
 export function readJobFilter(from: WireReader, end: number): pb.JobFilter {
   from.count(10);
-  const it: pb.JobFilter = { $typeName: "spillway.app.v1.JobFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, tickets: [], idempotencyKey: undefined, uniqueKey: undefined, orderingKey: undefined };
+  const it: pb.JobFilter = { $typeName: "spillway.app.v1.JobFilter", state: undefined, kind: undefined, batch: undefined, fairnessKey: undefined, code: undefined, olderThanMs: undefined, ids: [], idempotencyKey: undefined, uniqueKey: undefined, orderingKey: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.state = from.string(); break;
     case 18: it.kind = from.string(); break;
@@ -342,7 +342,7 @@ export function readJobFilter(from: WireReader, end: number): pb.JobFilter {
     case 34: it.fairnessKey = from.string(); break;
     case 42: it.code = from.string(); break;
     case 49: it.olderThanMs = from.double(); break;
-    case 58: it.tickets.push(from.string()); break;
+    case 58: it.ids.push(from.string()); break;
     case 66: it.idempotencyKey = from.string(); break;
     case 74: it.uniqueKey = from.string(); break;
     case 82: it.orderingKey = from.string(); break;
@@ -611,17 +611,17 @@ export function readProducerOpened(from: WireReader, end: number): pb.ProducerOp
 
 export function writeAdded(to: WireWriter, it: Init<pb.Added>): number {
   const end = to.size;
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
 
 export function readAdded(from: WireReader, end: number): pb.Added {
   from.count(2);
-  const it: pb.Added = { $typeName: "spillway.app.v1.Added", number: 0n, ticket: "" };
+  const it: pb.Added = { $typeName: "spillway.app.v1.Added", number: 0n, id: "" };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     default: from.skip(tag);
   }
   return it;
@@ -652,17 +652,17 @@ export function writeOutcome(to: WireWriter, it: Init<pb.Outcome>): number {
   if (it.kind?.case === "result") to.bytes(42, it.kind.value);
   if (it.worker !== undefined && it.worker !== "") to.string(34, it.worker);
   if (it.run !== undefined && it.run !== 0) to.uint32(24, it.run);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.number !== undefined && it.number !== 0n) to.uint64(8, it.number);
   return to.size - end;
 }
 
 export function readOutcome(from: WireReader, end: number): pb.Outcome {
   from.count(5);
-  const it: pb.Outcome = { $typeName: "spillway.app.v1.Outcome", number: 0n, ticket: "", run: 0, worker: "", kind: noCase };
+  const it: pb.Outcome = { $typeName: "spillway.app.v1.Outcome", number: 0n, id: "", run: 0, worker: "", kind: noCase };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.number = from.uint64(); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     case 24: it.run = from.uint32(); break;
     case 34: it.worker = from.string(); break;
     case 42: it.kind = { case: "result", value: from.bytes() }; break;
@@ -946,17 +946,17 @@ export function writeJob(to: WireWriter, it: Init<pb.Job>): number {
   if (it.deadlineMs !== undefined) to.uint32(40, it.deadlineMs);
   if (it.request?.length) to.bytes(34, it.request);
   if (it.attempt !== undefined && it.attempt !== 0) to.uint32(24, it.attempt);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.delivery !== undefined && it.delivery !== 0n) to.uint64(8, it.delivery);
   return to.size - end;
 }
 
 export function readJob(from: WireReader, end: number): pb.Job {
   from.count(15);
-  const it: pb.Job = { $typeName: "spillway.app.v1.Job", delivery: 0n, ticket: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0, run: undefined, createdEpochMs: undefined };
+  const it: pb.Job = { $typeName: "spillway.app.v1.Job", delivery: 0n, id: "", attempt: 0, request: noBytes, deadlineMs: undefined, traceparent: undefined, holds: 0, scheduledEpochMs: undefined, isLastAttempt: false, kind: undefined, batch: undefined, checkpoint: undefined, generation: 0, run: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 8: it.delivery = from.uint64(); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     case 24: it.attempt = from.uint32(); break;
     case 34: it.request = from.bytes(); break;
     case 40: it.deadlineMs = from.uint32(); break;
@@ -998,15 +998,15 @@ export function readCancellation(from: WireReader, end: number): pb.Cancellation
 export function writeSettleRefused(to: WireWriter, it: Init<pb.SettleRefused>): number {
   const end = to.size;
   if (it.refusal !== undefined) to.uint32(18, app_refusal.writeRefusal(to, it.refusal));
-  if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(10, it.id);
   return to.size - end;
 }
 
 export function readSettleRefused(from: WireReader, end: number): pb.SettleRefused {
   from.count(2);
-  const it: pb.SettleRefused = { $typeName: "spillway.app.v1.SettleRefused", ticket: "", refusal: undefined };
+  const it: pb.SettleRefused = { $typeName: "spillway.app.v1.SettleRefused", id: "", refusal: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.ticket = from.string(); break;
+    case 10: it.id = from.string(); break;
     case 18: it.refusal = app_refusal.readRefusal(from, from.end()); break;
     default: from.skip(tag);
   }

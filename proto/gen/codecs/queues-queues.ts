@@ -137,15 +137,15 @@ export function writeJobInfo(to: WireWriter, it: Init<pb.JobInfo>): number {
   if (it.worker !== undefined) to.string(34, it.worker);
   if (it.outcome !== undefined) to.uint32(26, writeOutcome(to, it.outcome));
   if (it.state !== undefined && it.state !== "") to.string(18, it.state);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(10, it.id);
   return to.size - end;
 }
 
 export function readJobInfo(from: WireReader, end: number): pb.JobInfo {
   from.count(17);
-  const it: pb.JobInfo = { $typeName: "spillway.queues.v1.JobInfo", ticket: "", state: "", outcome: undefined, worker: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
+  const it: pb.JobInfo = { $typeName: "spillway.queues.v1.JobInfo", id: "", state: "", outcome: undefined, worker: undefined, priority: 0, acquired: 0, failed: 0, createdMsAgo: 0, progress: undefined, details: undefined, kind: undefined, batch: undefined, sequence: undefined, request: undefined, failure: undefined, fairnessKey: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.ticket = from.string(); break;
+    case 10: it.id = from.string(); break;
     case 18: it.state = from.string(); break;
     case 26: it.outcome = readOutcome(from, from.end()); break;
     case 34: it.worker = from.string(); break;
@@ -234,15 +234,15 @@ export function writeJob(to: WireWriter, it: Init<pb.Job>): number {
   if (it.acquired !== undefined && it.acquired !== 0) to.uint32(40, it.acquired);
   if (it.createdMsAgo !== undefined && it.createdMsAgo !== 0) to.double(33, it.createdMsAgo);
   if (it.state !== undefined && it.state !== "") to.string(18, it.state);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(10, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(10, it.id);
   return to.size - end;
 }
 
 export function readJob(from: WireReader, end: number): pb.Job {
   from.count(42);
-  const it: pb.Job = { $typeName: "spillway.queues.v1.Job", ticket: "", state: "", options: undefined, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, digest: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, batch: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
+  const it: pb.Job = { $typeName: "spillway.queues.v1.Job", id: "", state: "", options: undefined, createdMsAgo: 0, acquired: 0, failed: 0, run: 0, readyInMs: 0, outcome: undefined, request: noBytes, errors: [], delivery: 0, deadlineInMs: undefined, lifetimeMs: undefined, digest: "", readyMsAgo: 0, position: 0, interrupted: 0, producerId: "", addNumber: 0, receiptFor: "", contractTag: 0, lease: undefined, outcomeNumber: undefined, endedMsAgo: undefined, worker: "", startedMsAgo: 0, durationMs: 0, schedule: undefined, scheduleEpochMs: undefined, skippedTimes: undefined, addedTimes: undefined, rewoundFromEpochMs: undefined, isRetryDelay: undefined, holds: undefined, isSuperseded: undefined, debounce: undefined, batch: undefined, checkpoint: undefined, batchState: undefined, createdEpochMs: undefined, isSleepDelay: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
-    case 10: it.ticket = from.string(); break;
+    case 10: it.id = from.string(); break;
     case 18: it.state = from.string(); break;
     case 82: it.options = app_work.readAddOptions(from, from.end()); break;
     case 33: it.createdMsAgo = from.double(); break;

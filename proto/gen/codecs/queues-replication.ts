@@ -258,17 +258,17 @@ export function writeForwardedAdd(to: WireWriter, it: Init<pb.ForwardedAdd>): nu
   if (it.producerId !== undefined && it.producerId !== "") to.string(42, it.producerId);
   if (it.contractTag !== undefined && it.contractTag !== 0) to.uint32(32, it.contractTag);
   if (it.request?.length) to.bytes(26, it.request);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.number !== undefined && it.number !== 0) to.double(9, it.number);
   return to.size - end;
 }
 
 export function readForwardedAdd(from: WireReader, end: number): pb.ForwardedAdd {
   from.count(11);
-  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, ticket: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, withoutOutcome: false, options: undefined };
+  const it: pb.ForwardedAdd = { $typeName: "spillway.queues.v1.ForwardedAdd", number: 0, id: "", request: noBytes, contractTag: 0, producerId: "", addNumber: 0, confirmedThrough: 0, isRepeat: false, isLookup: false, withoutOutcome: false, options: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     case 26: it.request = from.bytes(); break;
     case 32: it.contractTag = from.uint32(); break;
     case 42: it.producerId = from.string(); break;
@@ -307,17 +307,17 @@ export function writeAddResult(to: WireWriter, it: Init<pb.AddResult>): number {
   const end = to.size;
   if (it.refusal !== undefined) to.uint32(34, writeAddRefusal(to, it.refusal));
   if (it.state !== undefined && it.state !== "") to.string(26, it.state);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.number !== undefined && it.number !== 0) to.double(9, it.number);
   return to.size - end;
 }
 
 export function readAddResult(from: WireReader, end: number): pb.AddResult {
   from.count(4);
-  const it: pb.AddResult = { $typeName: "spillway.queues.v1.AddResult", number: 0, ticket: "", state: "", refusal: undefined };
+  const it: pb.AddResult = { $typeName: "spillway.queues.v1.AddResult", number: 0, id: "", state: "", refusal: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 9: it.number = from.double(); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     case 26: it.state = from.string(); break;
     case 34: it.refusal = readAddRefusal(from, from.end()); break;
     default: from.skip(tag);

@@ -500,17 +500,17 @@ export function writeDelivery(to: WireWriter, it: Init<pb.Delivery>): number {
   if (it.deadlineMs !== undefined) to.uint32(40, it.deadlineMs);
   if (it.attempt !== undefined && it.attempt !== 0) to.uint32(32, it.attempt);
   if (it.request?.length) to.bytes(26, it.request);
-  if (it.ticket !== undefined && it.ticket !== "") to.string(18, it.ticket);
+  if (it.id !== undefined && it.id !== "") to.string(18, it.id);
   if (it.lease !== undefined) to.uint32(10, writeLease(to, it.lease));
   return to.size - end;
 }
 
 export function readDelivery(from: WireReader, end: number): pb.Delivery {
   from.count(16);
-  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, ticket: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined, kind: undefined, batch: undefined, checkpoint: undefined, generation: undefined, run: undefined, createdEpochMs: undefined };
+  const it: pb.Delivery = { $typeName: "spillway.work.v1.Delivery", lease: undefined, id: "", request: noBytes, attempt: 0, deadlineMs: undefined, traceparent: "", contractTag: 0, holds: undefined, scheduledEpochMs: undefined, isLastAttempt: undefined, kind: undefined, batch: undefined, checkpoint: undefined, generation: undefined, run: undefined, createdEpochMs: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.lease = readLease(from, from.end()); break;
-    case 18: it.ticket = from.string(); break;
+    case 18: it.id = from.string(); break;
     case 26: it.request = from.bytes(); break;
     case 32: it.attempt = from.uint32(); break;
     case 40: it.deadlineMs = from.uint32(); break;

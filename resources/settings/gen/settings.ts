@@ -65,7 +65,7 @@ export interface DemandSettings {
     readonly maxBytes: number;
     /** How long an outcome is kept. ms, 1,000 to 2,592,000,000. @default 3,600,000 */
     readonly maxAgeMs: number;
-    /** Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket. */
+    /** Idempotency keys whose outcomes were deleted. An add with such a key still gets the first id. */
     readonly keys: {
       /** Most such keys that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 100,000 */
       readonly maxJobs: number;

@@ -34,7 +34,7 @@ export function errorToRefusal(error: unknown, request: FastifyRequest): Refusal
       return unsupportedMediaType(request.headers["content-type"] ?? "");
     // The path is not echoed, because it may contain a session id.
     case "FST_ERR_MAX_PARAM_LENGTH": {
-      const detail = "A part of the path is longer than any name, ticket or id.";
+      const detail = "A part of the path is longer than any name or id.";
       return { code: "INVALID_ARGUMENT", detail, fieldPath: "path" };
     }
     case "FST_ERR_BAD_URL": {

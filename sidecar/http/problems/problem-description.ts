@@ -40,7 +40,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   UNKNOWN_DEMAND: {
     title: "Unknown demand",
     meaning:
-      "The sidecar has no Demand of this name for your program, or the ticket belongs to a Demand that it does not have.",
+      "The sidecar has no Demand of this name for your program, or the job id belongs to a Demand that it does not have.",
     remedy:
       "`GET /v1/demands` lists the ones it has. The Demand's `spec.selector` must match the labels of every pod that adds jobs, also those of a worker that does.",
   },
@@ -50,10 +50,10 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     remedy:
       "`GET /v1/capabilities` lists the ones it has. The Capability's `spec.selector` must match the labels of your pod.",
   },
-  UNKNOWN_TICKET: {
-    title: "Unknown ticket",
-    meaning: "There was never a job with this ticket.",
-    remedy: "Use the `ticket` from the answer when you added the job.",
+  UNKNOWN_JOB: {
+    title: "Unknown job",
+    meaning: "There was never a job with this id.",
+    remedy: "Use the `id` from the answer when you added the job.",
   },
   UNKNOWN_LEASE: {
     title: "Unknown lease",
@@ -80,7 +80,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   ALREADY_ENDED: {
     title: "Already ended",
     meaning: "The job has already ended with another outcome.",
-    remedy: "Read the outcome with `GET /v1/jobs/{ticket}`.",
+    remedy: "Read the outcome with `GET /v1/jobs/{id}`.",
   },
   IDEMPOTENCY_CONFLICT: {
     title: "Idempotency conflict",

@@ -13,12 +13,12 @@ export const batchLimits = {
 export interface BatchParts {
   /** 1, or 1 more than that of the parent's own batch. */
   readonly level: number;
-  readonly parentTicket: string;
+  readonly parentId: string;
 }
 
-/** @returns undefined unless the id is `LEVEL.TICKET.GENERATION.NAME`. */
+/** @returns undefined unless the id is `LEVEL.JOB_ID.GENERATION.NAME`. */
 export function parseBatchId(id: string): BatchParts | undefined {
   const found =
     id.length <= batchLimits.idLength ? /^([1-4])\.([-\w]+)\.\d+\.[ -~]+$/.exec(id) : null;
-  return found === null ? undefined : { level: Number(found[1]), parentTicket: found[2] ?? "" };
+  return found === null ? undefined : { level: Number(found[1]), parentId: found[2] ?? "" };
 }

@@ -35,7 +35,7 @@ export function validateBatchId(id: string): WorkRefusal | undefined {
   if (parseBatchId(id) !== undefined) return undefined;
   const { levels, idLength } = batchLimits;
   return invalid(
-    `This is not the id of a batch. It is LEVEL.TICKET.GENERATION.NAME, with a level from 1 to ` +
+    `This is not the id of a batch. It is LEVEL.JOB_ID.GENERATION.NAME, with a level from 1 to ` +
       `${String(levels)}, and at most ${String(idLength)} ASCII characters.`,
   );
 }

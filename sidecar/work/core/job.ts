@@ -117,7 +117,7 @@ export type Outcome =
 export interface JobInfo {
   /** In a list, the cursor of the jobs behind it. Otherwise 0 if another pod has the job. */
   readonly sequence: number;
-  readonly ticket: string;
+  readonly id: string;
   readonly demand: string;
   readonly state: JobState;
   readonly kind?: string | undefined;
@@ -135,15 +135,15 @@ export interface JobInfo {
   /** The progress of the delivery in flight. */
   readonly progress?: Progress | undefined;
   readonly outcome?: Outcome | undefined;
-  /** Only set for an open or dead job in a list, and a dead one that is read by its ticket. */
+  /** Only set for an open or dead job in a list, and a dead one that is read by its id. */
   readonly request?: Uint8Array | undefined;
   /** Only set for an open or dead job in a list. */
   readonly fairnessKey?: string | undefined;
   /** Only set in a list: why the job, or its last attempt, has failed. */
   readonly failure?: { readonly code: string; readonly message: string } | undefined;
-  /** The last attempts, oldest first. Only set if the job is read by its ticket. */
+  /** The last attempts, oldest first. Only set if the job is read by its id. */
   readonly lastAttempts?: readonly Attempt[] | undefined;
-  /** The batches that it has begun. Only set if the job is read by its ticket. */
+  /** The batches that it has begun. Only set if the job is read by its id. */
   readonly batches?: readonly JobBatch[] | undefined;
 }
 
@@ -233,7 +233,7 @@ export interface Checkpoint {
 /** The properties that are fixed when a job is accepted. */
 export interface JobInit {
   readonly sequence: number;
-  readonly ticket: string;
+  readonly id: string;
   readonly options?: OptionsMessage | undefined;
   /** Rounded to an integer. */
   readonly createdAtMs: number;
@@ -249,8 +249,8 @@ export interface JobInit {
   readonly digest: string;
   /** The `contractTagOf` the contract that the request was checked against, or 0. */
   readonly contractTag: number;
-  /** A forwarder or an earlier incarnation has issued the ticket, so it must be stored. */
-  readonly hasForeignTicket?: boolean;
+  /** A forwarder or an earlier incarnation has issued the job id, so it must be stored. */
+  readonly hasForeignId?: boolean;
 }
 
 /** The fields that an add with a unique key replaces in an existing job. */
@@ -265,7 +265,7 @@ const noAttempts: readonly Attempt[] = [];
 /** A job that can be granted, now or after a redrive. Only `JobStore` changes `state`. */
 export class Job implements JobInit {
   readonly sequence: number;
-  readonly ticket: string;
+  readonly id: string;
   /**
    * The options of its add. The queue's indexes read the priority, the kind and the keys, so those
    * are also fields. The times in here counted from the add.
@@ -292,7 +292,7 @@ export class Job implements JobInit {
   request: Uint8Array;
   lifetimeMs: number;
   debounce: Debounce | undefined;
-  readonly hasForeignTicket: boolean;
+  readonly hasForeignId: boolean;
   state: JobState = "ready";
   acquired = 0;
   failed = 0;
@@ -339,7 +339,7 @@ export class Job implements JobInit {
     const options = init.options ?? noOptions;
     this.options = init.options;
     this.sequence = init.sequence;
-    this.ticket = init.ticket;
+    this.id = init.id;
     this.priority = Math.min(9, options.priority ?? defaultPriority);
     this.createdAtMs = init.createdAtMs;
     this.deadlineAtMs = init.deadlineAtMs;
@@ -354,7 +354,7 @@ export class Job implements JobInit {
     this.request = request;
     this.lifetimeMs = init.lifetimeMs;
     this.debounce = init.debounce;
-    this.hasForeignTicket = init.hasForeignTicket ?? false;
+    this.hasForeignId = init.hasForeignId ?? false;
   }
 }
 
@@ -406,8 +406,8 @@ export class EndedJob {
   /** Only a parent has one, with nothing but its batches. */
   readonly checkpoint: Checkpoint | undefined;
   readonly digest: string;
-  /** Undefined if the ticket can be computed from the sequence. */
-  readonly foreignTicket: string | undefined;
+  /** Undefined if the job id can be computed from the sequence. */
+  readonly foreignJobId: string | undefined;
   readonly outcome: Outcome;
   readonly outcomeNumber: number;
   /** When the job ended, rounded up. */
@@ -454,7 +454,7 @@ export class EndedJob {
     this.batch = job.batch;
     this.checkpoint = job.checkpoint;
     this.digest = job.digest;
-    this.foreignTicket = job.hasForeignTicket ? job.ticket : undefined;
+    this.foreignJobId = job.hasForeignId ? job.id : undefined;
     this.outcome = outcome;
     this.outcomeNumber = job.outcomeNumber;
     this.atMs = Math.ceil(nowMs);

@@ -1,7 +1,7 @@
 /** The dependencies of the engines. */
 import type { Incarnation, NodeId, Random } from "../../../runtime/pure/ports.ts";
 import type { ContractComparison, WorkContract } from "../../contract/work-contract.ts";
-import type { Tickets } from "./ticket.ts";
+import type { JobIdIssuer } from "./job-id.ts";
 
 /** Checks a payload against the engine's current contract. */
 export interface PayloadCheck {
@@ -32,7 +32,7 @@ export interface DemandComponents {
   readonly calendar?: Calendar;
   readonly self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   /** Shared by all demands of the node. */
-  readonly tickets: Tickets;
+  readonly idIssuer: JobIdIssuer;
   readonly random: Random;
   /**
    * A collision-resistant digest. It distinguishes a duplicate add from a conflicting one with the
@@ -48,8 +48,8 @@ export interface DemandComponents {
    * instead of the node's incarnation, so their leases outlive the node.
    */
   readonly queueId?: number;
-  /** The ticket for the next job of a schedule. @default one from `tickets` */
-  readonly scheduledTicket?: () => string | undefined;
+  /** The id for the next job of a schedule. @default one from `ids` */
+  readonly scheduledJobId?: () => string | undefined;
 }
 
 export interface CapabilityComponents {

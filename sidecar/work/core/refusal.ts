@@ -4,7 +4,7 @@ import { CodedError } from "../../../runtime/pure/coded-error.ts";
 export type WorkRefusalCode =
   | "INVALID_ARGUMENT"
   | "UNKNOWN_DEMAND"
-  | "UNKNOWN_TICKET"
+  | "UNKNOWN_JOB"
   | "UNKNOWN_LEASE"
   | "UNKNOWN_PRESENCE"
   | "ALREADY_ENDED"
@@ -33,10 +33,10 @@ export interface WorkRefusal {
   readonly retryAfterMs?: number;
 }
 
-/** The refusal for a string that no sidecar can have issued as a ticket. */
-export const invalidTicket: WorkRefusal = {
-  code: "UNKNOWN_TICKET",
-  detail: "This is not a valid ticket. Use the ticket from the answer when the job was added.",
+/** The refusal for a string that no sidecar can have issued as a job id. */
+export const invalidJobId: WorkRefusal = {
+  code: "UNKNOWN_JOB",
+  detail: "This is not a valid job id. Use the id from the answer when the job was added.",
 };
 
 export const invalidCursor: WorkRefusal = {
@@ -87,6 +87,6 @@ export type WorkErrorCode = "INVALID_OPTION" | "BROKEN_INVARIANT";
 /** A bug in the caller (an option out of range) or in an engine (a broken invariant). */
 export class WorkError extends CodedError<WorkErrorCode> {}
 
-export function foreignTicket(demand: string): WorkRefusal {
-  return { code: "UNKNOWN_TICKET", detail: `The Demand ${demand} has no job with this ticket.` };
+export function foreignJobId(demand: string): WorkRefusal {
+  return { code: "UNKNOWN_JOB", detail: `The Demand ${demand} has no job with this id.` };
 }

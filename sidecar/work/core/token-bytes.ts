@@ -1,5 +1,5 @@
 /**
- * Hand-written varints and unpadded base64url for tickets and lease tokens. They run once for each
+ * Hand-written varints and unpadded base64url for job ids and lease tokens. They run once for each
  * job, and take 0.3 µs where the generated codec takes about 5 µs. A test checks that both produce
  * the same bytes.
  */
@@ -81,7 +81,7 @@ export function decodeBase64Url(text: string): Uint8Array | undefined {
       bytes[length++] = (word >> bits) & 0xff;
     }
   }
-  // Leftover bits must be zero, or two strings would decode to the same ticket.
+  // Leftover bits must be zero, or two strings would decode to the same job id.
   return (word & ((1 << bits) - 1)) === 0 ? bytes : undefined;
 }
 

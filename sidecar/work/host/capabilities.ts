@@ -9,7 +9,7 @@ import type {
   Unsubscribe,
   SettlementResult,
 } from "../service/work-service.ts";
-import { leaseRefusal } from "../core/ticket.ts";
+import { leaseRefusal } from "../core/job-id.ts";
 import { CapabilityHost } from "./capability-host.ts";
 import type { HostComponents } from "./host-components.ts";
 import type { PreparedCapability } from "./work-options.ts";

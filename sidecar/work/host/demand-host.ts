@@ -22,7 +22,7 @@ import type { JobInfo, SystemCode } from "../core/job.ts";
 import { QueueHistory } from "../jobs/queue-history.ts";
 import { removedDemand, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandSnapshot } from "../core/snapshot.ts";
-import { lostJob, type TicketParts } from "../core/ticket.ts";
+import { lostJob, type JobIdParts } from "../core/job-id.ts";
 import { explanationViewOf } from "../service/explanation-view.ts";
 import { createHostPump, type HostComponents } from "./host-components.ts";
 import { decodeToDemand, encodeToWorker } from "../wire/work-messages.ts";
@@ -44,8 +44,8 @@ import { WorkerBackpressure } from "./worker-backpressure.ts";
 export interface DemandHostEvents {
   /** The desired, maximum or connected number of workers has changed. */
   workersChanged(): void;
-  /** A ticket has an outcome. */
-  jobEnded(ticket: string, viewOf: () => JobInfo): void;
+  /** A job id has an outcome. */
+  jobEnded(id: string, viewOf: () => JobInfo): void;
   /** Some awaited outcomes will not come, because the queue does not have their jobs. */
   jobsMissing(): void;
   /** A replicated queue has another primary, or its first. */
@@ -222,15 +222,15 @@ export class DemandHost implements ChannelHandler {
     });
   }
 
-  /** Adds a waiter to a watch of a replicated queue. @returns false if the ticket has none. */
-  joinWatch(ticket: string, waiter: object): boolean {
-    if (!this.#pod.awaits(ticket)) return false;
-    this.#pod.watch(ticket, waiter);
+  /** Adds a waiter to a watch of a replicated queue. @returns false if the job id has none. */
+  joinWatch(id: string, waiter: object): boolean {
+    if (!this.#pod.awaits(id)) return false;
+    this.#pod.watch(id, waiter);
     return true;
   }
 
-  unwatch(ticket: string, waiter: object): void {
-    if (this.isReplicated) this.#pump.later({ type: "unwatchTicket", ticket, waiter });
+  unwatch(id: string, waiter: object): void {
+    if (this.isReplicated) this.#pump.later({ type: "unwatchJob", id, waiter });
   }
 
   /** The job, as long as it is pending in this queue or its outcome is retained. */
@@ -240,8 +240,8 @@ export class DemandHost implements ChannelHandler {
   }
 
   /** Why this pod does not have a job. `QUEUE_LOST` also stands for "it is at another pod". */
-  whyMissing(ticket: string, parts: TicketParts): Refusal {
-    return this.isPrimary ? this.store.whyMissing(ticket, parts) : lostJob;
+  whyMissing(id: string, parts: JobIdParts): Refusal {
+    return this.isPrimary ? this.store.whyMissing(id, parts) : lostJob;
   }
 
   /** Explains why the job is not moving. Undefined if this queue does not have it. */
@@ -417,8 +417,11 @@ export class DemandHost implements ChannelHandler {
   }
 
   #createQueue(queueId: number, parts?: QueueParts): DemandQueue {
-    const { self, random, wallClock, tickets } = this.#components;
-    const { options, ...own } = parts ?? { options: this.options, tickets: tickets.of(this.name) };
+    const { self, random, wallClock, idIssuer } = this.#components;
+    const { options, ...own } = parts ?? {
+      options: this.options,
+      idIssuer: idIssuer.of(this.name),
+    };
     const calendar = { nowEpochMs: () => wallClock.nowEpochMs(), nextEpochMs: nextCronEpochMs };
     const queue = new DemandQueue(
       { name: this.name, contract: this.contract.work, options },
@@ -449,8 +452,8 @@ export class DemandHost implements ChannelHandler {
 
   #onReply(call: number, reply: DemandReply): void {
     if (this.#calls.resolve(call, reply) || reply.kind !== "added") return;
-    // The caller has left in this very tick, without the ticket that it would need for this.
-    if (reply.waiter !== undefined) this.unwatch(reply.ticket, reply.waiter);
+    // The caller has left in this very tick, without the job id that it would need for this.
+    if (reply.waiter !== undefined) this.unwatch(reply.id, reply.waiter);
   }
 
   /** @param read runs in the tick of the reply. It returns undefined for a refusal. */
@@ -539,7 +542,7 @@ export class DemandHost implements ChannelHandler {
       case "outcome":
         // An outcome of a replicated queue goes to the streams of the pod that added the job.
         if (!this.isReplicated) this.outcomes.publish(effect);
-        return this.#events.jobEnded(effect.job.ticket, () => this.#withDetails(effect.job));
+        return this.#events.jobEnded(effect.job.id, () => this.#withDetails(effect.job));
       case "addedJobEnded":
         if (effect.job === undefined) this.#hasMissingJobs = true;
         else this.#addedJobEnded(effect.job);
@@ -572,7 +575,7 @@ export class DemandHost implements ChannelHandler {
 
   #addedJobEnded(job: JobInfo): void {
     this.outcomes.publish({ job, isFromOtherPod: !this.isPrimary });
-    this.#events.jobEnded(job.ticket, () => job);
+    this.#events.jobEnded(job.id, () => job);
   }
 
   #noteTerm(): void {

@@ -4,8 +4,8 @@ import { isNodeId } from "../../../runtime/pure/node-id.ts";
 import { removedRetentionMs } from "../../terms/term-authority.ts";
 import { type Result, refusal, unknownResource } from "../../refusals/refusal.ts";
 import type { ClockReadings, ExplanationView, JobsPage, JobInfo } from "../service/work-service.ts";
-import { foreignTicket, invalidCursor, invalidTicket, refused } from "../core/refusal.ts";
-import { droppedOutcome, parseTicket, type TicketParts } from "../core/ticket.ts";
+import { foreignJobId, invalidCursor, invalidJobId, refused } from "../core/refusal.ts";
+import { droppedOutcome, parseJobId, type JobIdParts } from "../core/job-id.ts";
 import { truncatePage } from "../service/job-pages.ts";
 import type { MemorySample } from "../../../runtime/process/memory-alarm.ts";
 import { Scheduler } from "../../../runtime/engine/scheduler.ts";
@@ -14,7 +14,7 @@ import type { HostComponents } from "./host-components.ts";
 import { MemoryLedger } from "./memory-ledger.ts";
 import type { OutcomeWaiters } from "./outcome-streams.ts";
 import type { PreparedDemand } from "./work-options.ts";
-import { type Call, type Caller, type CallResult, hasTicket } from "../service/calls.ts";
+import { type Call, type Caller, type CallResult, hasJobId } from "../service/calls.ts";
 import { readBulk, readQuery, sliceMessage } from "../wire/call-messages.ts";
 
 /**
@@ -117,18 +117,18 @@ export class Demands {
 
   /** Finds the host of a call, if the caller may use it. Every call of every API passes here. */
   guard(call: Call, caller: Caller): Result<DemandHost> {
-    if (!hasTicket(call)) return this.hostFor(call.demand ?? "", caller);
-    const demand = parseUntrustedTicket(call.value)?.demand;
-    if (demand === undefined) return refused(invalidTicket);
+    if (!hasJobId(call)) return this.hostFor(call.demand ?? "", caller);
+    const demand = parseUntrustedJobId(call.value)?.demand;
+    if (demand === undefined) return refused(invalidJobId);
     const expected = call.demand ?? demand;
-    if (demand !== expected) return refused(foreignTicket(expected));
+    if (demand !== expected) return refused(foreignJobId(expected));
     return this.#isClosed ? shuttingDown : this.hostFor(demand, caller);
   }
 
-  /** Whether this pod has the last word on a call. Otherwise a primary or a ticket's issuer has. */
+  /** Whether this pod has the last word on a call. Otherwise a primary or a job id's issuer has. */
   isLocal({ store, isReplicated }: DemandHost, call: Call): boolean {
-    if (!hasTicket(call)) return !isReplicated || (call.case === "batch" && store.isExternal);
-    const parts = parseTicket(call.value);
+    if (!hasJobId(call)) return !isReplicated || (call.case === "batch" && store.isExternal);
+    const parts = parseJobId(call.value);
     return parts !== undefined && store.isIssuerOf(call.value, parts);
   }
 
@@ -165,18 +165,18 @@ export class Demands {
   }
 
   /** QUEUE_LOST, here and below, only means that this node does not have the job. */
-  job(ticket: string): Result<JobInfo> {
-    const found = this.find(ticket);
+  job(id: string): Result<JobInfo> {
+    const found = this.find(id);
     return found.ok ? { ok: true, value: found.value.job } : found;
   }
 
   /** See `Store.withJob`. */
-  withJob<T>(ticket: string, act: () => Result<T> | Promise<Result<T>>) {
-    return this.#hostOf(ticket)?.store.withJob(ticket, act) ?? act();
+  withJob<T>(id: string, act: () => Result<T> | Promise<Result<T>>) {
+    return this.#hostOf(id)?.store.withJob(id, act) ?? act();
   }
 
-  #explain(ticket: string): Result<ExplanationView> {
-    const found = this.find(ticket);
+  #explain(id: string): Result<ExplanationView> {
+    const found = this.find(id);
     if (!found.ok) return found;
     const { host, sequence } = found.value;
     const explanation = host.explain(sequence);
@@ -185,40 +185,40 @@ export class Demands {
       : { ok: true, value: explanation };
   }
 
-  async waitForJob(ticket: string, waitMs: number, signal?: AbortSignal): Promise<Result<JobInfo>> {
+  async waitForJob(id: string, waitMs: number, signal?: AbortSignal): Promise<Result<JobInfo>> {
     const { clock, waiters } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
     for (;;) {
-      const found = this.withJob(ticket, () => this.job(ticket));
+      const found = this.withJob(id, () => this.job(id));
       const now = found instanceof Promise ? await found : found;
       const remainingMs = signal?.aborted === true ? 0 : untilMs - clock.nowMs();
       if (!now.ok || now.value.outcome !== undefined || remainingMs <= 0) return now;
       if (waiters.isFull) {
         return refusal("TOO_MANY_WAITERS", "Too many calls wait for an outcome. Try again later.");
       }
-      // The ticket of a merged add leads to a job with another.
-      const ended = await waiters.wait(now.value.ticket, remainingMs, signal);
+      // The id of a merged add leads to a job with another.
+      const ended = await waiters.wait(now.value.id, remainingMs, signal);
       if (ended !== undefined) return { ok: true, value: ended };
     }
   }
 
   /** Waits if the outcome of a job at the primary will arrive at this pod. */
-  async waitForAdded(ticket: string, waitMs: number, signal?: AbortSignal) {
+  async waitForAdded(id: string, waitMs: number, signal?: AbortSignal) {
     const { waiters } = this.#components;
-    const [host, waiter] = [this.#hostOf(ticket), {}];
-    if (waiters.isFull || host?.joinWatch(ticket, waiter) !== true) return undefined;
-    const ended = await waiters.wait(ticket, waitMs, signal);
-    if (ended === undefined) host.unwatch(ticket, waiter);
+    const [host, waiter] = [this.#hostOf(id), {}];
+    if (waiters.isFull || host?.joinWatch(id, waiter) !== true) return undefined;
+    const ended = await waiters.wait(id, waitMs, signal);
+    if (ended === undefined) host.unwatch(id, waiter);
     return ended;
   }
 
-  unwatch(ticket: string, waiter: object): void {
-    this.#hostOf(ticket)?.unwatch(ticket, waiter);
+  unwatch(id: string, waiter: object): void {
+    this.#hostOf(id)?.unwatch(id, waiter);
   }
 
-  #change({ store }: DemandHost, ticket: string, action: "cancel" | "redrive" | "restart") {
-    return store.withMergedJob(ticket, () => {
-      const found = this.find(ticket);
+  #change({ store }: DemandHost, id: string, action: "cancel" | "redrive" | "restart") {
+    return store.withMergedJob(id, () => {
+      const found = this.find(id);
       if (!found.ok) return found;
       const { host, sequence } = found.value;
       return action === "cancel"
@@ -320,7 +320,7 @@ export class Demands {
     const events: DemandHostEvents = {
       ledger: this.#ledger,
       workersChanged: onChange,
-      jobEnded: (ticket, viewOf) => waiters.wake(ticket, viewOf),
+      jobEnded: (id, viewOf) => waiters.wake(id, viewOf),
       terms: () => [...this.#hosts.values()].flatMap((it) => (it.isReplicated && it.term) || []),
       stores: () => [...this.#hosts.values()].map(({ store }) => store),
       jobsMissing: () => waiters.wakeAll(),
@@ -335,21 +335,21 @@ export class Demands {
 
   /** The refusals are those of `job`. */
   find(
-    ticket: string,
+    id: string,
   ): Result<{ readonly host: DemandHost; readonly sequence: number; readonly job: JobInfo }> {
-    const parts = parseUntrustedTicket(ticket);
-    if (parts === undefined) return { ok: false, refusal: invalidTicket };
+    const parts = parseUntrustedJobId(id);
+    if (parts === undefined) return { ok: false, refusal: invalidJobId };
     if (this.#isClosed) return shuttingDown;
     const host = this.#hosts.get(parts.demand);
     if (host === undefined) return this.#unknown(parts.demand);
-    const sequence = host.queue.sequenceOf(ticket) ?? 0;
+    const sequence = host.queue.sequenceOf(id) ?? 0;
     const job = host.job(sequence);
-    if (job === undefined) return { ok: false, refusal: host.whyMissing(ticket, parts) };
+    if (job === undefined) return { ok: false, refusal: host.whyMissing(id, parts) };
     return { ok: true, value: { host, sequence, job } };
   }
 
-  #hostOf(ticket: string): DemandHost | undefined {
-    return this.#hosts.get(parseUntrustedTicket(ticket)?.demand ?? "");
+  #hostOf(id: string): DemandHost | undefined {
+    return this.#hosts.get(parseUntrustedJobId(id)?.demand ?? "");
   }
 
   #unknown(name: string): ReturnType<typeof refusal> {
@@ -402,11 +402,11 @@ function isContinuedBy(host: DemandHost, demand: PreparedDemand): boolean {
 }
 
 /**
- * Parses an untrusted ticket: visitors of a website can send any string. The names in it end up in
+ * Parses an untrusted job id: visitors of a website can send any string. The names in it end up in
  * responses.
  */
-function parseUntrustedTicket(text: string): TicketParts | undefined {
-  const parts = parseTicket(text);
+function parseUntrustedJobId(text: string): JobIdParts | undefined {
+  const parts = parseJobId(text);
   return parts && validName.test(parts.demand) && isNodeId(parts.nodeId) ? parts : undefined;
 }
 

@@ -3,7 +3,7 @@ import type { MemoryAlarm } from "../../../runtime/process/memory-alarm.ts";
 import type { ByteBudget } from "../../../runtime/byte-budget.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { JobTimes } from "../core/snapshot.ts";
-import type { Tickets } from "../core/ticket.ts";
+import type { JobIdIssuer } from "../core/job-id.ts";
 import type { Logger, Timers, WallClock } from "../../../runtime/index.ts";
 import { type TickScheduler, realTickScheduler } from "../../peers/transport/index.ts";
 import type { Channels } from "../../peers/channels.ts";
@@ -63,7 +63,7 @@ export interface ChangedJobs {
 /** The components that a host needs from its node. */
 export interface HostComponents {
   readonly self: { readonly nodeId: string; readonly incarnation: number };
-  readonly tickets: Tickets;
+  readonly idIssuer: JobIdIssuer;
   readonly random: Random;
   readonly clock: Clock;
   readonly wallClock: WallClock;

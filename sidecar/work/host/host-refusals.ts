@@ -1,11 +1,11 @@
 /** The refusals of a `DemandHost`: of a job that it does not have, and of an unanswered call. */
 import type { Refusal } from "../../refusals/refusal.ts";
-import type { TicketParts } from "../core/ticket.ts";
+import type { JobIdParts } from "../core/job-id.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 
 /** Why the primary of a replicated queue does not have a job that it has not lost. */
-export function whyNotInQueue(queue: DemandQueue, queueId: number, ticket: TicketParts): Refusal {
-  if (ticket.incarnation < queueId) return endedWithQueue;
+export function whyNotInQueue(queue: DemandQueue, queueId: number, id: JobIdParts): Refusal {
+  if (id.incarnation < queueId) return endedWithQueue;
   const hasAllOutcomes = queue.lastOutcome() + queue.openJobs === queue.jobCount;
   return hasAllOutcomes ? neverAdded : notInQueue;
 }
@@ -25,8 +25,8 @@ const endedWithQueue: Refusal = {
 };
 
 const neverAdded: Refusal = {
-  code: "UNKNOWN_TICKET",
-  detail: "The queue has never had a job with this ticket.",
+  code: "UNKNOWN_JOB",
+  detail: "The queue has never had a job with this id.",
 };
 
 /** The refusal of a call that got no reply. */

@@ -1,4 +1,4 @@
-/** Delivers outcomes to subscribers, and to calls that wait for one ticket. */
+/** Delivers outcomes to subscribers, and to calls that wait for one job id. */
 import type { OutcomeEvent, ProducerService, Unsubscribe } from "../service/work-service.ts";
 import type { Timers } from "../../../runtime/index.ts";
 
@@ -35,16 +35,16 @@ export class OutcomeStreams {
   }
 }
 
-/** The limit of concurrent waits for all tickets of the node. */
+/** The limit of concurrent waits for all job ids of the node. */
 export const maxOutcomeWaiters = 20_000;
 
 /**
- * The calls that wait for a ticket's outcome. Each is woken once: by the outcome, by its timeout,
+ * The calls that wait for a job id's outcome. Each is woken once: by the outcome, by its timeout,
  * or when its client disconnects.
  */
 export class OutcomeWaiters<View> {
   readonly #timers: Timers;
-  readonly #byTicket = new Map<string, Set<(view: View | undefined) => void>>();
+  readonly #byId = new Map<string, Set<(view: View | undefined) => void>>();
   #count = 0;
 
   constructor(timers: Timers) {
@@ -57,17 +57,17 @@ export class OutcomeWaiters<View> {
   }
 
   /** @returns the job with its outcome. Undefined after `waitMs`, an abort or `wakeAll`. */
-  wait(ticket: string, waitMs: number, signal?: AbortSignal): Promise<View | undefined> {
+  wait(id: string, waitMs: number, signal?: AbortSignal): Promise<View | undefined> {
     if (waitMs <= 0 || signal?.aborted === true) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      const waiters = this.#byTicket.get(ticket) ?? new Set();
-      this.#byTicket.set(ticket, waiters);
+      const waiters = this.#byId.get(id) ?? new Set();
+      this.#byId.set(id, waiters);
       const wake = (view: View | undefined): void => {
         cancelTimer();
         signal?.removeEventListener("abort", giveUp);
         waiters.delete(wake);
         this.#count -= 1;
-        if (waiters.size === 0) this.#byTicket.delete(ticket);
+        if (waiters.size === 0) this.#byId.delete(id);
         resolve(view);
       };
       const giveUp = (): void => {
@@ -81,13 +81,13 @@ export class OutcomeWaiters<View> {
   }
 
   /**
-   * Wakes the waiters of a ticket that now has an outcome.
+   * Wakes the waiters of a job id that now has an outcome.
    * @param viewOf is only called if there are waiters. They cannot look the job up themselves,
    *   because the queue may have dropped it by then.
    */
-  wake(ticket: string, viewOf: () => View): void {
+  wake(id: string, viewOf: () => View): void {
     if (this.#count === 0) return;
-    const waiters = this.#byTicket.get(ticket);
+    const waiters = this.#byId.get(id);
     if (waiters === undefined) return;
     const view = viewOf();
     for (const wake of [...waiters]) wake(view);
@@ -95,7 +95,7 @@ export class OutcomeWaiters<View> {
 
   /** Wakes all waiters, so that they look their jobs up again. */
   wakeAll(): void {
-    for (const waiters of [...this.#byTicket.values()]) {
+    for (const waiters of [...this.#byId.values()]) {
       for (const wake of [...waiters]) wake(undefined);
     }
   }

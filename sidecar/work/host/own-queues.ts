@@ -90,12 +90,12 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: mergeSources(sources, { scope, from, limit: search.limit }) };
   }
 
-  async job(ticket: string): ReturnType<OwnQueueService["job"]> {
-    return this.#demands.withJob(ticket, () => this.#job(ticket));
+  async job(id: string): ReturnType<OwnQueueService["job"]> {
+    return this.#demands.withJob(id, () => this.#job(id));
   }
 
-  async withPayloads(ticket: string): ReturnType<OwnQueueService["withPayloads"]> {
-    return this.#demands.withJob(ticket, () => this.#withPayloads(ticket));
+  async withPayloads(id: string): ReturnType<OwnQueueService["withPayloads"]> {
+    return this.#demands.withJob(id, () => this.#withPayloads(id));
   }
 
   #searchQueues(hosts: readonly DemandHost[], search: JobSearch): SourceEntry[] {
@@ -156,8 +156,8 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: [...rows, ...last.map((it) => ({ ...it, row: undefined }))] };
   }
 
-  #job(ticket: string): Awaited<ReturnType<OwnQueueService["job"]>> {
-    const found = this.#find(ticket);
+  #job(id: string): Awaited<ReturnType<OwnQueueService["job"]>> {
+    const found = this.#find(id);
     if (!found.ok) return found;
     const { host, sequence, job } = found.value;
     const offsetMs = this.#offsetMs();
@@ -172,8 +172,8 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: { ...row, attempts } };
   }
 
-  #withPayloads(ticket: string): Awaited<ReturnType<OwnQueueService["withPayloads"]>> {
-    const found = this.#find(ticket);
+  #withPayloads(id: string): Awaited<ReturnType<OwnQueueService["withPayloads"]>> {
+    const found = this.#find(id);
     if (!found.ok) return found;
     const { host, sequence, job } = found.value;
     const details = host.queue.details(sequence, this.#components.clock.nowMs());
@@ -181,18 +181,18 @@ export class OwnQueues implements OwnQueueService {
     return { ok: true, value: { ...job, request, checkpoint } };
   }
 
-  async change(action: JobAction, tickets: readonly string[]): Promise<JobChanges> {
+  async change(action: JobAction, ids: readonly string[]): Promise<JobChanges> {
     const results = await Promise.all(
-      [...new Set(tickets)].map(async (ticket) => ({
-        ticket,
-        result: await this.#change(action, ticket, tickets.length > 1),
+      [...new Set(ids)].map(async (id) => ({
+        id,
+        result: await this.#change(action, id, ids.length > 1),
       })),
     );
     return {
-      changed: results.filter(({ result }) => result.ok).map(({ ticket }) => ticket),
-      refused: results.flatMap(({ ticket, result }) => {
+      changed: results.filter(({ result }) => result.ok).map(({ id }) => id),
+      refused: results.flatMap(({ id, result }) => {
         if (result.ok || result === notHere) return [];
-        return [{ ticket, code: result.refusal.code, detail: result.refusal.detail }];
+        return [{ id, code: result.refusal.code, detail: result.refusal.detail }];
       }),
     };
   }
@@ -201,16 +201,16 @@ export class OwnQueues implements OwnQueueService {
   async #change(action: JobAction, given: string, isOneOfMany: boolean): Promise<Result<unknown>> {
     const found = await this.#demands.withJob(given, () => this.#find(given));
     if (!found.ok) return found;
-    const { ticket, demand, state } = found.value.job;
+    const { id, demand, state } = found.value.job;
     if (action === "cancel" && state === "cancelled") return repeated;
     if (action === "discard" || (action === "redrive" && isOneOfMany && state === "delayed")) {
-      const filter = { tickets: [ticket], state: action === "discard" ? "dead" : state } as const;
+      const filter = { ids: [id], state: action === "discard" ? "dead" : state } as const;
       const result = await this.#call(bulkCall(demand, { action, filter }));
       if (!result.ok || (result.case === "slice" && result.value.counts?.[filter.state]))
         return result;
       return action === "discard" ? notDead(state) : notARetry;
     }
-    return this.#call({ case: action, value: ticket });
+    return this.#call({ case: action, value: id });
   }
 
   async #call(call: Call): Promise<CallResult> {
@@ -218,8 +218,8 @@ export class OwnQueues implements OwnQueueService {
     return host.ok ? this.#demands.execute(host.value, call) : host;
   }
 
-  #find(ticket: string): ReturnType<Demands["find"]> {
-    const found = this.#demands.find(ticket);
+  #find(id: string): ReturnType<Demands["find"]> {
+    const found = this.#demands.find(id);
     const isElsewhere = !found.ok && ["QUEUE_LOST", "UNKNOWN_DEMAND"].includes(found.refusal.code);
     return isElsewhere ? notHere : found;
   }
@@ -238,7 +238,7 @@ export class OwnQueues implements OwnQueueService {
     const details = queue.details(sequence, this.#components.clock.nowMs());
     if (job === undefined || details === undefined) return undefined;
     return {
-      ticket: job.ticket,
+      id: job.id,
       demand: name,
       state: job.state,
       kind: job.kind,

@@ -8,7 +8,7 @@ import { contractTagOf } from "../core/contract-cache.ts";
 import type { SystemCode } from "../core/job.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { QueueExposure } from "../core/snapshot.ts";
-import { droppedOutcome, lostJob, type TicketParts, type Tickets } from "../core/ticket.ts";
+import { droppedOutcome, lostJob, type JobIdParts, type JobIdIssuer } from "../core/job-id.ts";
 import { isOneQueue } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
@@ -40,14 +40,14 @@ export class ReplicaStore implements Store {
   readonly #isReplicated: boolean;
   readonly #disk: LogSlots | undefined;
   readonly #fills: NonNullable<QueuePodComponents["fills"]>;
-  #issuer: { readonly queueId: number; readonly tickets: Tickets } | undefined;
+  #issuer: { readonly queueId: number; readonly idIssuer: JobIdIssuer } | undefined;
   #declineWarnAtMs = -Infinity;
 
   /** @param isCleared an earlier Demand has begun to clear the disk. */
   constructor(components: HostComponents, host: StoreHost, isCleared: boolean) {
     const { self, random } = components;
     const options = () => host.prepared().options;
-    const tickets = (): Tickets => this.#tickets;
+    const idIssuer = (): JobIdIssuer => this.#idIssuer;
     this.#components = components;
     this.#host = host;
     this.#name = host.prepared().name;
@@ -64,9 +64,9 @@ export class ReplicaStore implements Store {
         fills: this.#fills,
         options,
         memory: () => host.ledger.memoryFor(this.#name),
-        createQueue: (id) => host.createQueue(id, { options: options(), tickets: tickets() }),
-        get tickets() {
-          return tickets();
+        createQueue: (id) => host.createQueue(id, { options: options(), idIssuer: idIssuer() }),
+        get idIssuer() {
+          return idIssuer();
         },
       },
       this.#disk?.read({ isCleared }),
@@ -86,7 +86,7 @@ export class ReplicaStore implements Store {
     return new Promise<AddResult>((resolve) => {
       const call = this.#host.calls.open((reply) => {
         if (reply.kind !== "added") resolve(refusalOf(reply, mayExist ? uncommitted : noReply));
-        else resolve({ ok: true, value: { ticket: reply.ticket, state: reply.state } });
+        else resolve({ ok: true, value: { id: reply.id, state: reply.state } });
       }, signal && { signal, onAbort: this.#abandon });
       this.#host.later({ type: "add", call, request, options, caller, contractTag, refusal });
     });
@@ -96,35 +96,35 @@ export class ReplicaStore implements Store {
     return this.#host.batch(call, contractTag);
   }
 
-  watch(ticket: string, waiter: object): boolean {
-    if (this.#isReplicated) this.#host.later({ type: "watchTicket", ticket, waiter });
-    return this.#isReplicated || this.#host.queue().sequenceOf(ticket) !== undefined;
+  watch(id: string, waiter: object): boolean {
+    if (this.#isReplicated) this.#host.later({ type: "watchJob", id, waiter });
+    return this.#isReplicated || this.#host.queue().sequenceOf(id) !== undefined;
   }
 
-  isIssuerOf(ticket: string, { nodeId }: TicketParts): boolean {
+  isIssuerOf(id: string, { nodeId }: JobIdParts): boolean {
     if (this.#isReplicated) return false;
-    return this.pod.isOrSucceeds(nodeId) || this.#host.queue().sequenceOf(ticket) !== undefined;
+    return this.pod.isOrSucceeds(nodeId) || this.#host.queue().sequenceOf(id) !== undefined;
   }
 
-  whyMissing(ticket: string, parts: TicketParts): Refusal {
+  whyMissing(id: string, parts: JobIdParts): Refusal {
     const { pod } = this;
     if (pod.hasLost(parts)) return lostJob;
     if (this.#isReplicated) return whyNotInQueue(this.#host.queue(), pod.term?.queueId ?? 0, parts);
-    if (!this.isIssuerOf(ticket, parts)) return lostJob;
-    // Only the process that issued a ticket can verify it.
-    const own = this.#tickets.resolve(ticket, parts);
+    if (!this.isIssuerOf(id, parts)) return lostJob;
+    // Only the process that issued a job id can verify it.
+    const own = this.#idIssuer.resolve(id, parts);
     return own.ok || own.refusal === lostJob ? droppedOutcome() : own.refusal;
   }
 
-  withJob<T>(_ticket: string, act: Action<T>) {
+  withJob<T>(_id: string, act: Action<T>) {
     return act();
   }
 
-  withMergedJob<T>(_ticket: string, act: Action<T>) {
+  withMergedJob<T>(_id: string, act: Action<T>) {
     return act();
   }
 
-  withPredecessor<T>(_ticket: string, act: Action<T>) {
+  withPredecessor<T>(_id: string, act: Action<T>) {
     return act();
   }
 
@@ -170,13 +170,13 @@ export class ReplicaStore implements Store {
     return false;
   }
 
-  /** The issuer of tickets for the queue of the pod's term. */
-  get #tickets(): Tickets {
+  /** The issuer of job ids for the queue of the pod's term. */
+  get #idIssuer(): JobIdIssuer {
     const queueId = this.pod.term?.queueId ?? 0;
     if (this.#issuer?.queueId !== queueId) {
-      this.#issuer = { queueId, tickets: this.#components.tickets.of(this.#name, queueId) };
+      this.#issuer = { queueId, idIssuer: this.#components.idIssuer.of(this.#name, queueId) };
     }
-    return this.#issuer.tickets;
+    return this.#issuer.idIssuer;
   }
 
   /** Whether this is a group of one on a disk that outlives the pod. */

@@ -14,7 +14,7 @@ import type { JobState, SystemCode } from "../core/job.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import type { DemandSnapshot, JobPage, QueueExposure, QueueTally } from "../core/snapshot.ts";
-import type { TicketParts } from "../core/ticket.ts";
+import type { JobIdParts } from "../core/job-id.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
@@ -38,7 +38,7 @@ export interface Pod extends Omit<QueuePod | WindowPod, "take"> {
   take(input: PodInput, nowMs: number): void;
 }
 
-export type AddResult = Result<{ readonly ticket: string; readonly state: JobState }>;
+export type AddResult = Result<{ readonly id: string; readonly state: JobState }>;
 export type Action<T> = () => Result<T> | Promise<Result<T>>;
 
 export interface Store {
@@ -60,18 +60,18 @@ export interface Store {
   /** Reads or extends a batch. @param closed why no page may be added. */
   batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>>;
   /** See `ProducerService.watch`. */
-  watch(ticket: string, waiter: object): boolean;
+  watch(id: string, waiter: object): boolean;
 
-  /** Whether this pod is a group of one, and the ticket is of its queue. */
-  isIssuerOf(ticket: string, parts: TicketParts): boolean;
+  /** Whether this pod is a group of one, and the job id is of its queue. */
+  isIssuerOf(id: string, parts: JobIdParts): boolean;
   /** Why the primary does not have a job. */
-  whyMissing(ticket: string, parts: TicketParts): Refusal;
-  /** Runs `act` while the engine has the job of a ticket, if it can have it. */
-  withJob<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  whyMissing(id: string, parts: JobIdParts): Refusal;
+  /** Runs `act` while the engine has the job of an id, if it can have it. */
+  withJob<T>(id: string, act: Action<T>): ReturnType<Action<T>>;
   /** The same, and all earlier adds of the job's unique key have had their effect on it. */
-  withMergedJob<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  withMergedJob<T>(id: string, act: Action<T>): ReturnType<Action<T>>;
   /** The same as `withJob`, and the engine also has the job that this one waits for. */
-  withPredecessor<T>(ticket: string, act: Action<T>): ReturnType<Action<T>>;
+  withPredecessor<T>(id: string, act: Action<T>): ReturnType<Action<T>>;
   /** @param page.after the `sequence` of the last job on the page before, or 0. */
   list(filter: JobFilter, page: { limit: number; after: number }): Promise<Result<JobPage>>;
   /** Counts or changes one slice of the jobs that match a filter. */
@@ -95,7 +95,7 @@ export interface Store {
 }
 
 /** The parts of a queue that a store chooses. */
-export interface QueueParts extends Pick<DemandComponents, "tickets" | "scheduledTicket"> {
+export interface QueueParts extends Pick<DemandComponents, "idIssuer" | "scheduledJobId"> {
   readonly options: DemandOptions;
 }
 

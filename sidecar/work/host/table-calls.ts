@@ -64,7 +64,7 @@ export async function listRows(
         return { ok: true, value: listed.jobs };
       });
       if (!result.ok) return result;
-      jobs.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.ticket) ?? 0 })));
+      jobs.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.id) ?? 0 })));
       bytes += result.value.reduce((sum, it) => sum + listedBytes(it), 0);
     }
     const more = visited < found.value.length;
@@ -120,12 +120,12 @@ function rowFilterOf({ action, filter }: Bulk): RowFilter {
     : { ...filter, states: ["dead"] };
 }
 
-/** Limits a filter to the rows of a visit. The table has checked the secrets of its own tickets. */
+/** Limits a filter to the rows of a visit. The table has checked the secrets of its own job ids. */
 function narrowed(
   host: StoreHost,
   filter: JobFilter,
   sequences: NonNullable<Visited["sequences"]>,
 ): JobFilter {
   const queue = host.queue();
-  return { ...filter, tickets: sequences.flatMap((it = 0) => queue.job(it)?.ticket ?? []) };
+  return { ...filter, ids: sequences.flatMap((it = 0) => queue.job(it)?.id ?? []) };
 }

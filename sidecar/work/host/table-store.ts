@@ -10,7 +10,7 @@ import type { DemandReport, JobCounts } from "../../reports/demand-report.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { refused, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandSnapshot, QueueTally } from "../core/snapshot.ts";
-import { Tickets } from "../core/ticket.ts";
+import { JobIdIssuer } from "../core/job-id.ts";
 import { kindLimits, noJobs } from "../jobs/kinds.ts";
 import {
   type Added,
@@ -28,7 +28,7 @@ import type { AddOptions, Bulk, JobFilter, LocalCaller } from "../service/work-s
 import {
   maxWatches,
   rowIdOf,
-  rowTickets,
+  rowJobIds,
   type Statement,
   type TableEffect,
   type Visited,
@@ -50,9 +50,9 @@ type TableFields =
   | "runnableSeconds";
 type KindReport = NonNullable<DemandReport["kinds"]>[number];
 
-/** The refusal for a ticket without a row. */
+/** The refusal for a job id without a row. */
 const noRow: Refusal = {
-  code: "UNKNOWN_TICKET",
+  code: "UNKNOWN_JOB",
   detail:
     "The database has no job with this jobId. Its transaction was not committed, or it has " +
     "ended and is no longer retained.",
@@ -73,7 +73,7 @@ export class TableStore implements Store, Rows {
   #served: { readonly queue: DemandQueue; readonly upkeep: Upkeep } | undefined;
 
   constructor(components: HostComponents, parts: StoreHost) {
-    const { database, clock, random, tickets } = components;
+    const { database, clock, random, idIssuer } = components;
     const { name } = parts.prepared();
     const self = { nodeId: components.self.nodeId, incarnation: components.self.incarnation };
     const options = () => parts.prepared().options;
@@ -93,7 +93,7 @@ export class TableStore implements Store, Rows {
       self,
       random,
       options,
-      tickets: tickets.of(name),
+      idIssuer: idIssuer.of(name),
       memory: () => parts.ledger.memoryFor(name),
       isHeld: components.isHeld,
       others: () => {
@@ -101,11 +101,11 @@ export class TableStore implements Store, Rows {
         const terms = all.filter(({ pod }) => pod.queue !== undefined).length;
         return { demands: all.length, terms };
       },
-      createQueue: (queueId, scheduledTicket) => {
-        // These tickets only name holds and schedules, so their key need not be secret.
-        const own = new Tickets(self, new Uint8Array(16), name);
-        own.skip(Math.floor(random.next() * rowTickets.offset));
-        const queueParts = { tickets: own, scheduledTicket, options: windowOptions(options()) };
+      createQueue: (queueId, scheduledJobId) => {
+        // These job ids only name holds and schedules, so their key need not be secret.
+        const own = new JobIdIssuer(self, new Uint8Array(16), name);
+        own.skip(Math.floor(random.next() * rowJobIds.offset));
+        const queueParts = { idIssuer: own, scheduledJobId, options: windowOptions(options()) };
         return parts.createQueue(queueId, queueParts);
       },
     });
@@ -146,7 +146,7 @@ export class TableStore implements Store, Rows {
     if (!added.ok) return added;
     this.#addedJobs += 1;
     this.upkeep?.changed();
-    if (caller.withoutOutcome !== true) this.pod.watch(added.value.ticket, caller.waiter);
+    if (caller.withoutOutcome !== true) this.pod.watch(added.value.id, caller.waiter);
     this.#parts.later({ type: "added" });
     return added;
   }

@@ -12,16 +12,16 @@ import {
   validateString,
 } from "../core/field-validation.ts";
 import { maxEpochMs } from "../core/limits.ts";
-import { invalidTicket, type WorkRefusal } from "../core/refusal.ts";
-import { isTicket } from "../core/ticket.ts";
+import { invalidJobId, type WorkRefusal } from "../core/refusal.ts";
+import { isJobId } from "../core/job-id.ts";
 import { Job, type JobState, type KnownJob } from "../core/job.ts";
 import { failedAtMs } from "./failure-counts.ts";
 import { failureOf } from "./job-attempts.ts";
 import type { JobStore } from "./job-store.ts";
 import { hasCode } from "./message-groups.ts";
 
-/** The most tickets that a filter may name. */
-export const maxFilterTickets = 1_000;
+/** The most job ids that a filter may name. */
+export const maxFilterIds = 1_000;
 
 /** The most jobs that one search looks at, because the queues stand still meanwhile. */
 export const maxScannedJobs = 10_000;
@@ -43,11 +43,11 @@ export interface JobFilter {
   readonly orderingKey?: string | undefined;
   readonly code?: string | undefined;
   readonly olderThanMs?: number | undefined;
-  readonly tickets?: readonly string[] | undefined;
+  readonly ids?: readonly string[] | undefined;
 }
 
 export function validateFilter(filter: JobFilter): WorkRefusal | undefined {
-  const { kind, batch, fairnessKey, code, olderThanMs = 0, tickets } = filter;
+  const { kind, batch, fairnessKey, code, olderThanMs = 0, ids } = filter;
   return (
     invalid(validateKind(kind || undefined)) ??
     (batch === undefined ? undefined : validateBatchId(batch)) ??
@@ -58,8 +58,8 @@ export function validateFilter(filter: JobFilter): WorkRefusal | undefined {
     validateString("code", code) ??
     validateNumber("olderThan in ms", Math.ceil(olderThanMs), 0, maxEpochMs) ??
     // An empty list would be no filter at all in a message.
-    validateNumber("The number of tickets", tickets?.length, 1, maxFilterTickets) ??
-    (tickets?.every(isTicket) === false ? invalidTicket : undefined)
+    validateNumber("The number of ids", ids?.length, 1, maxFilterIds) ??
+    (ids?.every(isJobId) === false ? invalidJobId : undefined)
   );
 }
 
@@ -82,10 +82,10 @@ export function candidatesOf(
 /** @returns undefined if no index serves the filter. */
 function indexedJobs(
   store: JobStore,
-  { tickets, idempotencyKey, uniqueKey, orderingKey, state }: JobFilter,
+  { ids, idempotencyKey, uniqueKey, orderingKey, state }: JobFilter,
   onlyOpen: boolean,
 ): readonly KnownJob[] | undefined {
-  if (tickets !== undefined) return [...new Set(tickets.flatMap((it) => store.byTicket(it) ?? []))];
+  if (ids !== undefined) return [...new Set(ids.flatMap((it) => store.byId(it) ?? []))];
   if (idempotencyKey !== undefined) return store.byKeyInAllKinds(idempotencyKey);
   const keys = { uniqueKey, orderingKey };
   const open = openJobsOfKey(store, keys);
@@ -111,7 +111,7 @@ function openJobsOfKey({ ready }: JobStore, { uniqueKey, orderingKey }: JobFilte
   return undefined;
 }
 
-/** Tests all fields of a filter but its tickets. */
+/** Tests all fields of a filter but its ids. */
 export function matchesFilter(job: KnownJob, filter: JobFilter, nowMs: number): boolean {
   const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
   return (

@@ -1,18 +1,18 @@
 import { type KnownJob, Job, type JobInfo } from "../core/job.ts";
-import type { Tickets } from "../core/ticket.ts";
+import type { JobIdIssuer } from "../core/job-id.ts";
 
-export function ticketOf(job: KnownJob, tickets: Tickets): string {
-  if (job instanceof Job) return job.ticket;
-  return job.foreignTicket ?? tickets.write(job.sequence);
+export function idOf(job: KnownJob, idIssuer: JobIdIssuer): string {
+  if (job instanceof Job) return job.id;
+  return job.foreignJobId ?? idIssuer.write(job.sequence);
 }
 
-export function jobInfoOf(job: KnownJob, tickets: Tickets): JobInfo {
+export function jobInfoOf(job: KnownJob, idIssuer: JobIdIssuer): JobInfo {
   const pending = job instanceof Job;
   const worker = pending ? job.lease?.worker : job.worker;
   return {
     sequence: job.sequence,
-    ticket: ticketOf(job, tickets),
-    demand: tickets.demand,
+    id: idOf(job, idIssuer),
+    demand: idIssuer.demand,
     state: job.state,
     kind: job.kind,
     batch: job.batch,

@@ -21,7 +21,7 @@ import {
   type Replacement,
 } from "../core/job.ts";
 import { attemptBytes, truncateAttempts, withoutStack } from "./job-attempts.ts";
-import { ticketOf } from "./job-snapshot.ts";
+import { idOf } from "./job-snapshot.ts";
 import { KeysByKind } from "./keys-by-kind.ts";
 import { Kinds } from "./kinds.ts";
 import { Limiter } from "./limiter.ts";
@@ -35,7 +35,7 @@ import { RetainedKeys } from "./retained-keys.ts";
 import { Retries } from "./retries.ts";
 import type { JobTimes } from "../core/snapshot.ts";
 import { StateRecords } from "./state-records.ts";
-import type { Tickets } from "../core/ticket.ts";
+import type { JobIdIssuer } from "../core/job-id.ts";
 import { clampCount } from "../core/job-counters.ts";
 import { optionsMessage } from "../core/add-options.ts";
 
@@ -70,7 +70,7 @@ export class JobStore {
   isShortOfMemory = false;
   /** See ../queue/paging.ts. */
   parksRedriven = false;
-  readonly #tickets: Tickets;
+  readonly #idIssuer: JobIdIssuer;
   readonly #jobs = new SequenceMap<KnownJob>();
   readonly #keys = new KeysByKind<KnownJob>();
   readonly #timers = new IndexedHeap<Job>({
@@ -94,7 +94,7 @@ export class JobStore {
     cancelled: new AgeIndex(),
     expired: new AgeIndex(),
   };
-  /** The sequences of the jobs whose tickets this process has not issued. */
+  /** The sequences of the jobs whose ids this process has not issued. */
   readonly #foreign = new Map<string, number>();
   /** The sequences that changed since the last `takeChanges`. Undefined while tracking is off. */
   #changed: Set<number> | undefined;
@@ -108,12 +108,12 @@ export class JobStore {
   #lastPosition = 0;
   #lastOutcome = 0;
 
-  constructor(tickets: Tickets) {
-    this.records = new StateRecords(tickets, (sequence) => this.#changed?.add(sequence));
+  constructor(idIssuer: JobIdIssuer) {
+    this.records = new StateRecords(idIssuer, (sequence) => this.#changed?.add(sequence));
     this.limiter = new Limiter(this.ready, this.records);
     this.retainedKeys = new RetainedKeys(this.records);
     this.batches = new Batches(this.records);
-    this.#tickets = tickets;
+    this.#idIssuer = idIssuer;
   }
 
   get pendingJobs(): number {
@@ -221,25 +221,25 @@ export class JobStore {
     return this.#keys.inAllKinds(idempotencyKey);
   }
 
-  /** The job with this ticket, while it is retained. */
-  byTicket(ticket: string): KnownJob | undefined {
-    const foreign = this.sequenceOfForeign(ticket);
+  /** The job with this id, while it is retained. */
+  byId(id: string): KnownJob | undefined {
+    const foreign = this.sequenceOfForeign(id);
     if (foreign !== undefined) return this.get(foreign);
-    const own = this.#tickets.resolve(ticket);
+    const own = this.#idIssuer.resolve(id);
     const found = own.ok ? this.get(own.value) : undefined;
-    // In a replicated queue, a job of another pod may have the sequence of this pod's ticket.
-    return found && ticketOf(found, this.#tickets) === ticket ? found : undefined;
+    // In a replicated queue, a job of another pod may have the sequence of this pod's id.
+    return found && idOf(found, this.#idIssuer) === id ? found : undefined;
   }
 
-  /** The sequence of the job with this foreign ticket, while it is retained. */
-  sequenceOfForeign(ticket: string): number | undefined {
-    return this.#foreign.get(ticket);
+  /** The sequence of the job with this foreign id, while it is retained. */
+  sequenceOfForeign(id: string): number | undefined {
+    return this.#foreign.get(id);
   }
 
-  /** Lets a further ticket name a job, or without a sequence no longer. */
-  setAlias(ticket: string, sequence: number | undefined): void {
-    if (sequence === undefined) this.#foreign.delete(ticket);
-    else this.#foreign.set(ticket, sequence);
+  /** Lets a further id name a job, or without a sequence no longer. */
+  setAlias(id: string, sequence: number | undefined): void {
+    if (sequence === undefined) this.#foreign.delete(id);
+    else this.#foreign.set(id, sequence);
   }
 
   /** Turns change tracking on or off. */
@@ -292,7 +292,7 @@ export class JobStore {
   add(job: Job, readyAtMs: number, nowMs: number): void {
     this.#jobs.set(job.sequence, job);
     this.#changed?.add(job.sequence);
-    if (job.hasForeignTicket) this.#foreign.set(job.ticket, job.sequence);
+    if (job.hasForeignId) this.#foreign.set(job.id, job.sequence);
     this.#keys.set(job.kind, job.idempotencyKey, job);
     this.#countPending(job, 1);
     this.#enterState(job);
@@ -641,8 +641,8 @@ export class JobStore {
     this.#keyBytes.ended -= textBytes(known.idempotencyKey);
     this.receipts.jobDropped(known.sequence);
     this.#changed?.add(known.sequence);
-    const ticket = known instanceof Job ? known.ticket : known.foreignTicket;
-    if (ticket !== undefined) this.#foreign.delete(ticket);
+    const id = known instanceof Job ? known.id : known.foreignJobId;
+    if (id !== undefined) this.#foreign.delete(id);
     this.#byState[known.state].remove(known);
     this.kinds.countState(known, -1);
     if (known.state === "dead") this.#deadCounts.remove(known);
@@ -652,7 +652,7 @@ export class JobStore {
   #releaseKey(known: KnownJob): void {
     const { kind, idempotencyKey: key = "", digest, createdAtMs: addedAtMs } = known;
     this.#keys.delete(kind, key);
-    this.retainedKeys.add({ kind, key, digest, addedAtMs, ticket: ticketOf(known, this.#tickets) });
+    this.retainedKeys.add({ kind, key, digest, addedAtMs, id: idOf(known, this.#idIssuer) });
   }
 
   #ownsKey({ kind, idempotencyKey, sequence }: KnownJob): boolean {

@@ -1,8 +1,8 @@
 /**
  * Receipts make an add safe to repeat. A program whose stream ended cannot know whether its pending
  * adds arrived, so it sends them again. Each add carries the producer's random id and a number, and
- * the queue stores a receipt for it: (id, number) → ticket. An add that has a receipt gets that
- * ticket and creates nothing. This is Kafka's idempotent producer, with the acknowledgements of
+ * the queue stores a receipt for it: (id, number) → job id. An add that has a receipt gets that
+ * job id and creates nothing. This is Kafka's idempotent producer, with the acknowledgements of
  * RIFL (C. Lee et al., "Implementing Linearizability at Large Scale and Low Latency", SOSP 2015).
  *
  * A receipt is in one of two states:
@@ -60,7 +60,7 @@ export interface ReceiptSlot {
 }
 
 export interface Receipt extends AddId, ReceiptSlot {
-  readonly ticket: string;
+  readonly id: string;
   readonly expiresAtMs: number;
 }
 
@@ -108,13 +108,13 @@ export class Receipts {
    * Stores a receipt, unless the add already has one.
    * @param slot its sequence must be higher than all earlier ones.
    */
-  add({ producerId, number }: AddId, ticket: string, slot: ReceiptSlot, nowMs: number): void {
+  add({ producerId, number }: AddId, id: string, slot: ReceiptSlot, nowMs: number): void {
     const list = this.#byProducer.get(producerId) ?? [];
     const index = countBelow(list, number);
     if (list[index]?.number === number) return;
     const { sequence, isDetached } = slot;
     const expiresAtMs = nowMs + receiptLimits.lifetimeMs;
-    const receipt: Receipt = { producerId, number, ticket, sequence, isDetached, expiresAtMs };
+    const receipt: Receipt = { producerId, number, id, sequence, isDetached, expiresAtMs };
     if (list.length === 0) this.#byProducer.set(producerId, list);
     if (index === list.length) list.push(receipt);
     else list.splice(index, 0, receipt);
@@ -154,8 +154,8 @@ export class Receipts {
   record(sequence: number): JobRecord | undefined {
     const receipt = this.#bySequence.get(sequence);
     if (receipt?.isDetached !== true) return undefined;
-    const { ticket, producerId, number: addNumber } = receipt;
-    return Object.assign(blankRecord(ticket, "receipt"), { producerId, addNumber });
+    const { id, producerId, number: addNumber } = receipt;
+    return Object.assign(blankRecord(id, "receipt"), { producerId, addNumber });
   }
 
   #detach(receipt: Receipt): void {

@@ -14,7 +14,7 @@ export interface KeyedAdd {
   readonly kind: string | undefined;
   readonly key: string;
   readonly digest: string;
-  readonly ticket: string;
+  readonly id: string;
   readonly addedAtMs: number;
 }
 
@@ -28,21 +28,21 @@ class RetainedKey implements KeyedAdd, Recorded {
   readonly kind: string | undefined;
   readonly key: string;
   readonly digest: string;
-  readonly ticket: string;
+  readonly id: string;
   readonly addedAtMs: number;
   sequence = 0;
   heapIndex = -1;
 
-  constructor({ kind, key, digest, ticket, addedAtMs }: KeyedAdd) {
+  constructor({ kind, key, digest, id, addedAtMs }: KeyedAdd) {
     this.kind = kind;
     this.key = key;
     this.digest = digest;
-    this.ticket = ticket;
+    this.id = id;
     this.addedAtMs = addedAtMs;
   }
 
   fields(nowMs: number): ReturnType<Recorded["fields"]> {
-    const { kind, key: idempotencyKey, digest, ticket: receiptFor } = this;
+    const { kind, key: idempotencyKey, digest, id: receiptFor } = this;
     const createdMsAgo = nowMs - this.addedAtMs;
     const options = optionsMessage({ kind, idempotencyKey });
     return { state: "key", options, digest, receiptFor, createdMsAgo };
@@ -89,11 +89,11 @@ export class RetainedKeys {
   }
 
   restore(restored: RestoredRecord): void {
-    const { options, digest, receiptFor: ticket, createdMsAgo } = restored.record;
+    const { options, digest, receiptFor: id, createdMsAgo } = restored.record;
     const { kind, idempotencyKey: key } = options ?? {};
-    if (key === undefined || ticket === "") return;
+    if (key === undefined || id === "") return;
     const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
-    this.add({ kind, key, digest, ticket, addedAtMs }, restored);
+    this.add({ kind, key, digest, id, addedAtMs }, restored);
   }
 
   /** Evicts the keys that exceed the limits. */

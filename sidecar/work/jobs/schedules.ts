@@ -40,7 +40,7 @@ export interface ScheduleStatus extends Omit<Schedule, "request" | "kind"> {
   readonly added: number;
   /** The times that added no job. After a long outage this is a lower bound. */
   readonly skipped: number;
-  /** The ticket of its latest job. */
+  /** The id of its latest job. */
   readonly jobId: string | undefined;
 }
 
@@ -48,7 +48,7 @@ export interface ScheduleStatus extends Omit<Schedule, "request" | "kind"> {
 export interface ScheduledQueue {
   /** Ends the job if it waits for a retry. @returns false if it is still open. */
   makeWay(jobId: string): boolean;
-  /** @returns the ticket of the new job. */
+  /** @returns the id of the new job. */
   add(schedule: Schedule, timeEpochMs: number): string;
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
-import type { Tickets } from "../core/ticket.ts";
+import type { JobIdIssuer } from "../core/job-id.ts";
 
 /** Some state that is stored as one record. */
 export interface Recorded {
@@ -24,11 +24,11 @@ export interface RestoredRecord {
 
 const noBytes = new Uint8Array(0);
 
-/** A record with only its ticket and state. `create`, and copies of its result, are much slower. */
-export function blankRecord(ticket: string, state: string): JobRecord {
+/** A record with only its id and state. `create`, and copies of its result, are much slower. */
+export function blankRecord(id: string, state: string): JobRecord {
   // biome-ignore format: one line for each field would hide that all are empty.
   return {
-    $typeName: "spillway.queues.v1.Job", ticket, state, request: noBytes, errors: [],
+    $typeName: "spillway.queues.v1.Job", id, state, request: noBytes, errors: [],
     digest: "", producerId: "", receiptFor: "", worker: "",
     acquired: 0, failed: 0, run: 0, delivery: 0, position: 0, interrupted: 0,
     addNumber: 0, contractTag: 0,
@@ -37,13 +37,13 @@ export function blankRecord(ticket: string, state: string): JobRecord {
 }
 
 export class StateRecords {
-  readonly #tickets: Tickets;
+  readonly #idIssuer: JobIdIssuer;
   readonly #onChange: (sequence: number) => void;
   readonly #bySequence = new ChurnMap<number, Recorded>();
 
   /** @param onChange called when a record must be written or deleted. */
-  constructor(tickets: Tickets, onChange: (sequence: number) => void) {
-    this.#tickets = tickets;
+  constructor(idIssuer: JobIdIssuer, onChange: (sequence: number) => void) {
+    this.#idIssuer = idIssuer;
     this.#onChange = onChange;
   }
 
@@ -58,12 +58,12 @@ export class StateRecords {
   record(sequence: number, nowMs: number): JobRecord | undefined {
     const fields = this.#bySequence.get(sequence)?.fields(nowMs);
     if (fields === undefined) return undefined;
-    const ticket = this.#tickets.write(sequence);
-    return Object.assign(blankRecord(ticket, fields.state), fields, { ticket });
+    const id = this.#idIssuer.write(sequence);
+    return Object.assign(blankRecord(id, fields.state), fields, { id });
   }
 
   /** Has a new or changed record written. @returns its sequence. */
-  put(recorded: Recorded, sequence = this.#tickets.next()): number {
+  put(recorded: Recorded, sequence = this.#idIssuer.next()): number {
     this.#bySequence.set(sequence, recorded);
     this.#onChange(sequence);
     return sequence;

@@ -2,14 +2,14 @@
  * The router of calls (../service/calls.ts). It runs each one here, or sends it to its home on a
  * channel (queue-responder.ts).
  *
- * A ticket has one home, and only that can say that the job is unknown or lost. `QUEUE_LOST` makes
+ * An id has one home, and only that can say that the job is unknown or lost. `QUEUE_LOST` makes
  * a program add its job again, so any doubt gives `QUEUE_AWAY` instead.
  *
  * **Replicated.** The home is the primary. Its own calls take the channel too, so every pod gives
  * the same responses. While no primary responds, a call is repeated for about the time of a
  * failover.
  *
- * **A group of one.** The home is the pod that issued the ticket. A pod that continues from a disk
+ * **A group of one.** The home is the pod that issued the job id. A pod that continues from a disk
  * has another id, so with `Disk` all pods are asked if the issuer is not among them. Nobody proves
  * that a pod has ended: waits give up after a minute without the issuer.
  */
@@ -22,20 +22,14 @@ import type { Demands } from "../host/demands.ts";
 import { validateBatchCall } from "../queue/job-validation.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { readBulk, readQuery } from "../wire/call-messages.ts";
-import { parseTicket } from "../core/ticket.ts";
+import { parseJobId } from "../core/job-id.ts";
 import type { HostComponents } from "../host/host-components.ts";
 import { resultOf } from "../wire/queue-messages.ts";
 import { issuerAway, issuerGone, primaryAway } from "../host/queue-away.ts";
 import type { OtherQueue, QueueClient } from "./queue-client.ts";
 import { maxWaitMs } from "./queue-responder.ts";
 import { refusalIf } from "../core/refusal.ts";
-import {
-  type Call,
-  type Caller,
-  type CallResult,
-  hasTicket,
-  isResultOf,
-} from "../service/calls.ts";
+import { type Call, type Caller, type CallResult, hasJobId, isResultOf } from "../service/calls.ts";
 
 export interface QueueCallsComponents extends Pick<HostComponents, "self" | "clock" | "timers"> {
   readonly clientFor: (queue: OtherQueue) => QueueClient;
@@ -85,7 +79,7 @@ export class QueueCalls {
   async #route(host: DemandHost, call: Call): Promise<CallResult> {
     if (this.#local.isLocal(host, call)) {
       const result = await this.#local.execute(host, call);
-      const isPartial = result.ok && !host.isReplicated && !hasTicket(call);
+      const isPartial = result.ok && !host.isReplicated && !hasJobId(call);
       return isPartial ? { ...result, pod: this.#components.self.nodeId } : result;
     }
     // An invalid call could be too large for the channel.
@@ -107,13 +101,13 @@ export class QueueCalls {
   }
 
   async #wait(demand: string, call: Call & { case: "lookup" }): Promise<CallResult> {
-    const { value: ticket, waitMs = 0, signal } = call;
+    const { value: id, waitMs = 0, signal } = call;
     const { clock } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.nowMs());
     for (;;) {
       // The outcome of this pod's own add comes anyway, but without the job's attempts.
-      const ended = await this.#local.waitForAdded(ticket, remainingMs(), signal);
+      const ended = await this.#local.waitForAdded(id, remainingMs(), signal);
       const isOver = remainingMs() === 0 || signal?.aborted === true || this.#local.isClosed;
       const lookMs = isOver || ended !== undefined ? 0 : Math.min(remainingMs(), maxWaitMs);
       const sentAtMs = clock.nowMs();
@@ -146,7 +140,7 @@ export class QueueCalls {
   }
 
   async #send(demand: string, call: Call): Promise<CallResult> {
-    const issuer = hasTicket(call) ? parseTicket(call.value)?.nodeId : undefined;
+    const issuer = hasJobId(call) ? parseJobId(call.value)?.nodeId : undefined;
     const host = this.#local.hosts.get(demand);
     if (host?.isReplicated !== false || issuer === undefined) {
       const primary = host?.term?.primary.nodeId;

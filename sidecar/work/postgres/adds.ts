@@ -24,7 +24,7 @@ const retryMs = 250;
 /** Adds wait this long for an open transaction that has one of their keys. */
 const lockWaitMs = 1_000;
 
-export type Added = WorkResult<{ readonly ticket: string; readonly state: JobState }>;
+export type Added = WorkResult<{ readonly id: string; readonly state: JobState }>;
 
 interface PendingAdd extends RowAdd {
   readonly receipt: string;
@@ -166,8 +166,8 @@ export class Adds {
     if (state === "busy" || rowId === null || secret === null) {
       return refused(away(add, "An open transaction has the same key, or has locked the table."));
     }
-    const { jobId: ticket } = this.#table.tickets.nameOf(rowId, secret);
-    return { ok: true, value: { ticket, state: jobStates.find((it) => it === state) ?? "ready" } };
+    const { jobId: id } = this.#table.idIssuer.nameOf(rowId, secret);
+    return { ok: true, value: { id, state: jobStates.find((it) => it === state) ?? "ready" } };
   }
 
   #end(add: PendingAdd, added: Added): void {

@@ -3,7 +3,7 @@ import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_p
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { parseBatchId } from "../core/batch-id.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
-import { parseTicket } from "../core/ticket.ts";
+import { parseJobId } from "../core/job-id.ts";
 import { unknownBatch } from "../jobs/batches.ts";
 import { ancestorKeyRefusal, batchTooLarge } from "../queue/batch-calls.ts";
 import { optionsOfAdd, pageBytes } from "../queue/job-validation.ts";
@@ -81,8 +81,8 @@ export class BatchCalls {
 
   #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): unknown[] {
     const { number, next, jobs = [] } = page ?? {};
-    const { parentTicket = "" } = parseBatchId(id) ?? {};
-    const isOwnParent = parseTicket(parentTicket)?.demand === this.#table.name;
+    const { parentId = "" } = parseBatchId(id) ?? {};
+    const isOwnParent = parseJobId(parentId)?.demand === this.#table.name;
     const adds = jobs.map((it) => ({
       request: it.request,
       options: optionsOfAdd(it),
@@ -91,7 +91,7 @@ export class BatchCalls {
     return [
       id,
       isSaved,
-      isOwnParent ? rowIdOf(parentTicket) : undefined,
+      isOwnParent ? rowIdOf(parentId) : undefined,
       number,
       next === undefined ? undefined : Buffer.from(next),
       ...addArguments([adds]),

@@ -20,7 +20,7 @@ import {
   encodeWrite,
   type RequestReader,
   rowOf,
-  RowTickets,
+  RowJobIdIssuer,
 } from "./rows.ts";
 import { callOf } from "./shared-calls.ts";
 
@@ -62,7 +62,7 @@ export interface DemandTableComponents {
 export class DemandTable {
   readonly name: string;
   readonly database: Database;
-  readonly tickets: RowTickets;
+  readonly idIssuer: RowJobIdIssuer;
   readonly #components: DemandTableComponents;
   #registration:
     | { readonly deadlineMs: number | undefined; readonly row: Promise<Registration> }
@@ -76,7 +76,7 @@ export class DemandTable {
   constructor(name: string, components: DemandTableComponents) {
     this.name = name;
     this.database = components.database;
-    this.tickets = new RowTickets(name);
+    this.idIssuer = new RowJobIdIssuer(name);
     this.#components = components;
   }
 
@@ -207,7 +207,7 @@ export class DemandTable {
   }
 
   #rowsOf(rows: readonly Columns[]): Row[] {
-    return rows.map((it) => rowOf(it, this.tickets, this.#components.readRequest));
+    return rows.map((it) => rowOf(it, this.idIssuer, this.#components.readRequest));
   }
 
   /** Only the primary changes the jobs of a key, so a second transaction finds the same ones. */
@@ -222,7 +222,7 @@ export class DemandTable {
   }
 
   #namesOf(spares: readonly Spare[] = []): RowName[] {
-    return spares.map(([rowId, secret]) => this.tickets.nameOf(rowId, Buffer.from(secret, "hex")));
+    return spares.map(([rowId, secret]) => this.idIssuer.nameOf(rowId, Buffer.from(secret, "hex")));
   }
 
   #note(name: StatementName, error: DatabaseError | undefined): void {

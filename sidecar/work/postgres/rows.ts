@@ -8,7 +8,7 @@ import {
   type RowChange,
   rowIdOf,
   type RowName,
-  rowTickets,
+  rowJobIds,
   type Statement,
 } from "../window/index.ts";
 
@@ -57,13 +57,13 @@ export type RequestReader = (
 const noBytes = new Uint8Array(0);
 const secretBytes = 8;
 
-/** Makes the same tickets as `spillway.ticket`. */
-export class RowTickets {
+/** Makes the same job ids as `spillway.job_id`. */
+export class RowJobIdIssuer {
   readonly #bytes: Buffer;
   readonly #idAt: number;
 
   constructor(demand: string) {
-    const { issuer } = rowTickets;
+    const { issuer } = rowJobIds;
     const head = [0x2a, demand.length, ...Buffer.from(demand), 0x0a, issuer.length];
     head.push(...Buffer.from(issuer), 0x10, 1, 0x18);
     this.#idAt = head.length;
@@ -80,15 +80,15 @@ export class RowTickets {
   }
 }
 
-export function rowOf(columns: Columns, tickets: RowTickets, readRequest: RequestReader): Row {
+export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: RequestReader): Row {
   const { state, priority, fairness_key: key, ready_us: fromUs, request, contract_tag } = columns;
-  const { rowId, jobId } = tickets.nameOf(columns.row_id, columns.secret);
+  const { rowId, jobId } = idIssuer.nameOf(columns.row_id, columns.secret);
   const uniqueKey = columns.is_of_key ? `${columns.kind ?? ""} ${columns.unique_key}` : undefined;
   const mergedInto = columns.merged_into ?? undefined;
   if (!columns.has_job)
     return { rowId, jobId, state, priority, key, fromUs, uniqueKey, mergedInto };
   const record = recordOf(columns);
-  record.ticket = jobId;
+  record.id = jobId;
   let problem: string | undefined;
   if (request !== null) {
     const read =
@@ -201,7 +201,7 @@ function encodeRecord(record: JobRecord): Uint8Array {
   const hasExcerpt = record.outcome !== undefined && record.state !== "dead";
   return jobCodec.encode({
     ...record,
-    ticket: "",
+    id: "",
     request: hasExcerpt ? record.request : noBytes,
   });
 }
@@ -211,7 +211,7 @@ function rareChanges({ rows, states, merges }: Statement<"write">): string | und
   const deleted = rows.flatMap(({ rowId, record }) => (record === undefined ? rowId : []));
   const added = rows.flatMap(({ rowId, record, isNew }) => {
     if (!isNew || record === undefined) return [];
-    const { ticket: jobId, options, deadlineInMs: deadlineMs } = record;
+    const { id: jobId, options, deadlineInMs: deadlineMs } = record;
     const { priority = defaultPriority, runAtEpochMs, kind } = options ?? {};
     const secret = Buffer.from(jobId, "base64url").subarray(-secretBytes).toString("hex");
     const request = base64(record.request);

@@ -190,7 +190,7 @@ export class Upkeep {
     const json = JSON.stringify(fields, (_, it: unknown) =>
       typeof it === "string" ? storable(it.toWellFormed()) : it,
     );
-    const named = filter.tickets?.flatMap((it) => rowIdOf(it) ?? []);
+    const named = filter.ids?.flatMap((it) => rowIdOf(it) ?? []);
     const { id } = await this.#table.registration();
     const { clock, merge } = this.#components;
     const untilMs = clock.nowMs() + maxMergeMs;

@@ -156,7 +156,7 @@ function validateShare(state: DemandState, id: string, growth: BatchGrowth) {
 function validateAncestorKeys({ store }: DemandState, id: string, jobs: readonly Add[]) {
   let parts = parseBatchId(id);
   for (let level = parts?.level ?? 0; parts !== undefined && level > 0; level--) {
-    const { orderingKey: key, batch = "" } = store.byTicket(parts.parentTicket) ?? {};
+    const { orderingKey: key, batch = "" } = store.byId(parts.parentId) ?? {};
     const isShared = key !== undefined && jobs.some(({ options }) => options?.orderingKey === key);
     if (isShared) return ancestorKeyRefusal(key);
     parts = parseBatchId(batch);

@@ -14,7 +14,7 @@ import {
 import { optionsOfAdd, validateJob, validateTimes } from "./job-validation.ts";
 import { type AddOptions, optionsMessage } from "../core/add-options.ts";
 import { hasFailedAndWaits, type KnownJob, Job, type JobInit } from "../core/job.ts";
-import { ticketOf } from "../jobs/job-snapshot.ts";
+import { idOf } from "../jobs/job-snapshot.ts";
 import type { Growth } from "../core/memory-charge.ts";
 import type { AddId } from "../jobs/receipts.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
@@ -44,7 +44,7 @@ export class DemandCalls {
   }
 
   add(input: Call<"add">, nowMs: number): void {
-    const { call, request, ticket, contractTag = 0 } = input;
+    const { call, request, id, contractTag = 0 } = input;
     const options = this.#withDelay(input.options);
     const origin = input.caller?.origin;
     if (origin !== undefined && this.#replyToRepeat(call, origin)) return;
@@ -64,7 +64,7 @@ export class DemandCalls {
       options,
       origin,
       contractTag,
-      ticket,
+      id,
       receivedAtMs: nowMs,
     };
     if (this.#replyWithoutJob(add, nowMs)) return;
@@ -105,17 +105,17 @@ export class DemandCalls {
     if (isEnding || nowMs < schedules.nextDeadlineMs) return;
     const add = { calls: [], contractTag: 0, receivedAtMs: nowMs };
     const queue: ScheduledQueue = {
-      makeWay: (ticket) => {
-        const job = store.byTicket(ticket);
+      makeWay: (id) => {
+        const job = store.byId(id);
         if (!(job instanceof Job) || job.outcome !== undefined) return true;
         if (!hasFailedAndWaits(job)) return false;
         this.#supersede(job, "the next time of its schedule", nowMs);
         return true;
       },
       add: ({ request, kind }, runAtEpochMs) => {
-        const ticket = components.scheduledTicket?.();
+        const id = components.scheduledJobId?.();
         const options = { runAtEpochMs, kind };
-        return this.#accept({ ...add, ticket, request, options }, nowMs).ticket;
+        return this.#accept({ ...add, id, request, options }, nowMs).id;
       },
     };
     schedules.run(queue, nowMs);
@@ -165,15 +165,15 @@ export class DemandCalls {
   }
 
   /** Stores the receipt of an add that has created no job. */
-  #storeReceipt(id: AddId, ticket: string, nowMs: number): void {
-    const { store, tickets } = this.#state;
-    store.receipts.add(id, ticket, { sequence: tickets.next(), isDetached: true }, nowMs);
+  #storeReceipt(addId: AddId, jobId: string, nowMs: number): void {
+    const { store, idIssuer } = this.#state;
+    store.receipts.add(addId, jobId, { sequence: idIssuer.next(), isDetached: true }, nowMs);
   }
 
-  /** The reply to an add that already has this ticket. */
-  #knownReply(ticket: string, job = this.#state.store.byTicket(ticket)): DemandReply {
+  /** The reply to an add that already has this job id. */
+  #knownReply(id: string, job = this.#state.store.byId(id)): DemandReply {
     const { sequence = 0, state = "ready" } = job ?? {};
-    return { kind: "added", ticket, sequence, state, created: false };
+    return { kind: "added", id, sequence, state, created: false };
   }
 
   #replaceable({ options }: WaitingAdd): Job | undefined {
@@ -189,17 +189,17 @@ export class DemandCalls {
     this.#replyWithExisting(add, job, nowMs);
   }
 
-  /** Gives an add the ticket of the job that has its unique key. */
+  /** Gives an add the id of the job that has its unique key. */
   #replyWithExisting(add: WaitingAdd, job: Job, nowMs: number): void {
     const { origin, options } = add;
     const { kind, idempotencyKey: key } = options;
     // Without its key or a receipt, a repeat of this add could overwrite a later request.
     if (key !== undefined) {
       const digest = this.#digestOf(add);
-      const keyed = { kind, key, digest, ticket: job.ticket, addedAtMs: nowMs };
+      const keyed = { kind, key, digest, id: job.id, addedAtMs: nowMs };
       this.#state.store.retainedKeys.add(keyed);
     }
-    if (origin !== undefined) this.#storeReceipt(origin, job.ticket, nowMs);
+    if (origin !== undefined) this.#storeReceipt(origin, job.id, nowMs);
     this.#replyAdded(add, job, false);
   }
 
@@ -212,11 +212,11 @@ export class DemandCalls {
       this.#replace(replaced, add, deadlineMs, nowMs);
       return replaced;
     }
-    const sequence = this.#state.tickets.next();
+    const sequence = this.#state.idIssuer.next();
     const init: JobInit = {
       sequence,
-      ticket: add.ticket ?? this.#state.tickets.write(sequence),
-      hasForeignTicket: add.ticket !== undefined,
+      id: add.id ?? this.#state.idIssuer.write(sequence),
+      hasForeignId: add.id !== undefined,
       options: optionsMessage(options),
       createdAtMs: Math.round(add.receivedAtMs),
       deadlineAtMs: add.receivedAtMs + deadlineMs,
@@ -230,7 +230,7 @@ export class DemandCalls {
     this.#state.store.add(job, add.receivedAtMs + delayMs, nowMs);
     if (origin !== undefined) {
       const slot = { sequence, isDetached: false };
-      this.#state.store.receipts.add(origin, job.ticket, slot, nowMs);
+      this.#state.store.receipts.add(origin, job.id, slot, nowMs);
     }
     this.#state.counters.added += 1;
     const key = options.idempotencyKey ?? options.orderingKey ?? options.uniqueKey;
@@ -242,10 +242,10 @@ export class DemandCalls {
   /** @returns true if the original add was already accepted, or is waiting for capacity. */
   #replyToRepeat(call: number, origin: AddOrigin): boolean {
     const { receipts } = this.#state.store;
-    const ticket = receipts.find(origin)?.ticket;
+    const id = receipts.find(origin)?.id;
     receipts.confirm(origin.producerId, origin.confirmedThrough);
-    if (ticket === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
-    this.#reply(call, this.#knownReply(ticket));
+    if (id === undefined) return origin.isRepeat && this.#waiting.attachRepeat(call, origin);
+    this.#reply(call, this.#knownReply(id));
     return true;
   }
 
@@ -259,7 +259,7 @@ export class DemandCalls {
   }
 
   /**
-   * Handles an add whose idempotency key is known. It gets the existing ticket, or a conflict if
+   * Handles an add whose idempotency key is known. It gets the existing job id, or a conflict if
    * its request differs.
    * @returns true if a reply was sent.
    */
@@ -267,17 +267,17 @@ export class DemandCalls {
     const { origin, options } = add;
     const { kind, idempotencyKey: key } = options;
     if (key === undefined) return false;
-    const { store, tickets } = this.#state;
+    const { store, idIssuer } = this.#state;
     const job = store.byKey(kind, key);
     const first =
       job === undefined
         ? store.retainedKeys.get(kind, key)
-        : { digest: job.digest, ticket: ticketOf(job, tickets) };
+        : { digest: job.digest, id: idOf(job, idIssuer) };
     if (first === undefined) return false;
     if (first.digest === this.#digestOf(add)) {
       // The key may expire with the outcome, so a repeat needs a receipt.
-      if (origin !== undefined) this.#storeReceipt(origin, first.ticket, nowMs);
-      for (const call of add.calls) this.#reply(call, this.#knownReply(first.ticket, job));
+      if (origin !== undefined) this.#storeReceipt(origin, first.id, nowMs);
+      for (const call of add.calls) this.#reply(call, this.#knownReply(first.id, job));
       return true;
     }
     const detail =
@@ -346,9 +346,8 @@ export class DemandCalls {
 
   #replyAdded({ calls }: WaitingAdd, job: KnownJob, created: boolean): void {
     const { sequence, state } = job;
-    const ticket = ticketOf(job, this.#state.tickets);
-    for (const call of calls)
-      this.#reply(call, { kind: "added", ticket, sequence, state, created });
+    const id = idOf(job, this.#state.idIssuer);
+    for (const call of calls) this.#reply(call, { kind: "added", id, sequence, state, created });
   }
 
   #refuse(call: number, refusal: WorkRefusal): void {

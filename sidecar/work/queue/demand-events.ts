@@ -35,7 +35,7 @@ export interface AddOrigin {
 export interface AddCaller {
   /** Makes the add safe to repeat. If absent, each call creates a job. */
   readonly origin?: AddOrigin;
-  /** Nobody at the adding pod awaits the outcome, so no pod remembers the ticket for it. */
+  /** Nobody at the adding pod awaits the outcome, so no pod remembers the job id for it. */
   readonly withoutOutcome?: boolean;
   /** Identifies who awaits the outcome, for `unwatch`. Without it, the watch ends with the job. */
   readonly waiter?: object | undefined;
@@ -67,14 +67,14 @@ export interface BulkSlice {
 /** The calls of both schemas. ../service/calls.ts explains their way. */
 export type CallKind = Exclude<Call["kind"] | ToQueue["kind"], { case: "app" | undefined }>;
 
-/** These calls are about one job, and their value is its ticket. */
-export const ticketCases = ["lookup", "explain", "cancel", "redrive", "restart"] as const;
-export type TicketCase = (typeof ticketCases)[number];
+/** These calls are about one job, and their value is its id. */
+export const jobIdCases = ["lookup", "explain", "cancel", "redrive", "restart"] as const;
+export type JobIdCase = (typeof jobIdCases)[number];
 
 /** These calls need nothing of a store, and reach the engine as they are. So does a new one. */
 export type AdminCall = Exclude<
   CallKind,
-  { case: TicketCase | "list" | "bulk" | "batch" | "describe" }
+  { case: JobIdCase | "list" | "bulk" | "batch" | "describe" }
 >;
 
 /** These responses reach their caller as they are. So does a new one. */
@@ -97,8 +97,8 @@ export type DemandInput =
       readonly caller?: AddCaller;
       /** The `contractTagOf` the contract that `request` was checked against, if any. */
       readonly contractTag?: number;
-      /** The ticket of a forwarded add, made by the pod that adds. The default is a new one. */
-      readonly ticket?: string;
+      /** The job id of a forwarded add, made by the pod that adds. The default is a new one. */
+      readonly id?: string;
       /** Refuses the add for this reason, unless it is a repeat that has a receipt. */
       readonly refusal?: WorkRefusal;
     }
@@ -182,7 +182,7 @@ export type DemandInput =
 export type DemandReply =
   | {
       readonly kind: "added";
-      readonly ticket: string;
+      readonly id: string;
       /** 0 for a repeat whose job was evicted. The state is then `ready`. */
       readonly sequence: number;
       readonly state: JobState;

@@ -282,7 +282,7 @@ export class DemandQueue {
   /** The job with this sequence, while it or its outcome is retained. */
   job(sequence: number): JobInfo | undefined {
     const job = this.#state.store.get(sequence);
-    return job === undefined ? undefined : jobInfoOf(job, this.#state.tickets);
+    return job === undefined ? undefined : jobInfoOf(job, this.#state.idIssuer);
   }
 
   /** As reported by the last `memory` input. */
@@ -318,14 +318,14 @@ export class DemandQueue {
     };
   }
 
-  /** The sequence of the job with this foreign ticket, while it is retained. */
-  sequenceOfForeign(ticket: string): number | undefined {
-    return this.#state.store.sequenceOfForeign(ticket);
+  /** The sequence of the job with this foreign id, while it is retained. */
+  sequenceOfForeign(id: string): number | undefined {
+    return this.#state.store.sequenceOfForeign(id);
   }
 
-  /** The sequence of the job with this ticket, whoever issued it, while it is retained. */
-  sequenceOf(ticket: string): number | undefined {
-    return this.#state.store.byTicket(ticket)?.sequence;
+  /** The sequence of the job with this id, whoever issued it, while it is retained. */
+  sequenceOf(id: string): number | undefined {
+    return this.#state.store.byId(id)?.sequence;
   }
 
   /** Turns change tracking on or off. */
@@ -360,7 +360,7 @@ export class DemandQueue {
 
   /** The last numbers that were used. The records that had them may be gone. */
   get numbers(): QueueNumbers {
-    return { lastSequence: this.#state.tickets.last, lastOutcome: this.#state.store.lastOutcome };
+    return { lastSequence: this.#state.idIssuer.last, lastOutcome: this.#state.store.lastOutcome };
   }
 
   /**
@@ -373,7 +373,7 @@ export class DemandQueue {
     numbers: QueueNumbers,
     nowMs: number,
   ): Generator<number | undefined, void> {
-    this.#state.tickets.skip(numbers.lastSequence);
+    this.#state.idIssuer.skip(numbers.lastSequence);
     this.#state.store.batches.raiseFence(numbers.lastSequence);
     yield* restoreRecords(this.#state, records, nowMs);
     this.#state.store.skipOutcomes(numbers.lastOutcome);
@@ -489,7 +489,7 @@ export class DemandQueue {
     page: { readonly limit: number; readonly after: number },
     nowMs: number,
   ): JobPage {
-    const { store, tickets } = this.#state;
+    const { store, idIssuer } = this.#state;
     const jobs: JobInfo[] = [];
     for (const job of candidatesOf(store, filter, page.after)) {
       if (!matchesFilter(job, filter, nowMs)) continue;
@@ -497,7 +497,7 @@ export class DemandQueue {
       const { code = "", message } = failureOf(job) ?? {};
       const failure = message === undefined ? undefined : { code, message };
       const { request, fairnessKey } = job instanceof Job ? job : {};
-      jobs.push({ ...jobInfoOf(job, tickets), request, fairnessKey, failure });
+      jobs.push({ ...jobInfoOf(job, idIssuer), request, fairnessKey, failure });
     }
     return { jobs, more: false };
   }

@@ -17,7 +17,7 @@ import type { DemandComponents } from "../core/ports.ts";
 import { Pauses } from "../jobs/pauses.ts";
 import { Schedules } from "../jobs/schedules.ts";
 import { Settler } from "./settlement.ts";
-import type { Tickets } from "../core/ticket.ts";
+import type { JobIdIssuer } from "../core/job-id.ts";
 
 /** The counters of a queue. `DemandTotals` describes them. */
 export interface DemandCounters {
@@ -54,7 +54,7 @@ export class DemandState {
   readonly settler: Settler;
   readonly schedules: Schedules;
   readonly pauses: Pauses;
-  readonly tickets: Tickets;
+  readonly idIssuer: JobIdIssuer;
   readonly counters: DemandCounters = {
     added: 0,
     refused: 0,
@@ -108,8 +108,8 @@ export class DemandState {
     this.options = spec.options;
     this.components = components;
     this.contractCache = new ContractCache(components.compareContracts);
-    this.tickets = components.tickets;
-    this.store = new JobStore(this.tickets);
+    this.idIssuer = components.idIssuer;
+    this.store = new JobStore(this.idIssuer);
     this.store.limiter.configure(spec.options);
     this.schedules = new Schedules(this.store.records, components.calendar);
     this.schedules.configure(spec.options.schedules);
@@ -123,7 +123,7 @@ export class DemandState {
           type: "outcome",
           number: job.outcomeNumber,
           sequence: job.sequence,
-          job: jobInfoOf(job, this.tickets),
+          job: jobInfoOf(job, this.idIssuer),
         });
       },
       attemptFailed: (job, lapsed) => {

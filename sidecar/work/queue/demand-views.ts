@@ -85,12 +85,12 @@ function scheduleReport({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus)
 function longestProgress(state: DemandState, nowMs: number): DemandReport["progress"] {
   let longest: DemandReport["progress"];
   for (const { leased } of state.channels.workers()) {
-    for (const { ticket, lease } of leased.values()) {
+    for (const { id, lease } of leased.values()) {
       if (lease?.startedAtMs === undefined || lease.progress === undefined) continue;
       const runningSeconds = (nowMs - lease.startedAtMs) / 1_000;
       if (longest !== undefined && longest.runningSeconds >= runningSeconds) continue;
       const { text, reportedAtMs } = lease.progress;
-      longest = { text, ageSeconds: (nowMs - reportedAtMs) / 1_000, jobId: ticket, runningSeconds };
+      longest = { text, ageSeconds: (nowMs - reportedAtMs) / 1_000, jobId: id, runningSeconds };
     }
   }
   return longest;
@@ -101,7 +101,7 @@ function lastDeadOf(store: JobStore, nowMs: number): DemandReport["lastDead"] {
   const last = store.lastDead();
   if (last === undefined || !isRecent(last.atMs, nowMs)) return undefined;
   const code = oneLine(failureOf(last.job)?.code ?? "", maxCodeLength);
-  return { jobId: last.job.ticket, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
+  return { jobId: last.job.id, code, ageSeconds: (nowMs - last.atMs) / 1_000 };
 }
 
 /** @returns a clause and advice for status, or undefined if no dead job was dropped recently. */

@@ -133,7 +133,7 @@ function readyReasons(state: DemandState, job: Job, nowMs: number): Reason[] {
   const queueWide = queueWideReasons(state, nowMs);
   const head = state.store.ready.blockedBy(job);
   if (head !== undefined) {
-    const jobId = head.ticket;
+    const jobId = head.id;
     return [{ code: "ORDERING_KEY_BLOCKED", jobId, state: head.state }, ...queueWide];
   }
   // A removed demand dismisses its workers itself, so their absence is not a reason.

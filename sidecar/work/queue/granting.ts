@@ -92,7 +92,7 @@ function grant(state: DemandState, { job, channel, nowMs }: Grant): Delivery {
   const delivery: Delivery = {
     $typeName: "spillway.work.v1.Delivery",
     lease: wire,
-    ticket: job.ticket,
+    id: job.id,
     request: job.request,
     attempt: allFailures(job) + job.interrupted + 1,
     traceparent: job.options?.traceparent ?? "",

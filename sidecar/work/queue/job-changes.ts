@@ -2,7 +2,7 @@
 import { invalid, validateNumber } from "../core/field-validation.ts";
 import { EndedJob, Job, type JobState, type KnownJob, waitsForRetry } from "../core/job.ts";
 import { invalidCursor, type WorkRefusal } from "../core/refusal.ts";
-import { droppedOutcome } from "../core/ticket.ts";
+import { droppedOutcome } from "../core/job-id.ts";
 import { noJobs } from "../jobs/kinds.ts";
 import { fitsShare, recordRefusal } from "./batch-calls.ts";
 import type { Bulk, BulkSlice, DemandReply } from "./demand-events.ts";
@@ -98,7 +98,7 @@ function unconfirmedRefusal({ action, filter }: Bulk): WorkRefusal | undefined {
 
 /** Handles one slice of a bulk call. */
 export function changeJobs(state: DemandState, bulk: Bulk, tick: BulkTick): DemandReply {
-  const range = parseBulkCursor(bulk.cursor ?? `0.${String(state.tickets.last)}`);
+  const range = parseBulkCursor(bulk.cursor ?? `0.${String(state.idIssuer.last)}`);
   if (range === undefined) return state.refuse(invalidCursor);
   const needsRoom = bulk.action === "redrive" && bulk.filter.state !== "delayed";
   if (needsRoom && state.closedRefusal !== undefined) return state.refuse(state.closedRefusal);
@@ -218,7 +218,7 @@ function redriveRefusal(state: DemandState, job: Job): WorkRefusal | undefined {
     open === undefined
       ? "A newer request with the same unique key has started since, and this one would undo " +
         "it. Discard the job, or add its request again."
-      : `The job ${open.ticket} has the same unique key and a newer request. Let it run, or ` +
+      : `The job ${open.id} has the same unique key and a newer request. Let it run, or ` +
         "cancel it first.";
   return { code: "INVALID_ARGUMENT", detail, value: job.uniqueKey ?? "" };
 }

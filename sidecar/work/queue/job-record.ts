@@ -23,20 +23,24 @@ import {
   type Outcome,
 } from "../core/job.ts";
 import { endedAttempts, truncateAttempts } from "../jobs/job-attempts.ts";
-import { ticketOf } from "../jobs/job-snapshot.ts";
+import { idOf } from "../jobs/job-snapshot.ts";
 import { clampCount, wrapNumber } from "../core/job-counters.ts";
 import { defaultPriority, optionsMessage } from "../core/add-options.ts";
 
 const noBytes = new Uint8Array(0);
 
 /** The current record of a job. Avoids `create`, which would double the cost of a job. */
-export function toRecord(job: KnownJob, { tickets, store }: DemandState, nowMs: number): JobRecord {
+export function toRecord(
+  job: KnownJob,
+  { idIssuer, store }: DemandState,
+  nowMs: number,
+): JobRecord {
   const pending = job instanceof Job ? job : undefined;
   const receipt = store.receipts.at(job.sequence);
   const attempts = attemptsToRecord(endedAttempts(job), nowMs);
   return {
     $typeName: "spillway.queues.v1.Job",
-    ticket: ticketOf(job, tickets),
+    id: idOf(job, idIssuer),
     state: job.state,
     options: job instanceof Job ? job.options : optionsOfEnded(job),
     run: job.run,
@@ -128,8 +132,8 @@ export function jobFromRecord(record: JobRecord, sequence: number, nowMs: number
   const job = new Job(
     {
       sequence,
-      ticket: record.ticket,
-      hasForeignTicket: true,
+      id: record.id,
+      hasForeignId: true,
       digest: record.digest,
       options: record.options,
       createdAtMs: Math.round(nowMs - clampMs(record.createdMsAgo)),
@@ -245,10 +249,10 @@ export function outcomeFromRecord(record: OutcomeRecord | undefined): Outcome | 
  * Every outcome of a replicated queue takes this path, so it avoids `create`.
  * @param job is undefined if the queue no longer has it.
  */
-export function jobMessageOf(ticket: string, job: JobInfo | undefined, nowMs: number): JobMessage {
+export function jobMessageOf(id: string, job: JobInfo | undefined, nowMs: number): JobMessage {
   return {
     $typeName: "spillway.queues.v1.JobInfo",
-    ticket,
+    id,
     state: job?.state ?? "",
     kind: job?.kind,
     batch: job?.batch,
@@ -289,7 +293,7 @@ export function jobOfMessage(
   if (state === undefined) return undefined;
   const job: JobInfo = {
     sequence: message.sequence ?? 0,
-    ticket: message.ticket,
+    id: message.id,
     demand,
     state,
     kind: message.kind,

@@ -11,12 +11,12 @@ import { type JobFilter, matchesFilter, maxScannedJobs } from "../jobs/job-filte
 import { jobStates, type KnownJob } from "../core/job.ts";
 
 /** A filter, and what else a person may search for. */
-export interface JobSearch extends Omit<JobFilter, "tickets"> {
+export interface JobSearch extends Omit<JobFilter, "ids"> {
   /** Any key. */
   readonly key?: string | undefined;
   /** The node id of a worker that has run one of its last attempts. */
   readonly worker?: string | undefined;
-  /** A key, a kind, a Demand, the end of a ticket, or a part of an error in any case. */
+  /** A key, a kind, a Demand, the end of a job id, or a part of an error in any case. */
   readonly search?: string | undefined;
   /** Only jobs that are older than this. */
   readonly after?: Age | undefined;
@@ -94,11 +94,11 @@ function matches(job: KnownJob, { key, worker }: JobSearch): boolean {
 
 function textMatcher(text: string): (job: KnownJob, queue: DemandQueue) => boolean {
   const lowered = text.toLowerCase();
-  // The console shows the last 10 characters of a ticket, after an ellipsis.
-  const ticketEnd = /^(?:…|\.{3})?([-\w]{8,})$/.exec(text)?.[1];
+  // The console shows the last 10 characters of a job id, after an ellipsis.
+  const jobIdEnd = /^(?:…|\.{3})?([-\w]{8,})$/.exec(text)?.[1];
   return (job, queue) => {
     if (queue.name === text || job.kind === text || hasKey(job, text)) return true;
-    if (ticketEnd !== undefined && queue.job(job.sequence)?.ticket.endsWith(ticketEnd)) return true;
+    if (jobIdEnd !== undefined && queue.job(job.sequence)?.id.endsWith(jobIdEnd)) return true;
     const failure = failureOf(job);
     return (
       failure !== undefined && `${failure.code} ${failure.message}`.toLowerCase().includes(lowered)

@@ -20,7 +20,7 @@ export function limitReasons(state: DemandState, job: Job, nowMs: number): Limit
   const { key, level } = laneOf(job);
   const reasons: LimitReason[] = job.state === "ready" ? store.limiter.reached(key, nowMs) : [];
   const first = store.ready.uniqueKeys.first(job) ?? job;
-  if (first !== job) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", jobId: first.ticket });
+  if (first !== job) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", jobId: first.id });
   if (job.readyIndex >= 0 && !key.isBlocked) {
     const { priority } = job;
     const oneIn = store.ready.shareOf(priority);
@@ -28,7 +28,7 @@ export function limitReasons(state: DemandState, job: Job, nowMs: number): Limit
     if (level.size > 1) reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
   }
   for (const { name: schedule, skipped, jobId } of schedules.statuses()) {
-    if (jobId === job.ticket) reasons.push({ code: "SCHEDULED", schedule, skipped });
+    if (jobId === job.id) reasons.push({ code: "SCHEDULED", schedule, skipped });
   }
   return reasons;
 }

@@ -51,9 +51,9 @@ export class Paging {
 
   /** A sequence that no job has. Those of earlier terms may be anywhere. */
   nextSequence(): number {
-    const { tickets, store } = this.#state;
-    let sequence = tickets.next();
-    while (store.get(sequence) !== undefined) sequence = tickets.next();
+    const { idIssuer, store } = this.#state;
+    let sequence = idIssuer.next();
+    while (store.get(sequence) !== undefined) sequence = idIssuer.next();
     return sequence;
   }
 
@@ -96,8 +96,8 @@ export class Paging {
   }
 
   /** See `JobStore.setAlias`. */
-  setAlias(ticket: string, sequence: number | undefined): void {
-    this.#state.store.setAlias(ticket, sequence);
+  setAlias(id: string, sequence: number | undefined): void {
+    this.#state.store.setAlias(id, sequence);
   }
 
   /** Whether a job is ready, but waits for another of its unique key. */

@@ -33,7 +33,7 @@ export function* restoreRecords(
   records: Iterable<RestoredRecord>,
   nowMs: number,
 ): Generator<number | undefined, void> {
-  const { store, tickets } = state;
+  const { store, idIssuer } = state;
   const waiting = new IndexedHeap<Waiting>({
     before: isBefore,
     indexOf: (it) => it.heapIndex,
@@ -42,7 +42,7 @@ export function* restoreRecords(
     },
   });
   for (const restored of records) {
-    tickets.skip(restored.sequence);
+    idIssuer.skip(restored.sequence);
     waiting.put({ restored, heapIndex: -1 });
     yield undefined;
   }
@@ -90,10 +90,10 @@ function restoreJob(state: DemandState, restored: RestoredRecord, nowMs: number)
   const { store } = state;
   const isDetached = isReceipt(record);
   if (record.producerId !== "") {
-    const id = { producerId: record.producerId, number: record.addNumber };
-    store.receipts.add(id, record.ticket, { sequence, isDetached }, nowMs);
+    const addId = { producerId: record.producerId, number: record.addNumber };
+    store.receipts.add(addId, record.id, { sequence, isDetached }, nowMs);
   }
-  if (isDetached || store.sequenceOfForeign(record.ticket) !== undefined) return;
+  if (isDetached || store.sequenceOfForeign(record.id) !== undefined) return;
   const job = jobFromRecord(record, sequence, recordedAtMs);
   store.add(job, recordedAtMs + Math.min(record.readyInMs, maxDelayMs), nowMs);
   // The waiting time continues from the previous primary.

@@ -193,7 +193,7 @@ export class Settler {
 
   /**
    * The causes, the stack trace and the step stay with the attempt. An outcome goes to the
-   * producer, and to anybody who has the ticket, while a cause may quote a secret such as a signed
+   * producer, and to anybody who has the job id, while a cause may quote a secret such as a signed
    * address.
    */
   #endWithError(

@@ -10,7 +10,7 @@ export interface WaitingAdd {
   readonly options: AddOptions;
   readonly origin?: AddId;
   readonly contractTag: number;
-  readonly ticket?: string | undefined;
+  readonly id?: string | undefined;
   readonly receivedAtMs: number;
 }
 

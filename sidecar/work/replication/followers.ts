@@ -1,25 +1,25 @@
-/** The watched tickets of merged adds, by the ticket of their job. See ../window/merges.ts. */
+/** The watched ids of merged adds, by the id of their job. See ../window/merges.ts. */
 export class Followers {
   readonly #byJob = new Map<string, Set<string>>();
   readonly #jobs = new Map<string, string>();
 
-  of(jobTicket: string): Iterable<string> {
-    return this.#byJob.get(jobTicket) ?? [];
+  of(jobIdOf: string): Iterable<string> {
+    return this.#byJob.get(jobIdOf) ?? [];
   }
 
-  /** Does nothing if the ticket is the job's own. */
-  add(ticket: string, jobTicket: string): void {
-    if (ticket === jobTicket) return;
-    this.#jobs.set(ticket, jobTicket);
-    this.#byJob.set(jobTicket, (this.#byJob.get(jobTicket) ?? new Set<string>()).add(ticket));
+  /** Does nothing if the id is the job's own. */
+  add(id: string, jobIdOf: string): void {
+    if (id === jobIdOf) return;
+    this.#jobs.set(id, jobIdOf);
+    this.#byJob.set(jobIdOf, (this.#byJob.get(jobIdOf) ?? new Set<string>()).add(id));
   }
 
-  delete(ticket: string): void {
-    const jobTicket = this.#jobs.get(ticket);
-    if (jobTicket === undefined) return;
-    this.#jobs.delete(ticket);
-    const others = this.#byJob.get(jobTicket);
-    others?.delete(ticket);
-    if (others?.size === 0) this.#byJob.delete(jobTicket);
+  delete(id: string): void {
+    const jobIdOf = this.#jobs.get(id);
+    if (jobIdOf === undefined) return;
+    this.#jobs.delete(id);
+    const others = this.#byJob.get(jobIdOf);
+    others?.delete(id);
+    if (others?.size === 0) this.#byJob.delete(jobIdOf);
   }
 }

@@ -21,12 +21,12 @@ import type { ReplicaLog } from "./replica-log.ts";
 import { noOptions } from "../core/add-options.ts";
 
 /** The sender of a lookup replaces this with its own reason. */
-const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has no ticket." };
+const noReceipt: WorkRefusal = { code: "INVALID_ARGUMENT", detail: "The add has no job id." };
 
 /** The most that the strings of a refusal or an error outcome can take. */
 const maxErrorBytes = 65_536;
 
-/** A new primary may be sent the tickets of all its jobs at once, so it takes them in slices. */
+/** A new primary may be sent the ids of all its jobs at once, so it takes them in slices. */
 const watchListsPerTick = 4;
 
 /** A pod that adds, in one round. */
@@ -35,10 +35,10 @@ interface Sender {
   readonly round: number;
   /** The calls of its adds that have no reply yet, by number. */
   readonly calls: ChurnMap<number, number>;
-  /** Its tickets in `#watchLists`, without those that it has ceased to await since. */
+  /** Its ids in `#watchLists`, without those that it has ceased to await since. */
   readonly listed: Set<string>;
   adds: AddResult[];
-  ended: { readonly ticket: string; readonly job: JobInfo | undefined }[];
+  ended: { readonly id: string; readonly job: JobInfo | undefined }[];
 }
 
 /** An add that has no reply yet. */
@@ -48,26 +48,26 @@ interface Call {
   readonly withoutOutcome: boolean;
 }
 
-/** Nothing here is replicated. A pod repeats its open adds and tickets to each new primary. */
+/** Nothing here is replicated. A pod repeats its open adds and job ids to each new primary. */
 export class ForwardedAdds {
   readonly #queue: DemandQueue;
   readonly #log: ReplicaLog | undefined;
   readonly #senders = new Map<NodeId, Sender>();
   /** Calls are negative, so that they differ from those of the host. */
   readonly #calls = new ChurnMap<number, Call>();
-  readonly #lookUp: ((ticket: string) => boolean) | undefined;
+  readonly #lookUp: ((id: string) => boolean) | undefined;
   /** The pods that await the outcome of an open job, by `#nameOf` it. */
   readonly #watchers = new ChurnMap<number | string, NodeId[]>();
   readonly #followers = new Followers();
   readonly #diskRefusals: Sender[] = [];
-  /** The tickets that pods have begun to await, one list for each message. */
-  readonly #watchLists: { readonly sender: Sender; readonly tickets: readonly string[] }[] = [];
+  /** The job ids that pods have begun to await, one list for each message. */
+  readonly #watchLists: { readonly sender: Sender; readonly ids: readonly string[] }[] = [];
   #lastCall = 0;
   /** The last call before this tick. */
   #routedCall = 0;
 
   /**
-   * @param lookUp is for a queue that has only some of its jobs. It gets each watched ticket that
+   * @param lookUp is for a queue that has only some of its jobs. It gets each watched id that
    *   the queue lacks, and returns whether the job may exist. Call `lookedUp` unless that is open.
    */
   constructor(queue: DemandQueue, log: ReplicaLog | undefined, lookUp?: (it: string) => boolean) {
@@ -76,7 +76,7 @@ export class ForwardedAdds {
     this.#log = log;
   }
 
-  /** Whether `route` has left tickets for the next tick. */
+  /** Whether `route` has left job ids for the next tick. */
   get isBehind(): boolean {
     return this.#watchLists.length > 0;
   }
@@ -99,20 +99,20 @@ export class ForwardedAdds {
       this.#queue.take(addInput(add, this.#lastCall, refusal), nowMs);
     }
     for (const number of abandoned) this.#abandon(sender, sender.calls.get(number), nowMs);
-    if (watched.length > 0) this.#watchLists.push({ sender, tickets: watched });
-    for (const ticket of watched) sender.listed.add(ticket);
-    for (const ticket of unwatched) {
-      sender.listed.delete(ticket);
-      const sequence = this.#queue.sequenceOfForeign(ticket) ?? 0;
-      this.#unwatch(nodeId, this.#nameOf({ ticket, sequence }));
+    if (watched.length > 0) this.#watchLists.push({ sender, ids: watched });
+    for (const id of watched) sender.listed.add(id);
+    for (const id of unwatched) {
+      sender.listed.delete(id);
+      const sequence = this.#queue.sequenceOfForeign(id) ?? 0;
+      this.#unwatch(nodeId, this.#nameOf({ id, sequence }));
     }
   }
 
-  /** The queue now has the job of this ticket, if it exists. */
-  lookedUp(ticket: string): void {
-    const job = this.#queue.job(this.#queue.sequenceOfForeign(ticket) ?? 0);
-    if (job === undefined || job.outcome !== undefined) this.#endWatch(ticket, job);
-    else if (this.#watchers.has(ticket)) this.#followers.add(ticket, job.ticket);
+  /** The queue now has the job of this id, if it exists. */
+  lookedUp(id: string): void {
+    const job = this.#queue.job(this.#queue.sequenceOfForeign(id) ?? 0);
+    if (job === undefined || job.outcome !== undefined) this.#endWatch(id, job);
+    else if (this.#watchers.has(id)) this.#followers.add(id, job.id);
   }
 
   /** Drops a pod's watches, and its adds that wait for capacity. It repeats them if it returns. */
@@ -132,9 +132,9 @@ export class ForwardedAdds {
       if (effect.type === "reply" && effect.call < 0) this.#respond(effect.call, effect.reply);
       else routed.push(effect);
     }
-    for (const { sender, tickets } of this.#watchLists.splice(0, watchListsPerTick)) {
+    for (const { sender, ids } of this.#watchLists.splice(0, watchListsPerTick)) {
       if (this.#senders.get(sender.nodeId) !== sender) continue;
-      for (const it of tickets) {
+      for (const it of ids) {
         if (sender.listed.delete(it)) this.#watch(sender, it, this.#queue.sequenceOfForeign(it));
       }
     }
@@ -176,21 +176,21 @@ export class ForwardedAdds {
       if (reply.refusal.code !== "STORAGE_FULL") sender.adds.push(result);
       else this.#diskRefusals.push({ ...sender, adds: [result], ended: [] });
     } else if (reply.kind === "added") {
-      sender.adds.push(resultOf(number, reply.ticket, reply.state));
+      sender.adds.push(resultOf(number, reply.id, reply.state));
       if (open.withoutOutcome) return;
       if (reply.created) this.#watchers.set(reply.sequence, [sender.nodeId]);
-      else this.#watch(sender, reply.ticket, reply.sequence);
+      else this.#watch(sender, reply.id, reply.sequence);
     }
   }
 
-  #watch(sender: Sender, ticket: string, sequence = 0): void {
+  #watch(sender: Sender, id: string, sequence = 0): void {
     const job = this.#queue.job(sequence);
-    if (job === undefined ? this.#lookUp?.(ticket) !== true : job.outcome !== undefined) {
-      sender.ended.push({ ticket, job });
+    if (job === undefined ? this.#lookUp?.(id) !== true : job.outcome !== undefined) {
+      sender.ended.push({ id, job });
       return;
     }
-    if (job !== undefined) this.#followers.add(ticket, job.ticket);
-    const name = this.#nameOf({ ticket, sequence });
+    if (job !== undefined) this.#followers.add(id, job.id);
+    const name = this.#nameOf({ id, sequence });
     const watchers = this.#watchers.get(name) ?? [];
     if (!watchers.includes(sender.nodeId)) this.#watchers.set(name, [...watchers, sender.nodeId]);
   }
@@ -204,36 +204,36 @@ export class ForwardedAdds {
     if (typeof name === "string") this.#followers.delete(name);
   }
 
-  #endWatch(ticket: string, job: JobInfo | undefined): void {
-    for (const nodeId of this.#watchers.get(ticket) ?? []) {
-      this.#senders.get(nodeId)?.ended.push({ ticket, job });
+  #endWatch(id: string, job: JobInfo | undefined): void {
+    for (const nodeId of this.#watchers.get(id) ?? []) {
+      this.#senders.get(nodeId)?.ended.push({ id, job });
     }
-    this.#watchers.delete(ticket);
-    this.#followers.delete(ticket);
+    this.#watchers.delete(id);
+    this.#followers.delete(id);
   }
 
   /** A sequence is faster, but a job gets another each time that it is loaded. */
-  #nameOf({ ticket, sequence }: Pick<JobInfo, "ticket" | "sequence">): number | string {
-    return this.#lookUp === undefined ? sequence : ticket;
+  #nameOf({ id, sequence }: Pick<JobInfo, "id" | "sequence">): number | string {
+    return this.#lookUp === undefined ? sequence : id;
   }
 
   #announce(job: JobInfo): void {
-    const { ticket } = job;
+    const { id } = job;
     const watchers = this.#watchers.get(this.#nameOf(job)) ?? [];
     for (const nodeId of watchers) {
-      this.#senders.get(nodeId)?.ended.push({ ticket, job });
+      this.#senders.get(nodeId)?.ended.push({ id, job });
     }
     this.#watchers.delete(this.#nameOf(job));
     if (this.#lookUp === undefined) return;
-    for (const it of this.#followers.of(job.ticket)) this.#endWatch(it, job);
+    for (const it of this.#followers.of(job.id)) this.#endWatch(it, job);
   }
 }
 
 function addInput(add: ForwardedAdd, call: number, refusal: WorkRefusal | undefined): DemandInput {
-  const { request, ticket, contractTag, producerId, confirmedThrough, isRepeat } = add;
+  const { request, id, contractTag, producerId, confirmedThrough, isRepeat } = add;
   const origin = { producerId, number: add.addNumber, confirmedThrough, isRepeat };
   const options = add.options ?? noOptions;
-  return { type: "add", call, request, options, caller: { origin }, ticket, contractTag, refusal };
+  return { type: "add", call, request, options, caller: { origin }, id, contractTag, refusal };
 }
 
 function takeResults(sender: Sender, nowMs: number): Outgoing[] {
@@ -249,7 +249,7 @@ function takeResults(sender: Sender, nowMs: number): Outgoing[] {
   };
   const adds = inMessages(sender.adds, ({ refusal }) => refusal?.detail.length ?? 0);
   const ended = inMessages(
-    sender.ended.map(({ ticket, job }) => jobMessageOf(ticket, job, nowMs)),
+    sender.ended.map(({ id, job }) => jobMessageOf(id, job, nowMs)),
     ({ outcome }) => (outcome?.kind.case === "result" ? outcome.kind.value.length : maxErrorBytes),
   );
   sender.adds = [];
@@ -257,8 +257,8 @@ function takeResults(sender: Sender, nowMs: number): Outgoing[] {
   return [...adds.map((it) => message({ adds: it })), ...ended.map((it) => message({ ended: it }))];
 }
 
-function resultOf(number: number, ticket: string, state: string): AddResult {
-  return { $typeName: "spillway.queues.v1.AddResult", number, ticket, state };
+function resultOf(number: number, id: string, state: string): AddResult {
+  return { $typeName: "spillway.queues.v1.AddResult", number, id, state };
 }
 
 function refusalMessage({ code, detail, retryAfterMs, bound, value }: WorkRefusal): AddRefusal {

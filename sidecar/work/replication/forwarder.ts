@@ -1,12 +1,12 @@
 /**
- * A pod's adds on their way to the primary, and the tickets whose outcomes it awaits.
+ * A pod's adds on their way to the primary, and the job ids whose outcomes it awaits.
  *
- * **Watches.** The primary knows which pods watch a ticket, and each pod knows its own waiters,
+ * **Watches.** The primary knows which pods watch a job id, and each pod knows its own waiters,
  * such as HTTP requests. A watch ends with the outcome or with its last waiter. Waiters are objects
  * and not a count, so one that leaves late or twice cannot end the watch of another.
  *
- * An add begins its watch at the primary, before this pod knows the ticket. If a watch of the same
- * ticket ends meanwhile, the primary drops both. So the ticket of each add that was pending when
+ * An add begins its watch at the primary, before this pod knows the job id. If a watch of the same
+ * job id ends meanwhile, the primary drops both. So the job id of each add that was pending when
  * `unwatched` was sent is watched again. A new round replaces all watches of the pod, which makes
  * up for lost messages.
  */
@@ -26,7 +26,7 @@ import { jobOfMessage } from "../queue/job-record.ts";
 import { validateJob } from "../queue/job-validation.ts";
 import { jobStates } from "../core/job.ts";
 import type { WorkRefusal, WorkRefusalCode } from "../core/refusal.ts";
-import type { Tickets } from "../core/ticket.ts";
+import type { JobIdIssuer } from "../core/job-id.ts";
 import type { QueuePodEffect } from "./pod-events.ts";
 import { inMessages } from "./pod-messages.ts";
 import { optionsMessage } from "../core/add-options.ts";
@@ -56,7 +56,7 @@ interface PendingAdd {
   readonly call: number;
   readonly message: ForwardedAdd;
   readonly waiter: object | undefined;
-  /** Why the add is refused unless it already has a ticket. */
+  /** Why the add is refused unless it already has a job id. */
   readonly refusal: WorkRefusal | undefined;
   /** Infinity while the primary says that the add waits for capacity. */
   timeoutAtMs: number;
@@ -65,8 +65,8 @@ interface PendingAdd {
 type Unsent = Omit<Forward, "$typeName" | "round">;
 
 export interface ForwarderComponents {
-  /** This pod's own, shared with its queue if it has one. It is read for each ticket. */
-  readonly tickets: Tickets;
+  /** This pod's own, shared with its queue if it has one. It is read for each job id. */
+  readonly idIssuer: JobIdIssuer;
   readonly random: Random;
   /** The Demand's current options. */
   readonly options: () => DemandOptions;
@@ -79,7 +79,7 @@ export class Forwarder {
   readonly #id: string;
   readonly #pending = new SequenceMap<PendingAdd>();
   readonly #byCall = new ChurnMap<number, PendingAdd>();
-  /** The waiters by ticket. There is at most one entry for each open job of the queue. */
+  /** The waiters by job id. There is at most one entry for each open job of the queue. */
   readonly #watched = new ChurnMap<string, object[]>();
   #pendingBytes = 0;
   #lastNumber = 0;
@@ -129,7 +129,7 @@ export class Forwarder {
     const message: ForwardedAdd = {
       $typeName: "spillway.queues.v1.ForwardedAdd",
       number: this.#lastNumber,
-      ticket: "",
+      id: "",
       request: refusal === undefined ? request : noBytes,
       contractTag: input.contractTag ?? 0,
       producerId: origin?.producerId ?? this.#id,
@@ -153,29 +153,29 @@ export class Forwarder {
     if (pending === undefined) return;
     this.#remove(pending);
     const { message } = pending;
-    if (message.ticket !== "") this.#unsent.abandoned.push(message.number);
+    if (message.id !== "") this.#unsent.abandoned.push(message.number);
     else this.#unsent.adds = this.#unsent.adds.filter((it) => it !== message);
   }
 
-  /** Whether `addedJobEnded` will follow for this ticket. */
-  awaits(ticket: string): boolean {
-    return this.#watched.has(ticket);
+  /** Whether `addedJobEnded` will follow for this job id. */
+  awaits(id: string): boolean {
+    return this.#watched.has(id);
   }
 
   /** Awaits the outcome of a job, whichever pod has added it. */
-  watch(ticket: string, waiter?: object): void {
-    if (!this.awaits(ticket)) this.#unsent.watched.push(ticket);
-    this.#addWaiter(ticket, waiter);
+  watch(id: string, waiter?: object): void {
+    if (!this.awaits(id)) this.#unsent.watched.push(id);
+    this.#addWaiter(id, waiter);
   }
 
-  unwatch(ticket: string, waiter: object): void {
-    const waiters = this.#watched.get(ticket) ?? [];
+  unwatch(id: string, waiter: object): void {
+    const waiters = this.#watched.get(id) ?? [];
     const index = waiters.indexOf(waiter);
     if (index < 0) return;
     waiters.splice(index, 1);
     if (waiters.length > 0) return;
-    this.#watched.delete(ticket);
-    this.#unsent.unwatched.push(ticket);
+    this.#watched.delete(id);
+    this.#unsent.unwatched.push(id);
   }
 
   /** Begins a new round, because what was sent or responded so far may have been lost. */
@@ -196,7 +196,7 @@ export class Forwarder {
     }
   }
 
-  /** Tickets are made only now, when the queue is known. @returns the messages for its primary. */
+  /** Job ids are made only now, when the queue is known. @returns the messages for its primary. */
   flush(): Forward[] {
     const { adds, abandoned, watched, unwatched } = this.#unsent;
     const entries = adds.length + abandoned.length + watched.length + unwatched.length;
@@ -205,10 +205,10 @@ export class Forwarder {
     if (entries === 0 && !wakes) return [];
     this.#unsent = nothingUnsent();
     if (unwatched.length > 0) this.#lastBeforeUnwatch = this.#lastNumber;
-    // A ticket may be in both lists. Its end is sent last, unless it has a waiter again.
+    // A job id may be in both lists. Its end is sent last, unless it has a waiter again.
     const left = unwatched.filter((it) => !this.awaits(it));
-    const { tickets } = this.#components;
-    for (const add of adds) add.ticket ||= tickets.write(tickets.next());
+    const { idIssuer } = this.#components;
+    for (const add of adds) add.id ||= idIssuer.write(idIssuer.next());
     const $typeName = "spillway.queues.v1.Forward";
     const empty = { $typeName, round: this.#round, ...nothingUnsent() } as const;
     return [
@@ -227,32 +227,32 @@ export class Forwarder {
       const pending = this.#pending.get(result.number);
       if (pending === undefined) {
         // The caller has gone, but the primary had accepted its add by then.
-        if (result.ticket !== "") this.#unsent.unwatched.push(result.ticket);
+        if (result.id !== "") this.#unsent.unwatched.push(result.id);
         continue;
       }
-      if (result.ticket === "" && result.refusal === undefined) {
+      if (result.id === "" && result.refusal === undefined) {
         pending.timeoutAtMs = Infinity;
         continue;
       }
       this.#remove(pending);
       const isWatched = result.refusal === undefined && !pending.message.withoutOutcome;
       if (isWatched) {
-        if (result.number <= this.#lastBeforeUnwatch) this.watch(result.ticket, pending.waiter);
-        else this.#addWaiter(result.ticket, pending.waiter);
+        if (result.number <= this.#lastBeforeUnwatch) this.watch(result.id, pending.waiter);
+        else this.#addWaiter(result.id, pending.waiter);
       }
       this.#emit({ type: "reply", call: pending.call, reply: replyOf(result, pending) });
     }
     for (const ended of results.ended) {
-      const { ticket } = ended;
-      if (!this.#watched.delete(ticket)) continue;
-      const job = jobOfMessage(ended, this.#components.tickets.demand, nowMs);
-      this.#emit({ type: "addedJobEnded", ticket, job: job?.outcome && job });
+      const { id } = ended;
+      if (!this.#watched.delete(id)) continue;
+      const job = jobOfMessage(ended, this.#components.idIssuer.demand, nowMs);
+      this.#emit({ type: "addedJobEnded", id, job: job?.outcome && job });
     }
   }
 
-  #addWaiter(ticket: string, waiter: object = untilOutcome): void {
-    const waiters = this.#watched.get(ticket);
-    if (waiters === undefined) this.#watched.set(ticket, [waiter]);
+  #addWaiter(id: string, waiter: object = untilOutcome): void {
+    const waiters = this.#watched.get(id);
+    if (waiters === undefined) this.#watched.set(id, [waiter]);
     else if (!waiters.includes(waiter)) waiters.push(waiter);
   }
 
@@ -285,28 +285,28 @@ function nothingUnsent(): Unsent {
   return { adds: [], abandoned: [], watched: [], unwatched: [] };
 }
 
-function timedOut({ ticket }: ForwardedAdd): WorkRefusal {
+function timedOut({ id }: ForwardedAdd): WorkRefusal {
   const time = `${String(responseTimeoutMs / 1_000)} s`;
-  if (ticket === "") {
+  if (id === "") {
     const detail =
       `The Demand has had no primary for ${time}, so the job was not added. Try again. If this ` +
       "lasts, run `spillway status`.";
     return { code: "QUEUE_AWAY", detail, retryAfterMs: 1_000 };
   }
   const detail =
-    `The Demand's primary did not respond in ${time}. The job may exist with the ticket ` +
-    `${ticket}. Look it up, or repeat the add with an idempotency key.`;
-  return { code: "QUEUE_AWAY", detail, value: ticket };
+    `The Demand's primary did not respond in ${time}. The job may exist with the id ` +
+    `${id}. Look it up, or repeat the add with an idempotency key.`;
+  return { code: "QUEUE_AWAY", detail, value: id };
 }
 
-function replyOf({ ticket, state: name, refusal }: AddResult, pending: PendingAdd): DemandReply {
+function replyOf({ id, state: name, refusal }: AddResult, pending: PendingAdd): DemandReply {
   if (refusal !== undefined) {
     return { kind: "refused", refusal: pending.refusal ?? refusalOf(refusal) };
   }
   const state = jobStates.find((it) => it === name) ?? "ready";
   // A repeat after a failover finds the job that this very add created.
-  const created = ticket === pending.message.ticket;
-  return { kind: "added", ticket, sequence: 0, state, created, waiter: pending.waiter };
+  const created = id === pending.message.id;
+  return { kind: "added", id, sequence: 0, state, created, waiter: pending.waiter };
 }
 
 function refusalOf(refusal: AddRefusal): WorkRefusal {

@@ -27,9 +27,9 @@ export type QueuePodInput =
   /** Works at every pod. The reply has `sequence` 0, because only the primary has the job. */
   | Extract<DemandInput, { readonly type: "add" | "addCancelled" }>
   /** Awaits the outcome of a job of a replicated queue, so that `addedJobEnded` follows. */
-  | { readonly type: "watchTicket"; readonly ticket: string; readonly waiter?: object }
+  | { readonly type: "watchJob"; readonly id: string; readonly waiter?: object }
   /** This waiter has left. The watch ends with its last one. */
-  | { readonly type: "unwatchTicket"; readonly ticket: string; readonly waiter: object }
+  | { readonly type: "unwatchJob"; readonly id: string; readonly waiter: object }
   /** At any other pod than the primary, a channel is closed and a call is refused. */
   | PrimaryInput
   /** The authority's notice. `pods` has the term's members, and others only if this pod is one. */
@@ -73,7 +73,7 @@ export type QueuePodEffect =
   /** A job that this pod added has ended. `job` is undefined if the queue does not have it. */
   | {
       readonly type: "addedJobEnded";
-      readonly ticket: string;
+      readonly id: string;
       /** Its `sequence` is 0. */
       readonly job: JobInfo | undefined;
     };

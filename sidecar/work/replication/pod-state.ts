@@ -62,7 +62,7 @@ export interface QueuePodComponents extends ForwarderComponents {
   readonly memory?: () => (PodMemory & { readonly isCritical: boolean }) | undefined;
   /** How many records a tick converts between queue and replica. @default 250 */
   readonly sliceRecords?: number | undefined;
-  /** Makes an empty queue with the current options, this `queueId` and the same `tickets`. */
+  /** Makes an empty queue with the current options, this `queueId` and the same `ids`. */
   readonly createQueue: (queueId: number) => DemandQueue;
 }
 

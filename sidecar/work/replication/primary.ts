@@ -363,7 +363,7 @@ export class Primary {
 /** An add that the disk has not taken is in the queue, but a crash would lose it. */
 function withoutAcknowledgement(effect: PrimaryEffect): PrimaryEffect {
   if (effect.type !== "reply" || effect.reply.kind !== "added") return effect;
-  const { ticket: value } = effect.reply;
+  const { id: value } = effect.reply;
   const detail =
     `The job ${value} is in the queue, but its volume cannot be written, so a crash would lose ` +
     "it. Look it up, or repeat the add with an idempotency key.";

@@ -56,9 +56,9 @@
  * share, stand in for it. A change, a notice or a lost channel wakes it. Heartbeats only decide
  * when a term is asked for, so no invariant rests on them. CockroachDB quiesces its ranges so.
  *
- * **Forwarding.** Every pod makes the tickets of its own adds, and sends them to the primary with
+ * **Forwarding.** Every pod makes the ids of its own adds, and sends them to the primary with
  * the (id, number) of jobs/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
- * each new primary and on each new connection, with the tickets whose outcomes it awaits. A
+ * each new primary and on each new connection, with the job ids whose outcomes it awaits. A
  * pod that is the primary again ignores what was sent to it in its earlier time, because those adds
  * may have finished elsewhere, and their receipts may be gone.
  *
@@ -113,7 +113,7 @@ import { recalls } from "../../terms/term-authority.ts";
 import { termFromMessage } from "../../terms/term-messages.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { exceedsReserve, type Charge, noCharge } from "../core/memory-charge.ts";
-import type { TicketParts } from "../core/ticket.ts";
+import type { JobIdParts } from "../core/job-id.ts";
 import { UncommittedEffects } from "../queue/uncommitted-effects.ts";
 import { FillBudget } from "./fill-budget.ts";
 import { Forwarder } from "./forwarder.ts";
@@ -283,14 +283,14 @@ export class QueuePod {
     return nowMs - (this.#primary?.waitsSinceMs ?? Infinity) >= patience.primary.witnessedMs;
   }
 
-  /** Whether `addedJobEnded` will follow for this ticket. */
-  awaits(ticket: string): boolean {
-    return this.#forwarder.awaits(ticket);
+  /** Whether `addedJobEnded` will follow for this job id. */
+  awaits(id: string): boolean {
+    return this.#forwarder.awaits(id);
   }
 
   /** Awaits an outcome. It may be called between two ticks, and takes effect in the next. */
-  watch(ticket: string, waiter?: object): void {
-    this.#forwarder.watch(ticket, waiter);
+  watch(id: string, waiter?: object): void {
+    this.#forwarder.watch(id, waiter);
   }
 
   /** Whether this pod, or an earlier one on its disk, has the id. */
@@ -298,10 +298,10 @@ export class QueuePod {
     return nodeId === this.#components.self.nodeId || this.#log?.wasUsedBy(nodeId) === true;
   }
 
-  /** Whether the ticket is of an earlier queue that may have had jobs, or a power cut lost it. */
-  hasLost(ticket: TicketParts): boolean {
-    if (ticket.incarnation < (this.#term?.finishedSince ?? this.#term?.queueId ?? 0)) return true;
-    return this.#ownTerm !== undefined && this.#log?.hasLost(ticket) === true;
+  /** Whether the id is of an earlier queue that may have had jobs, or a power cut lost it. */
+  hasLost(id: JobIdParts): boolean {
+    if (id.incarnation < (this.#term?.finishedSince ?? this.#term?.queueId ?? 0)) return true;
+    return this.#ownTerm !== undefined && this.#log?.hasLost(id) === true;
   }
 
   report(): PodReport {
@@ -341,11 +341,11 @@ export class QueuePod {
       case "addCancelled":
         this.#forwarder.abandon(input.call);
         return;
-      case "watchTicket":
-        this.watch(input.ticket, input.waiter);
+      case "watchJob":
+        this.watch(input.id, input.waiter);
         return;
-      case "unwatchTicket":
-        this.#forwarder.unwatch(input.ticket, input.waiter);
+      case "unwatchJob":
+        this.#forwarder.unwatch(input.id, input.waiter);
         return;
       case "authority": {
         const hadEnded = this.#haveMembersEnded;

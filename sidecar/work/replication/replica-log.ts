@@ -32,7 +32,7 @@ import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { isSameMember, type Member, type QueueVersion, type Term } from "../../terms/queue-term.ts";
 import type { DemandQueue, QueueNumbers } from "../queue/demand-queue.ts";
 import { volumeRefusals, type WorkRefusal } from "../core/refusal.ts";
-import type { TicketParts } from "../core/ticket.ts";
+import type { JobIdParts } from "../core/job-id.ts";
 
 /** A failed write is repeated after this time, and one that takes longer counts as failing. */
 const retryMs = 5_000;
@@ -167,8 +167,8 @@ export class ReplicaLog {
     return this.#writers.some((it) => it.nodeId === nodeId);
   }
 
-  /** Whether the add of this ticket was missing from the disk after its issuer had ended. */
-  hasLost({ incarnation, sequence }: TicketParts): boolean {
+  /** Whether the add of this job id was missing from the disk after its issuer had ended. */
+  hasLost({ incarnation, sequence }: JobIdParts): boolean {
     return this.#writers.some((it) => it.incarnation > incarnation && it.foundSequence < sequence);
   }
 

@@ -315,8 +315,8 @@ function share(sequence: number, old: Snapshot["jobs"], jobs: Snapshot["jobs"]):
     isConstant &&
     record.options?.idempotencyKey === before.record.options?.idempotencyKey &&
     identifying.every((it) => record[it] === before.record[it]);
-  // The ticket of a key's record is its primary's, and means nothing.
-  if (isSame && (record.state === "key" || record.ticket === before.record.ticket)) {
+  // The job id of a key's record is its primary's, and means nothing.
+  if (isSame && (record.state === "key" || record.id === before.record.id)) {
     jobs.set(sequence, before);
   }
   return otherBytes;

@@ -15,8 +15,8 @@ import type { JobPage } from "../core/snapshot.ts";
 import {
   type CallKind,
   type PlainResponse,
-  type TicketCase,
-  ticketCases,
+  type JobIdCase,
+  jobIdCases,
 } from "../queue/demand-events.ts";
 import type { ReasonCode } from "./reason-code.ts";
 
@@ -39,7 +39,7 @@ const responseCases = {
 export type Caller = "program" | "operations" | "pod";
 
 export type Call = CallKind & {
-  /** Only a call with a ticket may leave it out. A ticket of another Demand is refused. */
+  /** Only a call with a job id may leave it out. A job id of another Demand is refused. */
   readonly demand?: string;
   /** A lookup waits this long for an outcome, or until `signal` aborts. */
   readonly waitMs?: number;
@@ -82,8 +82,8 @@ export interface ExplanationView {
   }[];
 }
 
-export function hasTicket(call: Call): call is Call & { readonly case: TicketCase } {
-  return ticketCases.some((it) => it === call.case);
+export function hasJobId(call: Call): call is Call & { readonly case: JobIdCase } {
+  return jobIdCases.some((it) => it === call.case);
 }
 
 export function isResultOf<C extends Call>(

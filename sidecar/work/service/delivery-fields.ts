@@ -4,11 +4,11 @@ import type { PulledJob } from "./work-service.ts";
 
 /** The fields of a pull in JSON. Those that are undefined are left out of it. */
 export function deliveryFields(job: PulledJob) {
-  const { ticket, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = job;
+  const { id, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = job;
   const { kind, batch, generation } = job;
   const deadline = deadlineMs === undefined ? undefined : formatDurationMs(deadlineMs);
   return {
-    ticket,
+    id,
     lease,
     attempt,
     isLastAttempt,
@@ -29,10 +29,10 @@ export function deliveryFields(job: PulledJob) {
  */
 export function deliveryHeaders(job: PulledJob): Record<string, string> {
   const { deadline, createdAt, scheduledAt } = deliveryFields(job);
-  const { ticket, lease, attempt, isLastAttempt, holds, traceparent } = job;
+  const { id, lease, attempt, isLastAttempt, holds, traceparent } = job;
   const { kind, batch, generation, checkpoint } = job;
   return {
-    "spillway-ticket": ticket,
+    "spillway-job-id": id,
     "spillway-lease": lease,
     "spillway-attempt": String(attempt),
     ...(isLastAttempt && { "spillway-is-last-attempt": "true" }),

@@ -20,7 +20,7 @@ export function explanationViewOf(
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 
-/** An explanation without the tickets of other jobs, and without the text of an error. */
+/** An explanation without the ids of other jobs, and without the text of an error. */
 export function redactedExplanation(view: ExplanationView): ExplanationView {
   const redacted = ({ code, message, facts }: ReasonView): ReasonView => {
     const { jobId, ...others } = facts;

@@ -19,7 +19,7 @@ export interface QueueActivity {
 
 /** A job without its result. cli/inspect/queue-reports.ts describes the fields. */
 export interface JobRow {
-  readonly ticket: string;
+  readonly id: string;
   readonly demand: string;
   readonly state: JobState;
   readonly kind: string | undefined;
@@ -62,7 +62,7 @@ export type JobAction = (typeof jobActions)[number];
 
 export interface JobChanges {
   readonly changed: readonly string[];
-  readonly refused: readonly (Pick<Refusal, "code" | "detail"> & { readonly ticket: string })[];
+  readonly refused: readonly (Pick<Refusal, "code" | "detail"> & { readonly id: string })[];
 }
 
 /** A pod that is not the primary has no jobs. */
@@ -73,10 +73,10 @@ export interface OwnQueueService {
   errorMessages(demand: string): Record<string, string>;
   /** The newest first. Refusals: INVALID_ARGUMENT for a cursor of another process. */
   list(query: RowQuery): Promise<Result<RowPage>>;
-  /** Refusals: UNKNOWN_TICKET, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the job. */
-  job(ticket: string): Promise<Result<JobRow & { readonly attempts: readonly AttemptRow[] }>>;
+  /** Refusals: UNKNOWN_JOB, OUTCOME_DROPPED, and QUEUE_LOST if another pod may have the job. */
+  job(id: string): Promise<Result<JobRow & { readonly attempts: readonly AttemptRow[] }>>;
   /** The job, with its checkpoint and what there is of its request. It is refused like `job`. */
-  withPayloads(ticket: string): Promise<Result<JobInfo & Pick<JobDetails, "checkpoint">>>;
-  /** Ignores the tickets whose jobs may be at another pod. */
-  change(action: JobAction, tickets: readonly string[]): Promise<JobChanges>;
+  withPayloads(id: string): Promise<Result<JobInfo & Pick<JobDetails, "checkpoint">>>;
+  /** Ignores the ids whose jobs may be at another pod. */
+  change(action: JobAction, ids: readonly string[]): Promise<JobChanges>;
 }

@@ -110,7 +110,7 @@ export interface ProducerService {
    * Adds a job. With overflow `wait`, it resolves when the queue has capacity.
    * The caller must have checked `request` against the Demand's current contract.
    *
-   * A repeat (`caller.origin`) gets the ticket of its first add. Its `state` is then
+   * A repeat (`caller.origin`) gets the job id of its first add. Its `state` is then
    * meaningless: read the job. If the primary does not respond for 20 s, or the queue closes
    * first, the refusal is QUEUE_AWAY, which means that the job may exist. Other refusals
    * include UNKNOWN_DEMAND, QUEUE_FULL, PAYLOAD_TOO_LARGE, IDEMPOTENCY_CONFLICT and DRAINING.
@@ -120,19 +120,19 @@ export interface ProducerService {
     request: Uint8Array,
     options: AddOptions,
     caller?: LocalCaller,
-  ): Promise<Result<{ readonly ticket: string; readonly state: JobState }>>;
+  ): Promise<Result<{ readonly id: string; readonly state: JobState }>>;
   /** Runs any other call of a producer, at the pod that has its queue. See calls.ts. */
   call<C extends Call>(call: C): Promise<CallResult<C["case"]>>;
   /**
    * Makes `subscribeOutcomes` at this pod report the outcome of this unfinished job.
    * @returns false if it cannot, because the job is in the own queue of another pod.
    */
-  watch(ticket: string, waiter: object): boolean;
+  watch(id: string, waiter: object): boolean;
   /**
    * The waiter of an `add` or a `watch` must call this if it leaves before the outcome. The watch
    * ends with its last waiter. Idempotent.
    */
-  unwatch(ticket: string, waiter: object): void;
+  unwatch(id: string, waiter: object): void;
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;
   /**

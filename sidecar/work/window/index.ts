@@ -10,7 +10,7 @@ export {
   type RowChange,
   rowIdOf,
   type RowName,
-  rowTickets,
+  rowJobIds,
   type StateChange,
   type Statement,
   type StatementName,

@@ -133,7 +133,7 @@ export class LoadedRows {
       const record = this.#queue.record(sequence, nowMs);
       const job = this.#queue.paging.get(sequence);
       const known = this.#bySequence.get(sequence);
-      const newId = known === undefined && job && record ? rowIdOf(record.ticket) : undefined;
+      const newId = known === undefined && job && record ? rowIdOf(record.id) : undefined;
       const entry = newId === undefined ? known : this.#add(newId, sequence, { run: 1, holds: 0 });
       if (entry === undefined) {
         states.push({ sequence, record });
@@ -209,7 +209,7 @@ export class LoadedRows {
   }
 
   /** Drops a ready job, unless it must stay. @returns whether it has left. */
-  drop({ sequence, ticket: jobId }: Job, nowMs: number): boolean {
+  drop({ sequence, id: jobId }: Job, nowMs: number): boolean {
     const entry = this.#bySequence.get(sequence);
     if (entry === undefined || !this.#isSettled(entry) || this.#isOfSchedule(jobId)) return false;
     return this.#leave(entry, nowMs);
@@ -251,7 +251,7 @@ export class LoadedRows {
       paging.isUnserved(entry.sequence, nowMs) ||
       (job.state === "delayed" && job.delayedUntilMs - nowMs > maxDelayMs);
     if (job.state === "running" || !(isFar || paging.isParked(entry.sequence))) return false;
-    if (!this.#isOfSchedule(job.ticket)) return true;
+    if (!this.#isOfSchedule(job.id)) return true;
     paging.unpark(entry.sequence);
     return false;
   }

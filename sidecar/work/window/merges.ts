@@ -33,7 +33,7 @@ import type { Merge, ReadRows, Row, RowName } from "./table.ts";
 export class Merges {
   readonly #queue: DemandQueue;
   readonly #rows: LoadedRows;
-  /** The merged adds whose tickets the queue knows, by row id. */
+  /** The merged adds whose ids the queue knows, by row id. */
   readonly #pointers = new Map<number, { readonly jobId: string; readonly jobRowId: number }>();
   /** The merges for the next write, by the row id of their job. */
   readonly #unwritten = new Map<number, Merge>();

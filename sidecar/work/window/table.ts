@@ -5,7 +5,7 @@
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Term } from "../../terms/queue-term.ts";
 import type { JobState } from "../core/job.ts";
-import { parseTicket } from "../core/ticket.ts";
+import { parseJobId } from "../core/job-id.ts";
 
 /** A term that is not renewed may be taken after this time, by the database's clock. */
 export const termMs = 5_000;
@@ -16,14 +16,14 @@ export const pageLanes = 500;
 /** A new primary loads this many outcomes, and retains as many. */
 export const recentOutcomes = 2_000;
 
-/** The ticket of a row has this issuer, and its sequence is the row's id plus `offset`. */
-export const rowTickets = { issuer: "pg", offset: 2 ** 42 } as const;
+/** The job id of a row has this issuer, and its sequence is the row's id plus `offset`. */
+export const rowJobIds = { issuer: "pg", offset: 2 ** 42 } as const;
 
-/** The id of the row that a ticket names. Undefined if it is not the ticket of a row. */
+/** The id of the row that a job id names. Undefined if it is not the job id of a row. */
 export function rowIdOf(jobId: string): number | undefined {
-  const parts = parseTicket(jobId);
-  const isOfRow = parts?.nodeId === rowTickets.issuer && parts.sequence > rowTickets.offset;
-  return isOfRow ? parts.sequence - rowTickets.offset : undefined;
+  const parts = parseJobId(jobId);
+  const isOfRow = parts?.nodeId === rowJobIds.issuer && parts.sequence > rowJobIds.offset;
+  return isOfRow ? parts.sequence - rowJobIds.offset : undefined;
 }
 
 /** The ready rows of one priority and one fairness key, ordered by time and then by row id. */

@@ -32,12 +32,12 @@ export class Visits {
   readonly #waiting = new Map<number, readonly number[]>();
   /** The row ids that each running visit keeps in the window. */
   readonly #running = new Map<number, readonly number[]>();
-  /** The watched tickets whose rows have not been read, with their row ids. */
+  /** The watched job ids whose rows have not been read, with their row ids. */
   readonly #watched = new Map<string, number>();
   #overdueRowIds: readonly number[] = [];
   #addRowIds: readonly number[] = [];
-  /** The visits and tickets of the running statement. */
-  #fetching = { visits: new Array<number>(), tickets: new Array<string>() };
+  /** The visits and job ids of the running statement. */
+  #fetching = { visits: new Array<number>(), ids: new Array<string>() };
 
   constructor(components: Components) {
     this.#components = components;
@@ -60,7 +60,7 @@ export class Visits {
     this.#running.delete(visit);
   }
 
-  /** @returns false if the ticket cannot have a row. */
+  /** @returns false if the job id cannot have a row. */
   watch(jobId: string): boolean {
     const rowId = rowIdOf(jobId);
     if (rowId !== undefined) this.#watched.set(jobId, rowId);
@@ -79,7 +79,7 @@ export class Visits {
     const addRowIds = this.#addRowIds.slice(0, maxRows);
     const surveyed = this.#overdueRowIds.length + addRowIds.length;
     if (this.#waiting.size + this.#watched.size + surveyed === 0) return undefined;
-    const [visits, rowIds, tickets, watchedRowIds]: [number[], number[], string[], number[]] = [
+    const [visits, rowIds, ids, watchedRowIds]: [number[], number[], string[], number[]] = [
       [],
       [],
       [],
@@ -96,11 +96,11 @@ export class Visits {
     this.#overdueRowIds = [];
     this.#addRowIds = [];
     for (const [jobId, rowId] of this.#watched) {
-      if (tickets.length === maxRows) break;
-      tickets.push(jobId);
+      if (ids.length === maxRows) break;
+      ids.push(jobId);
       watchedRowIds.push(rowId);
     }
-    this.#fetching = { visits, tickets };
+    this.#fetching = { visits, ids };
     const isAbsent = (rowId: number): boolean => !this.#components.rows.isCurrent(rowId);
     const absent = {
       rowIds: [...new Set(rowIds)].filter(isAbsent),
@@ -121,7 +121,7 @@ export class Visits {
     const left = result.filter(({ rowId }) => leftIds.has(rowId));
     for (const visit of this.#fetching.visits) this.#reply(visit, leftIds);
     const states = new Map(left.map(({ jobId, state }) => [jobId, state]));
-    for (const jobId of this.#fetching.tickets) {
+    for (const jobId of this.#fetching.ids) {
       const state = states.get(jobId);
       const isOpen = state === "ready" || state === "delayed" || state === "blocked";
       // The statement had no room for its outcome, or for the job of a merged add.

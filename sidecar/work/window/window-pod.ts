@@ -11,7 +11,7 @@
  * outage would take them all. A pod that is stopping waits longer. One that a rollout holds waits
  * longest, because the workers may not reach it. No running term is moved.
  *
- * Pods send each other only the tickets whose outcomes they await (../replication/forwarder.ts).
+ * Pods send each other only the job ids whose outcomes they await (../replication/forwarder.ts).
  * Such a message also makes the primary survey the table, so a sidecar sends one after its adds.
  */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
@@ -68,7 +68,7 @@ export interface WindowPodComponents extends ForwarderComponents {
   readonly isHeld?: (() => boolean) | undefined;
   readonly memory: () => PodMemory | undefined;
   /** Makes an empty queue with `windowOptions`, and with sequences that no term has used. */
-  readonly createQueue: (queueId: number, scheduledTicket: () => string | undefined) => DemandQueue;
+  readonly createQueue: (queueId: number, scheduledJobId: () => string | undefined) => DemandQueue;
 }
 
 /** Driven like a `QueuePod`, whose members with the same names say what these mean. */
@@ -180,10 +180,10 @@ export class WindowPod {
         return;
       case "leave":
         return this.#window?.visits.leave(input.visit);
-      case "watchTicket":
-        return this.watch(input.ticket, input.waiter);
-      case "unwatchTicket":
-        return this.#forwarder.unwatch(input.ticket, input.waiter);
+      case "watchJob":
+        return this.watch(input.id, input.waiter);
+      case "unwatchJob":
+        return this.#forwarder.unwatch(input.id, input.waiter);
       case "podConnected":
       case "podDisconnected":
         return this.#connectionChanged(input, nowMs);
@@ -305,7 +305,7 @@ export class WindowPod {
       term.number,
       {
         options,
-        createQueue: (scheduledTicket) => createQueue(term.queueId, scheduledTicket),
+        createQueue: (scheduledJobId) => createQueue(term.queueId, scheduledJobId),
         room: () => (this.#isShortOfMemory ? leastRoom : roomIn(memory())),
         windows: () => others().terms + 1,
         sizes: this.#sizes,
@@ -356,7 +356,7 @@ export class WindowPod {
 
   #receive(from: Member, { term, kind }: PodMessage, nowMs: number): void {
     if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
-    // Its sender learns of any other term within a second, and then sends its tickets again.
+    // Its sender learns of any other term within a second, and then sends its ids again.
     if (kind.case !== "forward" || !hasSamePrimary(term, this.#term)) return;
     this.#window?.adds.take(from, { ...kind.value, adds: [] }, nowMs);
     this.#window?.wake();

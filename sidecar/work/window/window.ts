@@ -100,8 +100,8 @@ const probePeriodMs = 1_000;
 const unlimited = { maxJobs: Infinity, maxBytes: Infinity, maxAgeMs: Infinity } as const;
 
 export interface WindowComponents {
-  /** Makes an empty queue with the current options. `scheduledTicket` names its new jobs. */
-  readonly createQueue: (scheduledTicket: () => string | undefined) => DemandQueue;
+  /** Makes an empty queue with the current options. `scheduledJobId` names its new jobs. */
+  readonly createQueue: (scheduledJobId: () => string | undefined) => DemandQueue;
   readonly options: () => DemandOptions;
   /** Beyond it, waiting jobs are dropped. `queue.maxBytes` may be lower. */
   readonly room: () => Room;

@@ -26,8 +26,8 @@ export function listCall(demand: string, { filter, ...page }: JobsQuery) {
   return { demand, case: "list", value } as const;
 }
 
-function filterMessage({ tickets = [], ...fields }: JobFilter): FilterMessage {
-  return { $typeName: "spillway.app.v1.JobFilter", ...fields, tickets: [...tickets] };
+function filterMessage({ ids = [], ...fields }: JobFilter): FilterMessage {
+  return { $typeName: "spillway.app.v1.JobFilter", ...fields, ids: [...ids] };
 }
 
 export function sliceMessage({ counts, skipped, isFull, next }: BulkSlice): SliceMessage {
@@ -64,10 +64,10 @@ export function readBulk(message: BulkMessage): WorkResult<Bulk> {
 
 function readFilter(message: FilterMessage | undefined): WorkResult<JobFilter> {
   if (message === undefined) return { ok: true, value: {} };
-  const { $typeName: _type, $unknown: _unknown, state: name, tickets, ...fields } = message;
+  const { $typeName: _type, $unknown: _unknown, state: name, ids, ...fields } = message;
   const state = jobStates.find((it) => it === name);
   if (name !== undefined && state === undefined) return notOneOf("state", name, jobStates);
-  const filter = { ...fields, state, tickets: tickets.length > 0 ? tickets : undefined };
+  const filter = { ...fields, state, ids: ids.length > 0 ? ids : undefined };
   return refusalIf(validateFilter(filter)) ?? { ok: true, value: filter };
 }
 

@@ -16,7 +16,7 @@ import {
   type Version,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
-import { isTicket } from "../core/ticket.ts";
+import { isJobId } from "../core/job-id.ts";
 import { isCounter, isTime, isValidInfo, isValidRecord } from "./record-codec.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
@@ -88,9 +88,9 @@ function isValidCharge(charge: Charge | undefined): boolean {
 function isValidForward({ round, adds, watched, unwatched }: Forward): boolean {
   return (
     isCounter(round) &&
-    adds.every(({ number, ticket }) => isCounter(number) && isTicket(ticket)) &&
-    watched.every(isTicket) &&
-    unwatched.every(isTicket)
+    adds.every(({ number, id }) => isCounter(number) && isJobId(id)) &&
+    watched.every(isJobId) &&
+    unwatched.every(isJobId)
   );
 }
 
@@ -98,8 +98,8 @@ function isValidResults({ adds, ended }: Results): boolean {
   return adds.every(isValidResult) && ended.every(isValidInfo);
 }
 
-function isValidResult({ number, ticket, refusal }: AddResult): boolean {
+function isValidResult({ number, id, refusal }: AddResult): boolean {
   const { retryAfterMs = 0 } = refusal ?? {};
   const isRetryValid = retryAfterMs >= 0 && isTime(retryAfterMs);
-  return isCounter(number) && (ticket === "" || isTicket(ticket)) && isRetryValid;
+  return isCounter(number) && (id === "" || isJobId(id)) && isRetryValid;
 }

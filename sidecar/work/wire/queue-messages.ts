@@ -68,10 +68,10 @@ export function responseOf(result: CallResult, nowMs: number): QueueResponse {
   if (!result.ok) return { case: "refused", value: result.refusal };
   switch (result.case) {
     case "job":
-      return { case: "job", value: jobMessageOf(result.value.ticket, result.value, nowMs) };
+      return { case: "job", value: jobMessageOf(result.value.id, result.value, nowMs) };
     case "page": {
       const jobs = result.value.jobs.map((job) => ({
-        ...jobMessageOf(job.ticket, job, nowMs),
+        ...jobMessageOf(job.id, job, nowMs),
         sequence: job.sequence,
       }));
       return { case: "page", value: { jobs, more: result.value.more } };

@@ -11,7 +11,7 @@ import { maxKeyLength } from "../../../runtime/pure/job-key.ts";
 import { batchLimits } from "../core/batch-id.ts";
 import { countErrorChars } from "../jobs/job-attempts.ts";
 import { largestPayloadBytes, maxErrorChars } from "../core/limits.ts";
-import { isTicket } from "../core/ticket.ts";
+import { isJobId } from "../core/job-id.ts";
 import { workMessageLimits } from "./work-messages.ts";
 
 /** @returns bytes that the caller owns. */
@@ -60,16 +60,16 @@ export function isValidRecord({ sequence, job }: QueueRecord): boolean {
 
 /**
  * Whether the job can be sent on to other pods and to workers. There, an oversized message would
- * close the connection, and an invalid ticket the channel.
+ * close the connection, and an invalid job id the channel.
  */
 function canBeForwarded(job: Job): boolean {
-  const { ticket, state, digest, producerId, worker, schedule, batch, options } = job;
+  const { id, state, digest, producerId, worker, schedule, batch, options } = job;
   const strings = [state, digest, producerId, worker, schedule];
   const { kind } = job.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
-    isTicket(ticket) &&
-    (job.receiptFor === "" || isTicket(job.receiptFor)) &&
+    isJobId(id) &&
+    (job.receiptFor === "" || isJobId(job.receiptFor)) &&
     strings.every((text = "") => text.length <= maxTextLength) &&
     isValidOption(batch) &&
     (options === undefined || Object.values(options).every(isValidOption)) &&
@@ -113,7 +113,7 @@ export function isValidInfo(job: JobInfo): boolean {
   const { progress, details, outcome } = job;
   const errors = details?.errors ?? noErrors;
   return (
-    isTicket(job.ticket) &&
+    isJobId(job.id) &&
     isTime(job.createdMsAgo) &&
     isTime(job.createdEpochMs ?? 0) &&
     isCounter(job.sequence ?? 0) &&

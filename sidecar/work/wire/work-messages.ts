@@ -14,7 +14,7 @@ export const workMessageLimits = {
   leases: 1_000,
   /** Jobs in one Deliver. */
   deliveries: 1_000,
-  /** Characters in a name, code or ticket. */
+  /** Characters in a name, code or job id. */
   nameLength: 512,
   /** The size of a contract's hash. */
   hashBytes: 32,
@@ -127,7 +127,7 @@ function validateToWorker(message: ToWorker): string | undefined {
       return (
         tooMany("jobs", kind.value.jobs.length, workMessageLimits.deliveries) ??
         kind.value.jobs
-          .map((job) => tooLong("ticket", job.ticket, workMessageLimits.nameLength))
+          .map((job) => tooLong("id", job.id, workMessageLimits.nameLength))
           .find((violation) => violation !== undefined)
       );
     case "admit":

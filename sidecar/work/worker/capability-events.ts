@@ -36,7 +36,7 @@ export interface Candidate {
 
 /** A job as the application receives it. */
 export interface PulledJob {
-  readonly ticket: string;
+  readonly id: string;
   /** The opaque lease token, which settlements and heartbeats refer to. */
   readonly lease: string;
   /** The number of this attempt, starting at 1. */

@@ -149,7 +149,7 @@ function park(
   nowMs: number,
 ): boolean {
   if (delivery.lease === undefined) return false;
-  const token = state.tokens.write(delivery.ticket, delivery.lease.delivery);
+  const token = state.tokens.write(delivery.id, delivery.lease.delivery);
   if (token === undefined || state.leases.get(token) !== undefined) return false;
   channel.received += 1;
   channel.creditAtMs = nowMs;
@@ -159,7 +159,7 @@ function park(
   const { holds, kind, batch, checkpoint, generation, run } = delivery;
   const { createdEpochMs = NaN, scheduledEpochMs = NaN } = delivery;
   const job: PulledJob = {
-    ticket: delivery.ticket,
+    id: delivery.id,
     lease: token,
     attempt: delivery.attempt,
     request: delivery.request,

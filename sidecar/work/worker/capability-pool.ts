@@ -37,7 +37,7 @@ import {
   restartRelease,
 } from "./capability-settlements.ts";
 import { refused, type WorkResult } from "../core/refusal.ts";
-import { leaseRefusal } from "../core/ticket.ts";
+import { leaseRefusal } from "../core/job-id.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
 import { capabilitySnapshot } from "./capability-views.ts";
 import type { WorkContract } from "../../contract/work-contract.ts";

@@ -23,7 +23,7 @@ import { maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
 import { toDemand } from "../core/messages.ts";
 import { stepNameOf } from "../core/progress.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
-import { leaseRefusal } from "../core/ticket.ts";
+import { leaseRefusal } from "../core/job-id.ts";
 
 /** The maximum number of calls that wait for the confirmation of one settlement. */
 const maxCalls = 16;

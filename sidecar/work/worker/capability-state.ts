@@ -20,7 +20,7 @@ import type { CapabilityComponents } from "../core/ports.ts";
 import { FreeSlots } from "./free-slots.ts";
 import { WaitingPulls } from "./waiting-pulls.ts";
 import { countRefusedResult, type RefusedResults } from "./refused-result.ts";
-import { LeaseTokenWriter } from "../core/ticket.ts";
+import { LeaseTokenWriter } from "../core/job-id.ts";
 import { maxChannelCredit, maxUnconfirmed } from "../core/credit-limits.ts";
 
 /** The state that the parts of a CapabilityPool share, and the effects of the current tick. */

@@ -23,7 +23,7 @@ const celerySystem: ForeignSystem = {
 
 /**
  * By the name in the table. "threads" is a plain function, and a producer with one thread as for
- * Celery. That thread waits for the ticket of each add, so its adds are never batched.
+ * Celery. That thread waits for the job id of each add, so its adds are never batched.
  * "add_many" and "group" differ from these two only in the producer's call. Celery's `chunks` is
  * left out, because it makes one task of many jobs, which then have no retries of their own.
  */

@@ -8,10 +8,10 @@ import { concurrency, payloadBytes } from "./system.ts";
 import { contract } from "./through-sidecars.ts";
 
 export type Command =
-  /** Adds jobs with this many fairness keys, and awaits their tickets. */
+  /** Adds jobs with this many fairness keys, and awaits their ids. */
   | { readonly type: "fill"; readonly count: number; readonly keys: number }
   | { readonly type: "addSmall" }
-  /** Adds a job every 10 ms, until `rest` responds with the longest wait for a ticket, in ms. */
+  /** Adds a job every 10 ms, until `rest` responds with the longest wait for an id, in ms. */
   | { readonly type: "trickle" }
   | { readonly type: "rest" }
   /** Does `count` jobs. Responds with the time from the first grant to the last, in ms. */

@@ -16,7 +16,7 @@ const batchOf = async (batch: string) =>
   (await office.client.read("jobs", { demand, batch })).batch;
 
 test("a parent shows its steps and its batch of another Demand, but results only on request", async () => {
-  const { ticket, batch, detail } = await office.send({
+  const { id, batch, detail } = await office.send({
     mails: { digest: 3, bounce: 1, reminder: 2 },
   });
   expect(detail.reasons[0]?.text).toContain('batch "send"');
@@ -25,13 +25,13 @@ test("a parent shows its steps and its batch of another Demand, but results only
     { id: batch, demand, state: "running", counts: { added: 6, done: 3, dead: 1, open: 2 } },
   ]);
   expect(JSON.stringify(detail)).not.toContain("secret");
-  expect(await office.client.read("payloads", { ticket })).toMatchObject({
+  expect(await office.client.read("payloads", { id })).toMatchObject({
     cursor: expect.stringContaining("secret-reader"),
     steps: [{ name: "render", result: expect.stringContaining("secret-issue") }],
   });
   const { jobs } = await office.client.read("jobs", { demand, batch, kind: "bounce" });
   expect(jobs).toMatchObject([{ state: "dead", kind: "bounce", batch }]);
-  const explained = runCli(["explain", office.folder, ticket]).stdout;
+  const explained = runCli(["explain", office.folder, id]).stdout;
   expect(explained).toMatch(
     /steps\n {2}render .*\n {2}send .*\n.* 6 added, 2 open, 3 done, 1 dead/,
   );
@@ -39,17 +39,17 @@ test("a parent shows its steps and its batch of another Demand, but results only
 
 test("a parent is cancelled together with its own batch, and with no other", async () => {
   const other = await office.send({ mails: { reminder: 1 } });
-  const { ticket, batch } = await office.send({ mails: { digest: 1, reminder: 2 } });
-  const cancel = () => office.client.change("cancel-parent", { ticket });
+  const { id, batch } = await office.send({ mails: { digest: 1, reminder: 2 } });
+  const cancel = () => office.client.change("cancel-parent", { id });
   expect(await cancel()).toEqual({ changed: 3, problems: [] });
-  expect((await office.client.read("job", { ticket })).state).toBe("cancelled");
+  expect((await office.client.read("job", { id })).state).toBe("cancelled");
   expect(await batchOf(batch)).toMatchObject({ state: "cancelled", counts: { cancelled: 2 } });
   expect(await batchOf(other.batch)).toMatchObject({ state: "running", counts: { open: 1 } });
   expect((await cancel()).changed).toBe(0);
 });
 
 test("a dead parent that starts again adds a new batch", async () => {
-  const { ticket } = await office.send({ mails: { digest: 1 }, fails: true });
+  const { id } = await office.send({ mails: { digest: 1 }, fails: true });
   const restart = {
     action: "restart",
     demand: "newsletters",
@@ -57,7 +57,7 @@ test("a dead parent that starts again adds a new batch", async () => {
     limit: 1,
   } as const;
   expect((await office.client.change("change-matching", restart)).changed).toBe(1);
-  await eventually(async () => (await batchOf(`1.${ticket}.1.send`))?.state === "ended");
+  await eventually(async () => (await batchOf(`1.${id}.1.send`))?.state === "ended");
 });
 
 test("a change is refused if a field of its filter would be ignored, or if it has no bound", async () => {

@@ -17,12 +17,12 @@ import { temporaryFolder } from "../../support/temporary-folder.ts";
 let up: ConsoleFolder;
 let client: ConsoleClient;
 /** A ready job that no attack may cancel. */
-let ticket: string;
+let id: string;
 
 beforeAll(async () => {
   up = await startConsoleFolder();
   client = up.client;
-  ({ ticket } = await up.call("web-0", "/v1/demands/thumbnails/jobs", { width: 1 }));
+  ({ id } = await up.call("web-0", "/v1/demands/thumbnails/jobs", { width: 1 }));
 });
 afterAll(() => up.remove());
 
@@ -30,13 +30,13 @@ const reads = (): ConsoleCall[] =>
   [
     ...["target", "overview", "demand?name=thumbnails", "jobs", "search?text=a", "workers"],
     "counts?demand=thumbnails",
-    ...["tiers", "sessions?tier=carts&tag=a", `job?ticket=${ticket}`, `payloads?ticket=${ticket}`],
+    ...["tiers", "sessions?tier=carts&tag=a", `job?id=${id}`, `payloads?id=${id}`],
   ].map((name) => ({ path: `/api/${name}` }));
 
 const changes = (): ConsoleCall[] =>
   Object.entries({
-    "change-jobs": { action: "cancel", tickets: [ticket] },
-    "cancel-parent": { ticket },
+    "change-jobs": { action: "cancel", ids: [id] },
+    "cancel-parent": { id },
     "change-matching": { action: "redrive", demand: "thumbnails", code: "BAD", limit: 1 },
     "set-paused": { demand: "thumbnails", isPaused: false },
     "lift-holds": { demand: "thumbnails" },
@@ -51,7 +51,7 @@ async function expectRefused(calls: readonly ConsoleCall[], status: number, by =
     expect(response.status, JSON.stringify(call)).toBe(status);
     expect(Object.keys(JSON.parse(response.text))).toEqual(["kind", "message"]);
   }
-  expect(await up.call("web-0", `/v1/jobs/${ticket}`)).toMatchObject({ state: "ready" });
+  expect(await up.call("web-0", `/v1/jobs/${id}`)).toMatchObject({ state: "ready" });
 }
 
 const withHeaders = (calls: readonly ConsoleCall[], ...variants: ConsoleCall["headers"][]) =>
@@ -103,9 +103,9 @@ test("a change with a query is refused", async () => {
 });
 
 test("bad input is refused, and the console keeps running", async () => {
-  const tooMany = JSON.stringify({ action: "cancel", tickets: Array(101).fill(ticket) });
+  const tooMany = JSON.stringify({ action: "cancel", ids: Array(101).fill(id) });
   const bodies = ["{", "null", '{"__proto__":{}}', tooMany];
-  const paths = ["jobs?state=x", "jobs?cursor=x", "job?ticket=../x", "sessions?tier=carts"];
+  const paths = ["jobs?state=x", "jobs?cursor=x", "job?id=../x", "sessions?tier=carts"];
   await expectRefused(
     [
       ...bodies.map((body) => ({ method: "POST", path: "/api/change-jobs", body })),

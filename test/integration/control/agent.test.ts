@@ -80,9 +80,9 @@ async function peersOf(pod: ControlledPod): Promise<readonly object[]> {
 describe("sidecars that discover each other only through the agent", () => {
   it("exchange work, and report `agent` as the discovery source", async () => {
     const [producer, worker] = await pair(await rig());
-    const ticket = await producer.add(4);
+    const id = await producer.add(4);
     await worker.work();
-    await expect(producer.result(ticket)).resolves.toMatchObject({ size: 8 });
+    await expect(producer.result(id)).resolves.toMatchObject({ size: 8 });
     const [peer] = await peersOf(worker);
     expect(peer).toMatchObject({ id: "producer", sources: ["session", "agent"], connected: true });
   });

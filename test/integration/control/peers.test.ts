@@ -43,9 +43,9 @@ async function peerOf(operator: FakeOperator, nodeId: string): Promise<Peer> {
 }
 
 async function works({ producer, worker }: Pair): Promise<void> {
-  const ticket = await producer.add(4);
+  const id = await producer.add(4);
   await worker.work();
-  await expect(producer.result(ticket)).resolves.toMatchObject({ size: 8 });
+  await expect(producer.result(id)).resolves.toMatchObject({ size: 8 });
 }
 
 /**
@@ -126,7 +126,7 @@ describe("sidecars that discover each other only through the operator", () => {
     );
     expect(confirmation.sequence).toBe(1n);
     await eventually(() => stream.report?.capabilities[0]?.quiesced);
-    const ticket = await pods.producer.add(5);
+    const id = await pods.producer.add(5);
     const pulled = await pods.worker.call({
       method: "POST",
       path: "/v1/capabilities/echo/pull",
@@ -136,7 +136,7 @@ describe("sidecars that discover each other only through the operator", () => {
     expect(JSON.parse(pulled.text)).toMatchObject({ jobs: [] });
     quiesce(2n, []);
     await pods.worker.work();
-    await expect(pods.producer.result(ticket)).resolves.toMatchObject({ size: 10 });
+    await expect(pods.producer.result(id)).resolves.toMatchObject({ size: 10 });
   });
 });
 

@@ -139,9 +139,9 @@ async function startPod(
 }
 
 async function works(producer: ControlledPod, worker: ControlledPod): Promise<void> {
-  const ticket = await producer.add(4);
+  const id = await producer.add(4);
   await worker.work();
-  await expect(producer.result(ticket)).resolves.toMatchObject({ size: 8 });
+  await expect(producer.result(id)).resolves.toMatchObject({ size: 8 });
 }
 
 describe("sidecars of a real operator", () => {

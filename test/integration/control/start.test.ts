@@ -28,9 +28,9 @@ async function configured(operator: FakeOperator): Promise<ControlledPod> {
 }
 
 async function works(pod: ControlledPod): Promise<void> {
-  const ticket = await pod.add(21);
+  const id = await pod.add(21);
   await pod.work();
-  await expect(pod.result(ticket)).resolves.toMatchObject({ size: 42 });
+  await expect(pod.result(id)).resolves.toMatchObject({ size: 42 });
 }
 
 describe("a sidecar configured by an operator", () => {

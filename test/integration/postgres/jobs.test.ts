@@ -118,7 +118,7 @@ function expectSoon(read: () => Promise<Json>, expected: Json): Promise<unknown>
   });
 }
 
-const ticketsOf = (jobs: Json[]): string[] => jobs.map(({ ticket }) => ticket);
+const idsOf = (jobs: Json[]): string[] => jobs.map(({ id }) => id);
 
 skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   beforeAll(async () => {
@@ -172,7 +172,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
       from spillway.demands, generate_series(1, 101000::bigint) n where name = 'backlog'`);
     const far = await add("backlog", 2, "fairness_key => 'wrong', kind => 'rare'");
     const filter = { fairnessKey: "wrong" };
-    expect(ticketsOf(await list({ kind: "rare" }))).toEqual(far);
+    expect(idsOf(await list({ kind: "rare" }))).toEqual(far);
     expect(await bulk("count", {})).toBe(102_102);
     const first = await call("bulk", { action: "cancel", filter, limit: 50 });
     expect(first.counts.ready).toBe(50);
@@ -183,23 +183,23 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
       [cancelled, cursor] = [cancelled + counts.ready, next];
     }
     expect(cancelled).toBe(1_102);
-    expect(ticketsOf(await list({ ...filter, state: "ready" }))).toEqual(late);
+    expect(idsOf(await list({ ...filter, state: "ready" }))).toEqual(late);
   });
 
   test("a checkpoint outlives a sleep, a failover and a redrive, but not a restart", async () => {
     const [{ bulk, call }, { stream, next, settle }] = [producer("steps"), worker("steps")];
-    const [ticket] = await add("steps");
+    const [id] = await add("steps");
     const [first, checkpoint] = [await next(), Buffer.from("step 1")];
     await stream
       .send({ case: "save", value: { delivery: first.delivery, checkpoint } })
       .nth("saved");
     const [earlier] = await add("steps");
     settle(first, { case: "sleep", value: { delayMs: 1_500 } });
-    await expectSoon(() => call("lookup", ticket), { state: "ready" });
+    await expectSoon(() => call("lookup", id), { state: "ready" });
     // It has waited only since the end of its sleep, also for the next primary.
     await failOver("steps");
     const [other, woken] = [await next(), await next()];
-    expect([other.ticket, woken]).toMatchObject([earlier, { ticket, checkpoint, attempt: 1 }]);
+    expect([other.id, woken]).toMatchObject([earlier, { id, checkpoint, attempt: 1 }]);
     const redrive = async (job: Json, restart: boolean) => {
       settle(job, rejection);
       await eventually(async () => (await bulk("redrive", { state: "dead" }, { restart })) > 0);
@@ -211,7 +211,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect([restarted.checkpoint, restarted.generation]).toEqual([undefined, 1]);
     const deliveries = [first, woken, again, restarted];
     expect(deliveries.map(({ run }) => run)).toEqual([undefined, undefined, 2, 3]);
-    const { createdEpochMs } = await call("lookup", ticket);
+    const { createdEpochMs } = await call("lookup", id);
     expect(deliveries).toMatchObject(Array(4).fill({ createdEpochMs }));
   });
 

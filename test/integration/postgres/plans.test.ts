@@ -97,7 +97,7 @@ const calls = [
   find({ idempotencyKey: "i7" }),
   find({ uniqueKey: "u2" }),
   find({ orderingKey: "o7" }),
-  find({ tickets: [] }, "dead", "'{5001, 5002}'"),
+  find({ ids: [] }, "dead", "'{5001, 5002}'"),
   "sweep(1, 3600000, 3600000, 0, 3600000, 3600000)",
   "resign(1, 1)",
 ];

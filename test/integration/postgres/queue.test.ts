@@ -53,15 +53,15 @@ function settle({ lease }: Json, verb = "complete", body: Json = {}): Promise<Js
   return nodes.call("worker", `POST /v1/leases/${lease}/${verb}`, body);
 }
 
-/** Settles this many jobs, one after the other. @returns their tickets. */
+/** Settles this many jobs, one after the other. @returns their ids. */
 async function work(demand: Name, count: number, verb?: string, body?: Json): Promise<string[]> {
-  const tickets: string[] = [];
-  while (tickets.length < count) {
+  const ids: string[] = [];
+  while (ids.length < count) {
     const [job] = await pull(demand);
     expect(await settle(job, verb, body)).toHaveProperty("state");
-    tickets.push(job.ticket);
+    ids.push(job.id);
   }
-  return tickets;
+  return ids;
 }
 
 async function forwarderOf(demand: Name): Promise<string> {
@@ -104,11 +104,11 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     client.release();
     const outcome = ask("commits", `GET /v1/jobs/${kept}?wait=30s`);
     const jobs = await pull("commits", 8);
-    expect(jobs).toMatchObject([{ ticket: kept, request: { to: "commit" } }]);
+    expect(jobs).toMatchObject([{ id: kept, request: { to: "commit" } }]);
     await settle(jobs[0], "complete", { sent: true });
     expect(await outcome).toMatchObject({ state: "done", outcome: { result: { sent: true } } });
     expect(await ask("commits", `GET /v1/jobs/${undone}`)).toMatchObject({
-      code: "UNKNOWN_TICKET",
+      code: "UNKNOWN_JOB",
     });
   });
 
@@ -128,7 +128,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
       "select spillway.add('typed', it) as id from unnest($1::jsonb[]) it",
       requests,
     );
-    expect(await pull("typed", 8)).toMatchObject([{ ticket: right.id, request: { width: 7 } }]);
+    expect(await pull("typed", 8)).toMatchObject([{ id: right.id, request: { width: 7 } }]);
     const { state, outcome, request } = await ask("typed", `GET /v1/jobs/${wrong.id}`);
     expect(request).not.toEqual({});
     expect([state, outcome.system.code]).toEqual(["dead", "INVALID_PAYLOAD"]);
@@ -158,14 +158,14 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   });
 
   test("the jobs of an ordering key run one at a time, in the order of their commits", async () => {
-    const tickets = await add("ordered", 20, "ordering_key => 'account', priority => n % 10");
+    const ids = await add("ordered", 20, "ordering_key => 'account', priority => n % 10");
     const [first, ...others] = await pull("ordered", 8);
     expect(others).toEqual([]);
-    const { reasons } = await ask("ordered", `GET /v1/jobs/${tickets[1]}/explain`);
-    expect(JSON.stringify(reasons)).toContain(tickets[0]);
-    await ask("ordered", `DELETE /v1/jobs/${tickets[1]}`);
+    const { reasons } = await ask("ordered", `GET /v1/jobs/${ids[1]}/explain`);
+    expect(JSON.stringify(reasons)).toContain(ids[0]);
+    await ask("ordered", `DELETE /v1/jobs/${ids[1]}`);
     await settle(first);
-    expect([first.ticket, ...(await work("ordered", 18))]).toEqual(tickets.toSpliced(1, 1));
+    expect([first.id, ...(await work("ordered", 18))]).toEqual(ids.toSpliced(1, 1));
   });
 
   test("a row outside the window expires at its deadline, and a delayed one becomes due", async () => {
@@ -177,16 +177,16 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   });
 
   test("dead rows are listed in pages, redriven by code, and discarded", async () => {
-    const tickets = await add("dead", 5);
+    const ids = await add("dead", 5);
     await work("dead", 3, "reject", { error: { code: "BOUNCED", message: "no such user" } });
     await work("dead", 2, "reject", { error: { code: "SPAM", message: "refused" } });
     const page = await ask("dead", "GET ~/jobs?state=dead&limit=3");
     const rest = await ask("dead", `GET ~/jobs?state=dead&cursor=${page.next}`);
-    expect([...page.jobs, ...rest.jobs].map((it) => it.ticket)).toEqual(tickets);
+    expect([...page.jobs, ...rest.jobs].map((it) => it.id)).toEqual(ids);
     const redriven = await ask("dead", "POST ~/redrive", { code: "BOUNCED", limit: 2 });
     expect(redriven).toMatchObject({ changed: 2 });
-    expect(await ask("dead", `POST /v1/jobs/${tickets[2]}/redrive`, {})).toHaveProperty("state");
-    expect(await work("dead", 3)).toEqual(tickets.slice(0, 3));
+    expect(await ask("dead", `POST /v1/jobs/${ids[2]}/redrive`, {})).toHaveProperty("state");
+    expect(await work("dead", 3)).toEqual(ids.slice(0, 3));
     expect(await ask("dead", "POST ~/discard", { code: "SPAM" })).toMatchObject({ changed: 2 });
     await expectCounts("dead", { dead: 0, done: 3 });
   });
@@ -199,7 +199,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   });
 
   test("a paused Demand takes adds and starts none, and the console lists its rows", async () => {
-    const tickets = await add("paused", 3, "fairness_key => 'k' || n % 2");
+    const ids = await add("paused", 3, "fairness_key => 'k' || n % 2");
     await expectCounts("paused", { ready: 3 });
     expect(await pull("paused", 1, "500ms")).toEqual([]);
     const primary = await nodes.primaryOf("paused");
@@ -211,8 +211,8 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     };
     const page = await list("limit=2");
     const rest = await list(`limit=2&cursor=${page.next.cursor}`);
-    expect([...page.jobs, ...rest.jobs].map((it) => it.ticket)).toEqual(tickets.toReversed());
-    expect((await list("key=k0")).jobs).toMatchObject([{ ticket: tickets[1] }]);
+    expect([...page.jobs, ...rest.jobs].map((it) => it.id)).toEqual(ids.toReversed());
+    expect((await list("key=k0")).jobs).toMatchObject([{ id: ids[1] }]);
   });
 
   test("the console changes the rows that a person has picked, and no others", async () => {
@@ -222,20 +222,20 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     const primary = await nodes.primaryOf("picked");
     const { token } = await nodes.call(primary, "POST /v1/ops-tokens");
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-    const change = async (action: string, ...tickets: unknown[]): Promise<Json> => {
-      const body = JSON.stringify({ action, tickets });
+    const change = async (action: string, ...ids: unknown[]): Promise<Json> => {
+      const body = JSON.stringify({ action, ids });
       const call = { method: "POST", path: "/v1/queues/changes", headers, body };
       return JSON.parse((await socketCall(join(nodes.folder, primary, "ops.sock"), call)).text);
     };
-    const refused = [{ ticket: planned, code: "INVALID_ARGUMENT" }];
-    for (const [action, ticket] of Object.entries({ redrive: redriven, discard: discarded })) {
-      expect(await change(action, ticket, planned)).toMatchObject({ changed: [ticket], refused });
+    const refused = [{ id: planned, code: "INVALID_ARGUMENT" }];
+    for (const [action, id] of Object.entries({ redrive: redriven, discard: discarded })) {
+      expect(await change(action, id, planned)).toMatchObject({ changed: [id], refused });
     }
     await change("cancel", planned);
     expect((await ask("picked", "GET ~/jobs")).jobs).toMatchObject([
-      { ticket: kept, state: "dead" },
-      { ticket: redriven, state: "ready" },
-      { ticket: planned, state: "cancelled" },
+      { id: kept, state: "dead" },
+      { id: redriven, state: "ready" },
+      { id: planned, state: "cancelled" },
     ]);
   });
 
@@ -253,7 +253,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     ]);
     await client.query("commit");
     client.release();
-    expect(await addBoth()).toMatchObject([{ ticket: rows[0].add }, { state: "ready" }]);
+    expect(await addBoth()).toMatchObject([{ id: rows[0].add }, { state: "ready" }]);
   });
 
   test("a running row that no longer fits its contract is not granted again", async () => {
@@ -264,46 +264,46 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     await sql(`update spillway.terms set term = term + 1, expires_at = now()
       where demand = (select id from spillway.demands where name = 'changed')`);
     expect(await settle(running, "release")).toHaveProperty("state");
-    const { outcome } = await ask("changed", `GET /v1/jobs/${running.ticket}?wait=30s`);
+    const { outcome } = await ask("changed", `GET /v1/jobs/${running.id}?wait=30s`);
     expect(outcome).toMatchObject({ system: { code: "INVALID_PAYLOAD" } });
   });
 
   test("an outcome is deleted after its retention, and its idempotency key stays", async () => {
     const addKeyed = () => add("swept", 1, "idempotency_key => 'once'");
-    const tickets = [...(await add("swept")), ...(await addKeyed())];
+    const ids = [...(await add("swept")), ...(await addKeyed())];
     await work("swept", 2);
-    for (const ticket of tickets) {
-      const isGone = async () => (await ask("swept", `GET /v1/jobs/${ticket}`)).code;
-      expect(await eventually(isGone, { intervalMs: 200 })).toBe("UNKNOWN_TICKET");
+    for (const id of ids) {
+      const isGone = async () => (await ask("swept", `GET /v1/jobs/${id}`)).code;
+      expect(await eventually(isGone, { intervalMs: 200 })).toBe("UNKNOWN_JOB");
     }
-    expect(await addKeyed()).toEqual(tickets.slice(1));
+    expect(await addKeyed()).toEqual(ids.slice(1));
   });
 
   test.each(["SIGTERM", "SIGKILL"] as const)(
     "after %s of the primary, its running job goes on and the next ones follow",
     async (signal) => {
-      const tickets = await add("failover", 2, "ordering_key => 'account'");
+      const ids = await add("failover", 2, "ordering_key => 'account'");
       const [running] = await pull("failover");
       const [primary, other] = [await nodes.primaryOf("failover"), await forwarderOf("failover")];
-      const outcome = nodes.call(other, `GET /v1/jobs/${tickets[1]}?wait=60s`);
+      const outcome = nodes.call(other, `GET /v1/jobs/${ids[1]}?wait=60s`);
       const stopped = nodes.stop(primary, signal);
       const headers = { "spillway-ordering-key": "account" };
       const added = await nodes.call(other, "POST /v1/demands/failover/jobs", {}, headers);
       await stopped;
       expect(await settle(running)).toMatchObject({ state: "done" });
-      expect(await work("failover", 2)).toEqual([tickets[1], added.ticket]);
+      expect(await work("failover", 2)).toEqual([ids[1], added.id]);
       expect(await outcome).toMatchObject({ state: "done" });
       await nodes.run(primary);
     },
   );
 
   test("a schedule has added one row for each of its times, across those failovers", async () => {
-    const [{ ticket, scheduledAt }] = await pull("nightly", 1, "60s");
+    const [{ id, scheduledAt }] = await pull("nightly", 1, "60s");
     const rows = await sql(
       `select run_at, kind from spillway.jobs i join spillway.demands d on d.id = i.demand
         where d.name = 'nightly'`,
     );
     expect(rows).toEqual([{ run_at: new Date(scheduledAt), kind: "tidy" }]);
-    expect(await ask("nightly", `GET /v1/jobs/${ticket}`)).toMatchObject({ state: "running" });
+    expect(await ask("nightly", `GET /v1/jobs/${id}`)).toMatchObject({ state: "running" });
   });
 });

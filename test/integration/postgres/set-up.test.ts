@@ -242,7 +242,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     await nodes.primaryOf("mails");
     nodes.writeFile("a.uri", server.uriOf(next));
     const add = () => nodes.call("a", "POST /v1/demands/mails/jobs", {});
-    expect(await add()).toHaveProperty("ticket");
+    expect(await add()).toHaveProperty("id");
     const names = "select name from spillway.jobs i join spillway.demands d on d.id = i.demand";
     expect((await server.poolOf(next).query(names)).rows).toEqual([{ name: "mails" }]);
 

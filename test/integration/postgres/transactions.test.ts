@@ -21,7 +21,7 @@ let server: PostgresServer;
 async function takeRows(): Promise<Json[]> {
   const { rows } = await server.poolOf("shop").query(
     `with gone as (delete from spillway.jobs returning *)
-    select spillway.ticket('mails', row_id, secret) as ticket, convert_from(request, 'UTF8')::json as request,
+    select spillway.job_id('mails', row_id, secret) as id, convert_from(request, 'UTF8')::json as request,
       options -> 'maxAttempts' as max_attempts,
       kind, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,
       round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
@@ -44,17 +44,17 @@ import django, psycopg, psycopg.rows, spillway
 from django.conf import settings
 from google.protobuf.duration_pb2 import Duration
 
-uri, tickets, codes = sys.argv[1], [], []
+uri, ids, codes = sys.argv[1], [], []
 mails = spillway.Demand("mails")
 options = dict(priority=7, fairness_key="f", ordering_key="o", idempotency_key="i")
 with psycopg.connect(uri, row_factory=psycopg.rows.dict_row) as connection:
     mails.add_in_transaction(connection, "rolled back")
     connection.rollback()
     times = dict(delay_seconds=600, deadline_seconds=3600)
-    tickets.append(mails.add_in_transaction(connection, {"to": "é %s"}, **options, **times).id)
+    ids.append(mails.add_in_transaction(connection, {"to": "é %s"}, **options, **times).id)
     typed = spillway.Demand("mails", spillway.ProtobufContract(Duration, Duration))
     own = dict(kind="mail", max_attempts=2, unique_key="u", if_exists="keep")
-    tickets.append(typed.add_in_transaction(connection, Duration(seconds=3), **own).id)
+    ids.append(typed.add_in_transaction(connection, Duration(seconds=3), **own).id)
 
 with psycopg.connect(uri, autocommit=True) as connection:
     with connection.transaction(force_rollback=True):
@@ -65,7 +65,7 @@ with psycopg.connect(uri, autocommit=True) as connection:
 async def add():
     async with await psycopg.AsyncConnection.connect(uri) as connection:
         return (await spillway.AsyncDemand("mails").add_in_transaction(connection, "async")).id
-tickets.append(asyncio.run(add()))
+ids.append(asyncio.run(add()))
 
 url = psycopg.conninfo.conninfo_to_dict(uri)
 database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")}
@@ -80,8 +80,8 @@ for request, refused in ((1, {"idempotency_key": "i"}), (1, {"unique_key": "u", 
     except spillway.SpillwayError as error:
         codes.append(error.code)
 with transaction.atomic():
-    tickets.append(mails.add_in_transaction(connection, "Django").id)
-print(json.dumps([tickets, codes]))
+    ids.append(mails.add_in_transaction(connection, "Django").id)
+print(json.dumps([ids, codes]))
 `;
 
 skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
@@ -114,7 +114,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     );
     await client.query("commit");
     expect(await takeRows()).toMatchObject([
-      { ticket: id, request: [{ to: "é\\u0000" }], ...rowWithOptions },
+      { id, request: [{ to: "é\\u0000" }], ...rowWithOptions },
       { request: "3s", delay_minutes: 1, ...rowWithKind },
     ]);
   });
@@ -144,10 +144,10 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
   skipUnless(hasPython(), needsPython)("of Python", () => {
     test("is a row if that commits, with psycopg, asyncio and Django", async () => {
       const args = ["-c", pythonProgram, server.uriOf("shop")];
-      const [tickets, codes] = JSON.parse((await promisify(execFile)(pythonPath(), args)).stdout);
+      const [ids, codes] = JSON.parse((await promisify(execFile)(pythonPath(), args)).stdout);
       const rows = await takeRows();
       expect(rows.map(({ request }) => request)).toEqual([{ to: "é %s" }, "3s", "async", "Django"]);
-      expect(rows.map(({ ticket }) => ticket)).toEqual(tickets);
+      expect(rows.map(({ id }) => id)).toEqual(ids);
       expect(rows[0]).toMatchObject(rowWithOptions);
       expect(rows[1]).toMatchObject(rowWithKind);
       expect(codes).toEqual(["IDEMPOTENCY_CONFLICT", "INVALID_ARGUMENT", "INVALID_PAYLOAD"]);

@@ -28,10 +28,10 @@ function producerMethods(demand: string, socket: string) {
       const options = renamed(given);
       // No header has `runAt`, or a line break.
       if (options.runAt === undefined && !Object.values(options).join().includes("\n")) {
-        return (await send(post(`${demand}/jobs`, request, headersOf(options)))).ticket;
+        return (await send(post(`${demand}/jobs`, request, headersOf(options)))).id;
       }
       const { jobs } = await send(post(`${demand}/jobs/bulk`, { jobs: [{ request, options }] }));
-      return unlessRefused(jobs[0].problem ?? jobs[0]).ticket;
+      return unlessRefused(jobs[0].problem ?? jobs[0]).id;
     },
     async result(id: string): Promise<Ending> {
       const job = await call(socket, { path: `/v1/jobs/${id}?wait=60s` });
@@ -41,7 +41,7 @@ function producerMethods(demand: string, socket: string) {
     },
     async lookup(id: string) {
       const job = await call(socket, { path: `/v1/jobs/${id}` });
-      const isGone = ["UNKNOWN_TICKET", "OUTCOME_DROPPED"].includes(job.code);
+      const isGone = ["UNKNOWN_JOB", "OUTCOME_DROPPED"].includes(job.code);
       return isGone ? undefined : statusOf(unlessRefused(job));
     },
     async cancel(id: string) {
@@ -78,12 +78,12 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
   const headers = { "spillway-presence": await presence.promise };
   const leases = new Map<string, string>();
   const work = async (job: Json): Promise<Settlement> => {
-    const { ticket, lease, attempt, request: task } = job;
-    leases.set(ticket, lease);
+    const { id, lease, attempt, request: task } = job;
+    leases.set(id, lease);
     report({ holds: 0, ...job, type: "started", name: task.name });
     const isCancelled = task.hang && (await hangOf(lease).promise) === "cancelled";
     if (!isCancelled) return settlementOf(task, attempt);
-    report({ type: "cancelled", ticket });
+    report({ type: "cancelled", id });
     return ["release", {}];
   };
   const pull = post(`/v1/capabilities/${name}/pull`, { wait: "60s" }, headers);
@@ -103,7 +103,7 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
     });
   }
   return {
-    finish: (ticket: string) => hangOf(leases.get(ticket) ?? "").resolve("finished"),
+    finish: (id: string) => hangOf(leases.get(id) ?? "").resolve("finished"),
     close: async () => {
       isClosed = true;
       leave();
@@ -123,7 +123,7 @@ function settlementOf(task: Task, attempt: number): Settlement {
 
 /** Merges options and filters of the SDK, and gives them the names and durations of HTTP. */
 function renamed(...given: object[]): Json {
-  const names: Json = { ids: "tickets", batchId: "batch" };
+  const names: Json = { batchId: "batch" };
   const fields = given.flatMap(Object.entries).filter(([, value]) => value !== undefined);
   return Object.fromEntries(
     fields.map(([name, value]) =>
@@ -141,7 +141,7 @@ function headersOf(options: object): Record<string, string> {
   return Object.fromEntries(headers);
 }
 
-function statusOf({ ticket: id, attempts, ...job }: Json): Json {
+function statusOf({ id, attempts, ...job }: Json): Json {
   return { ...job, id, attempts: attempts.acquired, failedAttempts: attempts.failed };
 }
 

@@ -56,7 +56,7 @@ describe("a Demand", () => {
     "QUEUE_LOST",
     "OUTCOME_DROPPED",
     "UNKNOWN_DEMAND",
-    "UNKNOWN_TICKET",
+    "UNKNOWN_JOB",
     "QUEUE_AWAY",
   ] as const;
 

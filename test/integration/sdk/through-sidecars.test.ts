@@ -83,8 +83,8 @@ test("the id of another Demand's job gives no result, and cancels nothing", asyn
     atPod("web-0", () => new Demand("script")),
   ];
   const { id } = await other.add(1, { delayMs: 3_600_000 });
-  await expect(own.result(id)).rejects.toMatchObject({ code: "UNKNOWN_TICKET" });
-  await expect(own.cancel(id)).rejects.toMatchObject({ code: "UNKNOWN_TICKET" });
+  await expect(own.result(id)).rejects.toMatchObject({ code: "UNKNOWN_JOB" });
+  await expect(own.cancel(id)).rejects.toMatchObject({ code: "UNKNOWN_JOB" });
   expect(await other.lookup(id)).toMatchObject({ state: "delayed" });
 });
 

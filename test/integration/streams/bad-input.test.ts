@@ -131,9 +131,9 @@ function kind<const Case, Value>(name: Case, value: fc.Arbitrary<Value>) {
 test("each add and watch gets one response and one outcome, for any command sequence", async () => {
   const rig = await streamRig({ demand: { queue: { durability: "disk" } } });
   const checkBystander = bystander(rig);
-  const { ticket } = await rig.producer().read().send(add(1)).nth("added");
+  const { id } = await rig.producer().read().send(add(1)).nth("added");
   rig.completeAll();
-  const tickets = fc.oneof(texts, fc.constantFrom(ticket, `${ticket}0`, ticket.slice(0, -1)));
+  const ids = fc.oneof(texts, fc.constantFrom(id, `${id}0`, id.slice(0, -1)));
   const ms = fc.oneof(uint64.map(Number), fc.double());
   const times = { priority: uint32, delayMs: ms, deadlineMs: ms, runAtEpochMs: ms };
   const keys = { idempotencyKey: texts, orderingKey: texts };
@@ -144,8 +144,8 @@ test("each add and watch gets one response and one outcome, for any command sequ
   );
   const commands = fc.oneof(
     { weight: 5, arbitrary: kind("add", anyAdd) },
-    kind("watch", fc.record({ number: uint64, ticket: tickets })),
-    kind("cancel", tickets),
+    kind("watch", fc.record({ number: uint64, id: ids })),
+    kind("cancel", ids),
   );
   const sequences = fc.array(fc.array(commands, { maxLength: 4 }), { maxLength: 3 });
   const opens = fc.record({ producerId: fc.constantFrom("p", "q") }, optional);
@@ -263,7 +263,7 @@ test("HTTP/1.1 and gRPC share the socket, even if the first bytes arrive one by 
     "POST /v1/demands/jobs/jobs HTTP/1.1\r\nhost: a\r\nconnection: close\r\n" +
       "content-type: application/json\r\ncontent-length: 1\r\n\r\n1",
   );
-  expect(await text(http1)).toMatch(/^HTTP\/1.1 20.*"ticket"/s);
+  expect(await text(http1)).toMatch(/^HTTP\/1.1 20.*"id"/s);
 });
 
 test("a sidecar that shuts down closes its streams with UNAVAILABLE", async () => {

@@ -11,38 +11,38 @@ test("a half-closed stream closes with OK after the last outcome", async () => {
   const rig = await streamRig();
   const producer = rig.producer().read();
   const ended = producer.send(add(1), add(2, { request: Buffer.from("{") })).halfClose();
-  const { ticket } = await producer.nth("added");
+  const { id } = await producer.nth("added");
   rig.completeAll();
   expect(await ended).toMatchObject({ status: "OK" });
   expect(producer.all("refused")).toMatchObject([
     { number: 2n, refusal: { code: "INVALID_PAYLOAD" } },
   ]);
-  expect(producer.all("outcome")).toMatchObject([{ number: 1n, ticket, kind: { case: "result" } }]);
+  expect(producer.all("outcome")).toMatchObject([{ number: 1n, id, kind: { case: "result" } }]);
 });
 
 test("an add without an outcome is forgotten at once, and a later watch still gets it", async () => {
   const rig = await streamRig();
   const first = rig.producer().read();
   await first.send(add(1, { withoutOutcome: true })).halfClose();
-  const { ticket } = await first.nth("added");
+  const { id } = await first.nth("added");
   expect(first.all("outcome")).toEqual([]);
   rig.completeAll();
   const second = rig.producer().read();
-  second.send({ case: "watch", value: { number: 1n, ticket } });
-  expect(await second.nth("outcome")).toMatchObject({ ticket, kind: { case: "result" } });
+  second.send({ case: "watch", value: { number: 1n, id } });
+  expect(await second.nth("outcome")).toMatchObject({ id, kind: { case: "result" } });
 });
 
-test("a new stream gets the original ticket and one outcome for each watch or repeated add", async () => {
+test("a new stream gets the original id and one outcome for each watch or repeated add", async () => {
   const rig = await streamRig();
   const first = rig.producer({ producerId: "p" }).read();
-  const tickets = (await first.send(add(1), add(2)).take("added", 2)).map((it) => it.ticket);
+  const ids = (await first.send(add(1), add(2)).take("added", 2)).map((it) => it.id);
   first.cancel();
   rig.completeAll();
   await eventually(() => rig.counts()?.done === 2);
   const second = rig.producer({ producerId: "p" }).read();
-  second.send({ case: "watch", value: { number: 1n, ticket: tickets[0] } });
+  second.send({ case: "watch", value: { number: 1n, id: ids[0] } });
   await second.send(add(2, { repeat: true })).halfClose();
-  expect(second.all("outcome").map(({ ticket }) => ticket)).toEqual(tickets);
+  expect(second.all("outcome").map(({ id }) => id)).toEqual(ids);
   expect(rig.counts()).toMatchObject({ ready: 0, running: 0, done: 2 });
 });
 
@@ -50,9 +50,9 @@ test("a full queue with overflow Wait blocks adds, but not a cancel sent after t
   const rig = await streamRig(fullAfterOne);
   const producer = rig.producer().read();
   const { windowCommands } = await producer.nth("opened");
-  const { ticket } = await producer.send(add(1)).nth("added");
-  producer.send(...adds(2, windowCommands)).send({ case: "cancel", value: ticket });
-  const cancelled = { ticket, kind: { value: { code: "CANCELLED" } } };
+  const { id } = await producer.send(add(1)).nth("added");
+  producer.send(...adds(2, windowCommands)).send({ case: "cancel", value: id });
+  const cancelled = { id, kind: { value: { code: "CANCELLED" } } };
   expect(await producer.nth("outcome")).toMatchObject(cancelled);
   expect(await producer.take("added", 2)).toMatchObject([{ number: 1n }, { number: 2n }]);
   expect(producer.all("refused")).toEqual([]);
@@ -62,7 +62,7 @@ test("a program that exceeds its window loses its stream, and its waiting adds",
   const rig = await streamRig(fullAfterOne);
   const healthy = rig.producer().read();
   const { windowCommands, windowBytes } = await healthy.nth("opened");
-  const { ticket } = await healthy.send(add(1)).nth("added");
+  const { id } = await healthy.send(add(1)).nth("added");
   for (const commands of [adds(1, windowCommands + 1), adds(1, 2, jsonOf(windowBytes / 2 + 1))]) {
     const end = await rig
       .producer()
@@ -70,7 +70,7 @@ test("a program that exceeds its window loses its stream, and its waiting adds",
       .send(...commands).ended;
     expect(end).toMatchObject({ status: "RESOURCE_EXHAUSTED", code: "TOO_MANY_WAITERS" });
   }
-  await healthy.send({ case: "cancel", value: ticket }).nth("outcome");
+  await healthy.send({ case: "cancel", value: id }).nth("outcome");
   expect(rig.counts()).toMatchObject({ ready: 0 });
   // One add alone may be larger than the window.
   await healthy.send(add(2, { request: jsonOf(windowBytes + 1) })).nth("added", 1);

@@ -35,16 +35,16 @@ test("a worker that reads and sends nothing keeps its leases", async () => {
   const rig = await streamRig({ demand: { lease: { durationMs: 1_000 } } });
   const producer = rig.producer().read();
   const blocked = rig.worker(1);
-  const { ticket } = await producer.send(add(1)).nth("added");
+  const { id } = await producer.send(add(1)).nth("added");
   await eventually(() => rig.counts()?.running === 1);
   // A later lease that nobody renews shows when the first one would have expired.
   const later = await producer.send(add(2)).nth("added", 1);
   await rig.pod.node.service.work.pull("jobs", { max: 1, waitMs: 60_000 });
-  await eventually(async () => (await rig.job(later.ticket)).failed === 1);
+  await eventually(async () => (await rig.job(later.id)).failed === 1);
 
   blocked.send(complete((await blocked.read().nth("job")).delivery));
-  expect(await producer.nth("outcome")).toMatchObject({ ticket, kind: { case: "result" } });
-  expect(await rig.job(ticket)).toMatchObject({ acquired: 1, failed: 0 });
+  expect(await producer.nth("outcome")).toMatchObject({ id, kind: { case: "result" } });
+  expect(await rig.job(id)).toMatchObject({ acquired: 1, failed: 0 });
 });
 
 test("when a stream closes, a sent job uses an attempt and a queued one does not", async () => {
@@ -60,8 +60,8 @@ test("when a stream closes, a sent job uses an attempt and a queued one does not
   worker.cancel();
   rig.completeAll();
   await producer.take("outcome", 2);
-  expect((await rig.job(sent.ticket)).failed).toBe(1);
-  expect((await rig.job(queued.ticket)).failed).toBe(0);
+  expect((await rig.job(sent.id)).failed).toBe(1);
+  expect((await rig.job(queued.id)).failed).toBe(0);
   expect(rig.pod.budget.usedBytes).toBe(0);
 });
 
@@ -75,11 +75,11 @@ test("a worker that does not read gets only its stream's budget, and the rest on
   await eventually(() => rig.pod.node.service.work.capabilities()[0]?.running === 2);
 
   // The stream is full now. So another worker gets these, though its credit came later.
-  const { ticket } = await producer.send(...adds(3, 3)).nth("added", 2);
+  const { id } = await producer.send(...adds(3, 3)).nth("added", 2);
   // The outcome shows that the credit has arrived.
   worker.send({ case: "credit", value: 50 }, complete(1n));
   await producer.nth("outcome");
-  expect(await rig.worker(1).read().nth("job")).toMatchObject({ ticket });
+  expect(await rig.worker(1).read().nth("job")).toMatchObject({ id });
   expect(await worker.read().take("job", 4)).toHaveLength(4);
 });
 
@@ -88,12 +88,12 @@ test("no job is sent after `drained`, and a half-close gets OK once results are 
   const producer = rig.producer().read();
   const worker = rig.worker(10).read();
   producer.send(add(1));
-  const { delivery, ticket } = await worker.nth("job");
+  const { delivery, id } = await worker.nth("job");
   await worker.send({ case: "drain", value: {} }).nth("drained");
   await producer.send(add(2)).nth("added", 1);
   worker.send({ case: "credit", value: 1 }, complete(delivery));
   expect(await worker.halfClose()).toMatchObject({ status: "OK" });
-  expect(await rig.job(ticket)).toMatchObject({ state: "done" });
+  expect(await rig.job(id)).toMatchObject({ state: "done" });
   expect(worker.events.map((event) => event.case)).toEqual(["opened", "job", "drained"]);
   expect(await rig.worker(1).read().nth("job")).toMatchObject({ attempt: 1 });
 });
@@ -102,8 +102,8 @@ test("a cancelled job is reported, and its release frees the slot", async () => 
   const rig = await streamRig({ concurrency: 1 });
   const producer = rig.producer().send(add(1), add(2));
   const worker = rig.worker(2).read();
-  const { delivery, ticket } = await worker.nth("job");
-  producer.send({ case: "cancel", value: ticket });
+  const { delivery, id } = await worker.nth("job");
+  producer.send({ case: "cancel", value: id });
   expect(await worker.nth("cancellation")).toMatchObject({ delivery });
   worker.send({ case: "settle", value: { delivery, kind: { case: "release", value: "" } } });
   await worker.nth("job", 1);

@@ -27,12 +27,12 @@ async function node(cluster: TestCluster, nodeId: string, leaf: IssuedCertificat
   return transport;
 }
 
-/** A connection, and the ticket by which TLS may resume it; undefined when none comes. */
+/** A connection, and the job id by which TLS may resume it; undefined when none comes. */
 async function connection(options: ConnectionOptions) {
   const socket: TLSSocket = connect(options);
-  let ticket: Buffer | undefined;
+  let id: Buffer | undefined;
   socket.on("session", (session: Buffer) => {
-    ticket = session;
+    id = session;
   });
   socket.on("error", () => undefined);
   socket.resume();
@@ -40,7 +40,7 @@ async function connection(options: ConnectionOptions) {
   onTestFinished(() => {
     socket.destroy();
   });
-  return { socket, ticket: () => ticket };
+  return { socket, id: () => id };
 }
 
 it("an expired certificate closes its connection, and cannot resume a TLS session", async () => {
@@ -74,7 +74,7 @@ it("an expired certificate closes its connection, and cannot resume a TLS sessio
   expect(ends).toMatchObject([{ code: "CERTIFICATE_ENDED" }]);
   expect(far.connections()).toEqual([]);
   await eventually(() => Date.now() > endsAtMs + 1_000);
-  const session = before.ticket() ?? before.socket.getSession();
+  const session = before.id() ?? before.socket.getSession();
   const again = await connection({ ...options, ...(session === undefined ? {} : { session }) });
   expect(again.socket.isSessionReused()).toBe(false);
   await eventually(() => again.socket.destroyed);

@@ -30,9 +30,9 @@ test.each([
   ["--unique-key", "spillway-unique-key"],
   ["--ordering-key", "spillway-ordering-key"],
 ])("%s lists and cancels only the job with that key", async (option, header) => {
-  const ticket = await office.add("archive", {}, { [header]: "order-7" });
+  const id = await office.add("archive", {}, { [header]: "order-7" });
   await office.add("archive", {}, { [header]: "order-70" });
-  expect(json("jobs", option, "order-7").jobs).toMatchObject([{ ticket }]);
+  expect(json("jobs", option, "order-7").jobs).toMatchObject([{ id }]);
   expect(runCli(["cancel", office.folder, "archive", option, "", "--all"]).code).toBe(2);
   expect(json("cancel", "archive", option, "order-7").changed).toBe(1);
 });
@@ -40,8 +40,8 @@ test.each([
 test("the cancel of a parent offers to cancel its batch, or does so", async () => {
   const first = await office.send({ mails: { reminder: 2 } });
   const second = await office.send({ mails: { reminder: 3 } });
-  expect(run("cancel", first.ticket)).toContain(`mails --batch ${first.batch} `);
-  expect(json("cancel", second.ticket, "--with-batches")).toEqual({ changed: 4, problems: [] });
+  expect(run("cancel", first.id)).toContain(`mails --batch ${first.batch} `);
+  expect(json("cancel", second.id, "--with-batches")).toEqual({ changed: 4, problems: [] });
   expect(json("cancel", "mails", "--batch", first.batch).changed).toBe(2);
 });
 

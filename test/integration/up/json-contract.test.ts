@@ -108,7 +108,7 @@ test("a bulk add carries scalars and null", async () => {
   const body = `{"jobs":[${requests.map((it) => `{"request":${it}}`).join()}]}`;
   const { jobs } = JSON.parse((await post("web", "demands/echo/jobs/bulk", body)).text);
   for (const [index, request] of requests.entries()) {
-    const { text } = await read(`jobs/${jobs[index].ticket}?wait=30s`);
+    const { text } = await read(`jobs/${jobs[index].id}?wait=30s`);
     expect(text).toContain(`"result":${request}}`);
   }
 });
@@ -121,8 +121,8 @@ test("an empty response to a pushed job is the result null", async () => {
 test("an idempotency key treats an equal JSON value as the same request", async () => {
   const add = async (json: string) =>
     JSON.parse((await post("web", "demands/echo/jobs", json, { "idempotency-key": "k" })).text);
-  const { ticket } = await add('{"a":1,"b":2}');
-  expect(await add('{ "b": 2.0, "a": 1 }')).toMatchObject({ ticket });
+  const { id } = await add('{"a":1,"b":2}');
+  expect(await add('{ "b": 2.0, "a": 1 }')).toMatchObject({ id });
   expect(await add('{"a":1,"b":3}')).toMatchObject({ code: "IDEMPOTENCY_CONFLICT" });
 });
 
@@ -153,15 +153,15 @@ test("workers are matched by contract name, and never to a protobuf contract", a
 });
 
 test("a job on disk outlives its sidecar, and is pulled and completed unchanged", async () => {
-  const { ticket } = JSON.parse((await post("web", "demands/pulled/jobs", exact)).text);
+  const { id } = JSON.parse((await post("web", "demands/pulled/jobs", exact)).text);
   const { pid } = sidecarOf("web");
   if (pid === null) throw new Error("the sidecar does not run");
   process.kill(pid, "SIGKILL");
   const pulled = await eventually(async () => {
     const { text } = await post("worker", "capabilities/puller/pull", '{"wait":"5s"}');
-    return text.includes(ticket) && text;
+    return text.includes(id) && text;
   });
   expect(pulled).toContain(`"request":${exact}`);
   await post("worker", `leases/${JSON.parse(pulled).jobs[0].lease}/complete`, exact);
-  expect((await read(`jobs/${ticket}?wait=30s`)).text).toContain(`"result":${exact}}`);
+  expect((await read(`jobs/${id}?wait=30s`)).text).toContain(`"result":${exact}}`);
 });

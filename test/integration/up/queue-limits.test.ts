@@ -48,14 +48,14 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
   const add = (at: number) =>
     call(at, "/v1/demands/thumbnails/jobs", {}, { "spillway-fairness-key": "tenant" });
   await add(0);
-  const { ticket } = await add(1);
+  const { id } = await add(1);
   expect(await add(2)).toMatchObject({ code: "QUEUE_FULL" });
   const pulled = await call(3, "/v1/capabilities/thumbnails/pull", { max: 4, wait: "60s" });
   expect(pulled.jobs).toHaveLength(1);
 
   const next = expect.stringMatching(/-02-29T03:00:00/);
   for (const at of [0, 1, 2]) {
-    const { reasons } = await call(at, `/v1/jobs/${ticket}/explain`);
+    const { reasons } = await call(at, `/v1/jobs/${id}/explain`);
     expect(reasons[0]).toMatchObject({ code: "MAX_RUNNING", facts: { scope: "perKey", limit: 1 } });
     expect(await call(at, "/v1/demands/thumbnails")).toMatchObject({
       maxProviders: 1_000,

@@ -42,19 +42,19 @@ async function call({ socketPath }: Sidecar, path: string, body?: Json, more = {
 
 async function add(sidecar: Sidecar, headers = {}): Promise<string> {
   const added = await call(sidecar, `${demandPath}/jobs`, {}, headers);
-  expect(added).toHaveProperty("ticket");
-  return String(added.ticket);
+  expect(added).toHaveProperty("id");
+  return String(added.id);
 }
 
 async function pull(wait = "20s"): Promise<Json[]> {
   return (await call(worker, "/v1/capabilities/thumbnailer/pull", { wait, max: 1 })).jobs;
 }
 
-/** Completes the next job. @returns its ticket. */
+/** Completes the next job. @returns its id. */
 async function work(job?: Json): Promise<string> {
-  const { lease, ticket } = job ?? (await pull())[0];
+  const { lease, id } = job ?? (await pull())[0];
   expect(await call(worker, `/v1/leases/${lease}/complete`, {})).toMatchObject({ state: "done" });
-  return String(ticket);
+  return String(id);
 }
 
 /** Signals a sidecar, and waits until `up` has started it again. */
@@ -101,29 +101,29 @@ beforeEach(async () => {
   [primary, backup, forwarder, worker] = await eventually(findRoles, { what: "a redundant queue" });
 });
 
-test("an idempotency key gives one ticket at every replica, and after the primary's crash", async () => {
+test("an idempotency key gives one job id at every replica, and after the primary's crash", async () => {
   const key = { "idempotency-key": "pay-1" };
-  const ticket = await add(primary, key);
-  expect([await add(backup, key), await add(forwarder, key)]).toEqual([ticket, ticket]);
+  const id = await add(primary, key);
+  expect([await add(backup, key), await add(forwarder, key)]).toEqual([id, id]);
   expect(running.status().demands).toMatchObject([{ counts: { ready: 1 } }]);
   await restart(primary, "SIGKILL");
-  expect(await add(primary, key)).toBe(ticket);
-  const waiting = call(primary, `/v1/jobs/${ticket}?wait=30s`);
-  expect(await work()).toBe(ticket);
+  expect(await add(primary, key)).toBe(id);
+  const waiting = call(primary, `/v1/jobs/${id}?wait=30s`);
+  expect(await work()).toBe(id);
   expect(await waiting).toMatchObject({ state: "done" });
 });
 
 test("an ordering key keeps its order, and its running job, when the primary stops", async () => {
   const key = { "spillway-ordering-key": "account-7" };
-  const tickets = [await add(primary, key), await add(primary, key)];
+  const ids = [await add(primary, key), await add(primary, key)];
   const [first] = await pull();
   await restart(primary, "SIGTERM");
-  tickets.push(await add(primary, key));
+  ids.push(await add(primary, key));
   expect(await pull("1s")).toEqual([]);
-  expect([await work(first), await work(), await work()]).toEqual(tickets);
+  expect([await work(first), await work(), await work()]).toEqual(ids);
 });
 
-test("repeated adds get their original tickets after their sidecar, the backup, is killed", async () => {
+test("repeated adds get their original ids after their sidecar, the backup, is killed", async () => {
   const open = (repeat: boolean) => {
     const value = { demand: "thumbnails", producerId: "program" };
     const stream = new GrpcCall(grpcClient(`unix:${backup.socketPath}`), produce);
@@ -131,15 +131,15 @@ test("repeated adds get their original tickets after their sidecar, the backup, 
     const commands = adds.map((it) => ({ case: "add", value: it }) as const);
     return stream.send({ case: "open", value }, ...commands).read();
   };
-  const before = (await open(false).take("added", 2)).map(({ ticket }) => ticket);
+  const before = (await open(false).take("added", 2)).map(({ id }) => id);
   await restart(backup, "SIGKILL");
   const stream = open(true);
-  const after = (await stream.take("added", 2)).map(({ ticket }) => ticket);
+  const after = (await stream.take("added", 2)).map(({ id }) => id);
   expect(after[0]).toBe(before[1]);
   const done = [await work(), await work(), await work()];
   expect(done).toEqual([...before, after[1]]);
   const outcomes = await stream.take("outcome", 2);
-  expect(outcomes.map(({ ticket }) => ticket).sort()).toEqual(after.sort());
+  expect(outcomes.map(({ id }) => id).sort()).toEqual(after.sort());
 });
 
 /** Each fault returns a function that resolves when the sidecar is running again. */
@@ -161,19 +161,19 @@ describe.each(["primary", "backup"])("the %s", (role) => {
     async (signal) => {
       const victim = role === "primary" ? primary : backup;
       const nodeId = (await call(forwarder, demandPath)).replication[role];
-      const tickets = [await add(victim)];
+      const ids = [await add(victim)];
       const recover = faults[signal](victim);
       onTestFinished(recover);
       const isReplaced = async (): Promise<boolean> => {
         const { replication } = await call(forwarder, demandPath);
         return ![replication.primary, replication.backup].includes(nodeId);
       };
-      while (tickets.length < 2 || (tickets.length < 200 && !(await isReplaced()))) {
-        tickets.push(await add(forwarder));
+      while (ids.length < 2 || (ids.length < 200 && !(await isReplaced()))) {
+        ids.push(await add(forwarder));
       }
       await recover();
-      await eventually(() => call(victim, `/v1/jobs/${tickets.at(-1)}`).then((it) => it.ticket));
-      for (const ticket of tickets) expect(await work()).toBe(ticket);
+      await eventually(() => call(victim, `/v1/jobs/${ids.at(-1)}`).then((it) => it.id));
+      for (const id of ids) expect(await work()).toBe(id);
       // A forwarder has no counts until it has reached the primary again.
       const counts = await eventually(async () => (await call(victim, demandPath)).counts);
       expect(counts).toMatchObject({ ready: 0, running: 0 });

@@ -63,7 +63,7 @@ test("one producer and one worker lose nothing when either sidecar is killed", a
   const { socketPath } = sidecarOf("web");
   for (const [index, name] of ["web", "worker", "web"].entries()) {
     await atHome(socketPath);
-    expect(await call(socketPath, `${demandPath}/jobs`, {})).toHaveProperty("ticket");
+    expect(await call(socketPath, `${demandPath}/jobs`, {})).toHaveProperty("id");
     const { term } = (await atHome(socketPath)).replication;
     process.kill(sidecarOf(name).pid, "SIGKILL");
     expect((await atHome(socketPath, term)).counts.ready).toBe(index + 1);
@@ -72,14 +72,14 @@ test("one producer and one worker lose nothing when either sidecar is killed", a
 });
 
 test("a standby's application API refuses the Demand, and its operations API serves it", async () => {
-  const { ticket } = await call(sidecarOf("web").socketPath, `${demandPath}/jobs`, {});
+  const { id } = await call(sidecarOf("web").socketPath, `${demandPath}/jobs`, {});
   const { socketPath, opsSocketPath } = sidecarOf("worker");
   const refused = await Promise.all([
     call(socketPath, demandPath),
     call(socketPath, `${demandPath}/jobs`),
     call(socketPath, `${demandPath}/jobs`, {}),
     call(socketPath, `${demandPath}/redrive`, {}),
-    call(socketPath, `/v1/jobs/${ticket}`),
+    call(socketPath, `/v1/jobs/${id}`),
   ]);
   expect(refused.map(({ code }) => code)).toEqual(refused.map(() => "UNKNOWN_DEMAND"));
   expect((await call(socketPath, "/v1/demands")).demands).toEqual([]);

@@ -119,7 +119,7 @@ describe("spillway up", () => {
     const sent = spillway(["send", up.folder, "thumbnails", "{}", "--wait", "5"], up.runtimeFolder);
     expect([sent.code, JSON.parse(sent.stdout)]).toEqual([
       0,
-      { ticket: "t-1", state: "ready", waited: true },
+      { id: "t-1", state: "ready", waited: true },
     ]);
     const explained = spillway(["explain", up.folder, "t-1"], up.runtimeFolder);
     expect(explained).toMatchObject({ code: 0, stderr: "" });

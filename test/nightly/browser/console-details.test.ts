@@ -41,9 +41,9 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await expectText(page.locator(".explanation"), /^Waiting[^]*worker/);
   });
 
-  test("the search box finds a ticket, a key and an error code", async () => {
-    const ticket = await shop.add("order-mails", { to: "x", rejectWith: "UNIQUE" }, "a key/?#&");
-    await shop.job(ticket, "30s");
+  test("the search box finds a job id, a key and an error code", async () => {
+    const id = await shop.add("order-mails", { to: "x", rejectWith: "UNIQUE" }, "a key/?#&");
+    await shop.job(id, "30s");
     const page = await shop.open();
     const search = async (text: string): Promise<void> => {
       await link(page, "Overview").click();
@@ -52,10 +52,10 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     };
     for (const text of ["a key/?#&", "UNIQUE"]) {
       await search(text);
-      expect(await link(rows(page, "Jobs"), /^…/).getAttribute("title")).toBe(ticket);
+      expect(await link(rows(page, "Jobs"), /^…/).getAttribute("title")).toBe(id);
       expect(await rows(page, "Jobs").count()).toBe(1);
     }
-    await search(ticket);
+    await search(id);
     await expectText(page.locator(".explanation"), /^Dead/);
     await page.reload();
     await expectText(page.locator(".explanation"), /^Dead/);
@@ -75,16 +75,16 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   test("a bulk action shows the job count before it runs, and the result afterwards", async () => {
     const kept = await shop.add("invoices", { order: 6 });
-    const tickets = [await shop.add("invoices", {}), await shop.add("invoices", {})];
+    const ids = [await shop.add("invoices", {}), await shop.add("invoices", {})];
     const page = await openAt("/jobs?demand=invoices&state=ready");
-    for (const ticket of tickets) await byKeyboard(page.getByLabel(`Select …${ticket.slice(-10)}`));
+    for (const id of ids) await byKeyboard(page.getByLabel(`Select …${id.slice(-10)}`));
     await byKeyboard(button(page, "Cancel 2 jobs"));
     await byKeyboard(button(page, "Go back"));
-    expect((await shop.job(tickets[0] ?? "")).state).toBe("ready");
+    expect((await shop.job(ids[0] ?? "")).state).toBe("ready");
     await byKeyboard(button(page, "Cancel 2 jobs"));
     await byKeyboard(button(page.getByRole("dialog"), "Cancel 2 jobs"));
     await expectText(page.getByRole("status"), "2 of 2 jobs");
-    for (const ticket of tickets) expect((await shop.job(ticket)).state).toBe("cancelled");
+    for (const id of ids) expect((await shop.job(id)).state).toBe("cancelled");
     expect((await shop.job(kept)).state).toBe("ready");
 
     const dead = await shop.add("order-mails", { to: "x", rejectWith: "SPAM" });
@@ -161,13 +161,13 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     }
     await shop.add("invoices", {});
     await shop.killMails(3);
-    const ticket = await shop.add("order-mails", { to: "ann@full.example" }, key);
-    await shop.job(ticket, "30s");
+    const id = await shop.add("order-mails", { to: "ann@full.example" }, key);
+    await shop.job(id, "30s");
     return {
       overview: "/",
       demand: "/demands/order-mails",
       jobs: "/jobs?demand=order-mails",
-      job: `/jobs/${ticket}`,
+      job: `/jobs/${id}`,
       workers: "/workers",
       sessions: "/sessions?tier=logins&tag=ann",
     };

@@ -12,8 +12,8 @@ test("a frozen pod is named, its numbers are unknown, and actions report it as a
   const up = await startConsoleFolder({ demand: { queue: { durability: "Memory" } } });
   onTestFinished(() => up.remove());
   const add = async (pod: string): Promise<string> =>
-    (await up.call(pod, `/v1/demands/${demand}/jobs`, {})).ticket;
-  const tickets = [await add("web-0"), await add("web-1")];
+    (await up.call(pod, `/v1/demands/${demand}/jobs`, {})).id;
+  const ids = [await add("web-0"), await add("web-1")];
   for (const pod of ["web-0", "web-1"]) {
     const path = "/v1/tiers/carts/sessions/ann-s-session";
     const put = { method: "PUT", path, headers: { "spillway-tags": "ann" }, body: "cart" };
@@ -32,11 +32,11 @@ test("a frozen pod is named, its numbers are unknown, and actions report it as a
     return true;
   });
   expect(await up.client.read("jobs", {})).toMatchObject({ silent, jobs: [{ pod: "web-0" }] });
-  expect(await up.client.change("change-jobs", { action: "cancel", tickets })).toEqual({
+  expect(await up.client.change("change-jobs", { action: "cancel", ids })).toEqual({
     changed: 1,
     problems: [expect.stringMatching(/may or may not .* web-1/)],
   });
-  await expect(up.client.read("job", { ticket: tickets[1] ?? "" })).rejects.toThrow(/^503 /);
+  await expect(up.client.read("job", { id: ids[1] ?? "" })).rejects.toThrow(/^503 /);
   expect(await up.client.change("end-sessions", { tier: "carts", tag: "ann" })).toEqual({
     changed: 1,
     problems: [expect.stringContaining("web-1")],

@@ -34,11 +34,11 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
   });
 
   test("a parent and its children link to each other, and are cancelled together", async () => {
-    const { ticket } = await office.send({ mails: { digest: 2, bounce: 1, reminder: 4 } });
-    const page = await open(`/jobs/${ticket}`);
+    const { id } = await office.send({ mails: { digest: 2, bounce: 1, reminder: 4 } });
+    const page = await open(`/jobs/${id}`);
     await link(page, "Dead 1").click();
     await link(rows(page, "Jobs"), /^…/).click();
-    await link(page.locator(".facts"), `…${ticket.slice(-10)}`).click();
+    await link(page.locator(".facts"), `…${id.slice(-10)}`).click();
     await button(page, "Cancel with its batch").click();
     await confirm(page, "Cancel it and its batch");
     await expectText(page.getByRole("status"), "5 jobs");
@@ -95,8 +95,8 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("j
   });
 
   test("axe-core finds no violations in light and dark mode, at 360 and 1280 px", async () => {
-    const { ticket, batch } = await office.send({ mails: { digest: 5, bounce: 1, reminder: 4 } });
-    const paths = [`/jobs/${ticket}`, `/jobs?demand=mails&batch=${batch}`, "/demands/mails"];
+    const { id, batch } = await office.send({ mails: { digest: 5, bounce: 1, reminder: 4 } });
+    const paths = [`/jobs/${id}`, `/jobs?demand=mails&batch=${batch}`, "/demands/mails"];
     for (const path of [...paths, "/demands/archive", `/jobs/${await office.place("runs")}`]) {
       const page = await open(path);
       await page.locator(".age").waitFor();

@@ -81,12 +81,12 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ jobs }),
     });
-    return JSON.parse(text).jobs.map(({ ticket }: { ticket: string }) => ticket);
+    return JSON.parse(text).jobs.map(({ id }: { id: string }) => id);
   }
 
-  async function untilState(state: string, tickets: readonly string[]): Promise<void> {
-    for (const ticket of tickets) {
-      const read = () => socketCall(socketPath, { path: `/v1/jobs/${ticket}` });
+  async function untilState(state: string, ids: readonly string[]): Promise<void> {
+    for (const id of ids) {
+      const read = () => socketCall(socketPath, { path: `/v1/jobs/${id}` });
       await eventually(async () => JSON.parse((await read()).text).state === state);
     }
   }
@@ -109,19 +109,19 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
 
   test("the overview names its cause within a minute, and two clicks run all its jobs", async () => {
     const page = await open();
-    const tickets = await add("ann", 20);
+    const ids = await add("ann", 20);
     // This waits for a minute at most.
     await expectText(page.locator(".problems"), /ECONNREFUSED.* 20 jobs/);
     await startServer();
     await button(page, /^Run these now/).click();
     await button(page.getByRole("dialog"), /^Run 20 jobs/).click();
-    await untilState("done", tickets);
+    await untilState("done", ids);
     await expectText(page.locator("main"), "No problems");
   });
 
   test("its jobs are grouped, counted, previewed and found, and commands run them", async () => {
-    const tickets = await add("bob", 3);
-    const [first = ""] = tickets;
+    const ids = await add("bob", 3);
+    const [first = ""] = ids;
     const page = await open();
     await link(page, "mails").click();
     await expectText(rows(page, "Retries"), /^ECONNREFUSED\s+3\s/);
@@ -146,21 +146,21 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
     runCli(["redrive", up.folder, first]);
     await untilState("done", [first]);
     runCli(["redrive", up.folder, "mails", "--state", "delayed", "--all"]);
-    await untilState("done", tickets);
+    await untilState("done", ids);
     expect(runCli(["jobs", up.folder, "--search", "bob"]).stdout).toMatch(/done.*"to":"bob"/);
   });
 
   test("a hold is lifted by a command, and on the page of its job", async () => {
     const statuses = [429, 429];
     await startServer(() => statuses.shift() ?? 200);
-    const [ticket = ""] = await add("eve");
+    const [id = ""] = await add("eve");
     const lift = () => runCli(["lift-holds", up.folder, "mails", "--key", "eve", "--json"]).stdout;
     await eventually(() => JSON.parse(lift()).lifted === 1);
     const page = await open();
-    await page.getByRole("searchbox").fill(ticket);
+    await page.getByRole("searchbox").fill(id);
     await page.keyboard.press("Enter");
     await button(page, "Lift the hold").click();
     await button(page.getByRole("dialog"), "Lift the hold").click();
-    await untilState("done", [ticket]);
+    await untilState("done", [id]);
   });
 });

@@ -102,7 +102,7 @@ const program = `
     await raw(schema);
     const { id } = await mails.addInTransaction(tx, mail, options);
     await raw(\`select 1 / count(*) from spillway.jobs where priority = 0 and kind = 'k' and
-      spillway.ticket('mails', row_id, secret) = '\${id}' and spillway.to_us(run_at) = \${+options.runAt}000\`);
+      spillway.job_id('mails', row_id, secret) = '\${id}' and spillway.to_us(run_at) = \${+options.runAt}000\`);
     await mails.addInTransaction(tx, { to: "another" }, options);
   }), { code: "IDEMPOTENCY_CONFLICT" });
   await rejects(within((tx) => mails.addInTransaction(tx, mail)), { code: "NOT_CONFIGURED" });

@@ -56,14 +56,12 @@ test("a named project keeps its queues and sessions from one release to the next
   release("v2");
   const headers = { "content-type": "application/json" };
   const path = "/v1/demands/thumbnails/jobs";
-  const { ticket } = JSON.parse(
-    (await first.call({ method: "POST", path, headers, body: "{}" })).text,
-  );
-  expect(runCli(["explain", current, ticket]).stdout).toContain("is ready");
+  const { id } = JSON.parse((await first.call({ method: "POST", path, headers, body: "{}" })).text);
+  expect(runCli(["explain", current, id]).stdout).toContain("is ready");
   expect(runCli(["up", current]).stderr).toContain(`${join(root, "v1")} is already running`);
   expect(await first.running.end("SIGINT"), first.running.output()).toBe(0);
 
   const second = await start();
-  expect(JSON.parse((await second.call({ path: `/v1/jobs/${ticket}` })).text).state).toBe("ready");
+  expect(JSON.parse((await second.call({ path: `/v1/jobs/${id}` })).text).state).toBe("ready");
   expect((await second.call({ path: session })).text).toBe("signed in");
 });

@@ -9,7 +9,7 @@ import { endOfJob, get, type StreamsFolder } from "../../torture/streams-folder.
 
 interface Sleeper {
   readonly payload: string;
-  readonly ticket: string;
+  readonly id: string;
 }
 
 /** Adds a job to a Demand, and waits until it sleeps. */
@@ -22,20 +22,20 @@ export async function addSleeper(running: StreamsFolder, demand: string): Promis
     headers: { "content-type": "application/json" },
     body: JSON.stringify(payload),
   });
-  const { ticket } = JSON.parse(text);
-  const isAsleep = async () => (await get(socketPath, `/v1/jobs/${ticket}`)).state === "delayed";
+  const { id } = JSON.parse(text);
+  const isAsleep = async () => (await get(socketPath, `/v1/jobs/${id}`)).state === "delayed";
   await eventually(isAsleep, { what: `the sleep of ${payload}`, intervalMs: 100 });
-  return { payload, ticket };
+  return { payload, id };
 }
 
 /** Call it after the load. @returns a sentence unless the job has ended with its only step. */
 export async function checkSleeper(running: StreamsFolder, sleeper: Sleeper): Promise<string[]> {
-  const { payload, ticket } = sleeper;
+  const { payload, id } = sleeper;
   const [socketPath = ""] = running.producerSockets();
   const results = running
     .entries()
-    .flatMap((it) => (it.type === "stepped" && it.ticket === ticket ? it.result : []));
+    .flatMap((it) => (it.type === "stepped" && it.id === id ? it.result : []));
   if (results.length !== 1) return [`${payload} ran its step ${results.length} times`];
-  const end = endOfJob(await get(socketPath, `/v1/jobs/${ticket}`));
+  const end = endOfJob(await get(socketPath, `/v1/jobs/${id}`));
   return end === results[0] ? [] : [`${payload} ended with ${end}`];
 }

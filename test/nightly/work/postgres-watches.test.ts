@@ -39,10 +39,10 @@ skipUnless(hasPostgres(), needsPostgres)("the limit of watches", () => {
       const count = Math.min(maxWatches - 1 - sent, windowCommands);
       await stream.send(...adds(sent + 1, count)).take("added", sent + count);
     }
-    expect(await addAndWait()).toHaveProperty("ticket");
+    expect(await addAndWait()).toHaveProperty("id");
     await stream.send(...adds(maxWatches, 1)).take("added", maxWatches);
     expect(await addAndWait()).toMatchObject({ code: "TOO_MANY_WAITERS" });
     stream.cancel();
-    await eventually(async () => "ticket" in (await addAndWait()));
+    await eventually(async () => "id" in (await addAndWait()));
   }, 300_000);
 });

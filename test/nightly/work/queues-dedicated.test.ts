@@ -39,7 +39,7 @@ test("acknowledged adds outlive a SIGKILL of both dedicated nodes, and a restart
   onTestFinished(() => first.remove());
   let call = clientOf(first);
   const add = async (key: number): Promise<string | undefined> =>
-    (await call(`${demandPath}/jobs`, {}, { "idempotency-key": `key-${String(key)}` })).ticket;
+    (await call(`${demandPath}/jobs`, {}, { "idempotency-key": `key-${String(key)}` })).id;
   const addAll = (count: number) => Promise.all(Array.from({ length: count }, (_, it) => add(it)));
   const holds = (ready: number) =>
     eventually(async () => {
@@ -51,17 +51,17 @@ test("acknowledged adds outlive a SIGKILL of both dedicated nodes, and a restart
   const nodes = first.status().programs.filter(({ name }) => name.endsWith(".queue"));
   expect(nodes).toHaveLength(2);
 
-  const tickets = await addAll(20);
+  const ids = await addAll(20);
   for (const { sidecar } of nodes) process.kill(sidecar.pid ?? Number.NaN, "SIGKILL");
   await holds(20);
-  expect((await addAll(30)).slice(0, 20)).toEqual(tickets);
+  expect((await addAll(30)).slice(0, 20)).toEqual(ids);
   expect(await first.end("SIGINT"), first.output()).toBe(0);
 
   const second = await startFolder(folder, port);
   onTestFinished(() => second.remove());
   call = clientOf(second);
   await holds(30);
-  expect(await addAll(20)).toEqual(tickets);
-  expect(await call(`/v1/jobs/${String(tickets[0])}`)).toMatchObject({ state: "ready" });
+  expect(await addAll(20)).toEqual(ids);
+  expect(await call(`/v1/jobs/${String(ids[0])}`)).toMatchObject({ state: "ready" });
   expect(first.output() + second.output()).not.toMatch(/\blost\b/);
 }, 180_000);

@@ -32,15 +32,15 @@ function socketOf(running: RunningFolder): string {
 function addTen(socketPath: string): Promise<string[]> {
   const headers = { "content-type": "application/json" };
   const added = { path: "/v1/demands/thumbnails/jobs", method: "POST", headers, body: "{}" };
-  const add = async () => JSON.parse((await socketCall(socketPath, added)).text).ticket;
+  const add = async () => JSON.parse((await socketCall(socketPath, added)).text).id;
   return Promise.all(Array.from({ length: 10 }, add));
 }
 
-/** How many jobs of these tickets are in which state. */
-async function statesOf(socketPath: string, tickets: readonly string[]): Promise<Json> {
+/** How many jobs of these ids are in which state. */
+async function statesOf(socketPath: string, ids: readonly string[]): Promise<Json> {
   const states: Record<string, number> = {};
-  for (const ticket of tickets) {
-    const { text } = await socketCall(socketPath, { path: `/v1/jobs/${ticket}` });
+  for (const id of ids) {
+    const { text } = await socketCall(socketPath, { path: `/v1/jobs/${id}` });
     const { state, code }: Json = JSON.parse(text);
     states[state ?? code] = (states[state ?? code] ?? 0) + 1;
   }
@@ -61,13 +61,13 @@ test("Disk jobs survive a killed sidecar and a restart of up", async () => {
   const first = await startFolder(folder, webPort);
   onTestFinished(() => first.remove());
   const socketPath = socketOf(first);
-  const tickets = await addTen(socketPath);
+  const ids = await addTen(socketPath);
 
   const before = first.status().programs[0]?.sidecar.pid ?? 0;
   process.kill(before, "SIGKILL");
   await eventually(
     async () => {
-      expect(await statesOf(socketPath, tickets)).toEqual({ ready: 10 });
+      expect(await statesOf(socketPath, ids)).toEqual({ ready: 10 });
       return true;
     },
     { intervalMs: 300, what: "the jobs after the sidecar's restart" },
@@ -81,7 +81,7 @@ test("Disk jobs survive a killed sidecar and a restart of up", async () => {
   const newSocketPath = socketOf(second);
   await eventually(
     async () => {
-      expect(await statesOf(newSocketPath, tickets)).toEqual({ done: 10 });
+      expect(await statesOf(newSocketPath, ids)).toEqual({ done: 10 });
       return true;
     },
     { intervalMs: 300, what: "the outcomes" },
@@ -106,14 +106,14 @@ test("a job that still runs at Ctrl-C loses no attempt", async () => {
   const first = await startFolder(folder, webPort);
   onTestFinished(() => first.remove());
   const socketPath = socketOf(first);
-  const tickets = await addTen(socketPath);
-  await eventually(async () => (await statesOf(socketPath, tickets)).running > 0);
+  const ids = await addTen(socketPath);
+  await eventually(async () => (await statesOf(socketPath, ids)).running > 0);
 
   expect(await first.end("SIGINT"), first.output()).toBe(0);
   writeFileSync(join(folder, "apps.yaml"), stringify({ apps: [web] }));
   const second = await startFolder(folder, webPort);
   onTestFinished(() => second.remove());
-  expect(await statesOf(socketOf(second), tickets)).toEqual({ ready: 10 });
+  expect(await statesOf(socketOf(second), ids)).toEqual({ ready: 10 });
 });
 
 test("Disk jobs of a removed replica are unavailable, and status names their queue", async () => {
@@ -133,12 +133,12 @@ test("Disk jobs of a removed replica are unavailable, and status names their que
     return { running, socketPath: programs[0]?.sidecar.socketPath ?? "", stranded };
   };
   const first = await startAs("web");
-  const tickets = await addTen(first.socketPath);
+  const ids = await addTen(first.socketPath);
   await first.running.end("SIGINT");
 
   const without = await startAs("shop");
   expect(without.stranded).toEqual([expect.stringMatching(/thumbnails at web-0.*\(10\)/)]);
-  const { text } = await socketCall(without.socketPath, { path: `/v1/jobs/${tickets[0]}` });
+  const { text } = await socketCall(without.socketPath, { path: `/v1/jobs/${ids[0]}` });
   expect(JSON.parse(text)).toMatchObject({
     code: "QUEUE_AWAY",
     detail: expect.stringContaining("web-0"),
@@ -152,7 +152,7 @@ test("Disk jobs of a removed replica are unavailable, and status names their que
 
   const back = await startAs("web");
   expect(back.stranded).toEqual([]);
-  expect(await statesOf(back.socketPath, tickets)).toEqual({ ready: 10 });
+  expect(await statesOf(back.socketPath, ids)).toEqual({ ready: 10 });
 });
 
 test("jobs from before a project was named are unavailable, and up explains the recovery", async () => {
@@ -173,12 +173,12 @@ test("jobs from before a project was named are unavailable, and up explains the 
   };
   const earlier = join(stateHome, "spillway", nameFolder(folder).hash8);
   const first = await start();
-  const tickets = await addTen(socketOf(first));
+  const ids = await addTen(socketOf(first));
   await first.end("SIGINT");
 
   writeFileSync(join(folder, "apps.yaml"), stringify({ name, apps }));
   const named = await start();
-  expect(await statesOf(socketOf(named), tickets)).toEqual({ QUEUE_AWAY: 10 });
+  expect(await statesOf(socketOf(named), ids)).toEqual({ QUEUE_AWAY: 10 });
   await named.end("SIGINT");
   expect(named.output()).toContain(earlier);
 
@@ -186,7 +186,7 @@ test("jobs from before a project was named are unavailable, and up explains the 
   rmSync(present, { recursive: true });
   renameSync(earlier, present);
   const moved = await start();
-  expect(await statesOf(socketOf(moved), tickets)).toEqual({ ready: 10 });
+  expect(await statesOf(socketOf(moved), ids)).toEqual({ ready: 10 });
   expect(moved.output()).not.toContain(earlier);
 });
 

@@ -76,17 +76,17 @@ async function rig() {
   const worker = await startSidecar({ kind: "Capability", names: ["work"], staticPeers: [peer] });
   return {
     call,
-    /** Adds jobs until one is refused, or `count` are there. @returns their tickets. */
+    /** Adds jobs until one is refused, or `count` are there. @returns their ids. */
     fill: async (demand: string, request: Uint8Array, count = 1_000) => {
-      const tickets: string[] = [];
-      while (tickets.length < count) {
+      const ids: string[] = [];
+      while (ids.length < count) {
         const { status, text } = await call("POST", `/v1/demands/${demand}/jobs`, request);
-        const answer = JSON.parse(text) as { ticket: string; code: string };
-        if (status === 202) tickets.push(answer.ticket);
+        const answer = JSON.parse(text) as { id: string; code: string };
+        if (status === 202) ids.push(answer.id);
         else if (answer.code === "QUEUE_FULL") break;
         else expect.fail(text);
       }
-      return tickets;
+      return ids;
     },
     settle: async (count: number, verb: string, body: string | Uint8Array) => {
       for (let done = 0; done < count; done++) {
@@ -106,10 +106,10 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
       const { call, fill } = await rig();
       // glibc does not return buffers of this size to the system by itself.
       const request = payload(100_000);
-      const tickets: string[] = [];
-      for (const demand of demands) tickets.push(...(await fill(demand, request)));
+      const ids: string[] = [];
+      for (const demand of demands) ids.push(...(await fill(demand, request)));
       // The last one stays, at the end of the heap.
-      for (const ticket of tickets.slice(0, -1)) await call("DELETE", `/v1/jobs/${ticket}`);
+      for (const id of ids.slice(0, -1)) await call("DELETE", `/v1/jobs/${id}`);
       let added = 0;
       await eventually(
         async () => (added += (await fill("first", payload(2 * mib), 1)).length) > 20,
@@ -129,8 +129,8 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
       const { call, fill, settle } = await rig();
       for (const demand of demands) await fill(demand, payload(1), 16);
       await settle(16 * demands.length, "complete", payload(4 * mib));
-      const [ticket = ""] = await fill("first", payload(1), 1);
-      expect(await call("GET", `/v1/jobs/${ticket}`)).toMatchObject({ status: 200 });
+      const [id = ""] = await fill("first", payload(1), 1);
+      expect(await call("GET", `/v1/jobs/${id}`)).toMatchObject({ status: 200 });
     });
   },
 );

@@ -41,7 +41,7 @@ type User = keyof typeof rulesOf;
 
 let pods: readonly string[] = [];
 /** Two in the first pod, and one in the second. */
-let tickets: readonly string[] = [];
+let ids: readonly string[] = [];
 
 beforeAll(async () => {
   installChart();
@@ -55,8 +55,8 @@ beforeAll(async () => {
   const producers = new Producers(namespace);
   pods = producers.pods();
   const [first = "", second = ""] = pods;
-  tickets = [...(await producers.add(first, 2)), ...(await producers.add(second, 1))];
-  expect(tickets).toHaveLength(3);
+  ids = [...(await producers.add(first, 2)), ...(await producers.add(second, 1))];
+  expect(ids).toHaveLength(3);
 });
 
 afterAll(() => {
@@ -119,14 +119,14 @@ async function expectLive(client: ConsoleClient): Promise<void> {
 async function expectJobs(client: ConsoleClient, expected: readonly string[]): Promise<void> {
   const { jobs, silent } = await client.read("jobs", {});
   expect(silent).toEqual([]);
-  expect(jobs.map(({ ticket }) => ticket).toSorted()).toEqual(expected.toSorted());
+  expect(jobs.map(({ id }) => id).toSorted()).toEqual(expected.toSorted());
 }
 
 test("with pods/exec, a user sees the jobs of all pods, and the audit log shows one exec for each", async () => {
   const client = await consoleOf(as("reader"));
-  await soon(() => expectJobs(client, tickets));
-  await expectJobs(client, tickets);
-  expect(await client.read("payloads", { ticket: tickets[0] ?? "" })).toHaveProperty("request");
+  await soon(() => expectJobs(client, ids));
+  await expectJobs(client, ids);
+  expect(await client.read("payloads", { id: ids[0] ?? "" })).toHaveProperty("request");
   await soon(async () => expect(auditedExecs("reader").toSorted()).toEqual(pods.toSorted()));
   const { code, stdout } = runCli(["jobs", ...as("reader"), "--json"]);
   expect([code, JSON.parse(stdout).jobs.length]).toEqual([0, 3]);
@@ -138,7 +138,7 @@ test("with port forwards only, a user sees live numbers and a note that jobs nee
   const { queues } = await client.read("demand", { name: "asks" });
   expect(queues.map(({ waiting }) => waiting)).toEqual([2, 1]);
   await expect(client.read("jobs", {})).rejects.toThrow(/"forbidden".*may not get pods\/exec/);
-  expect(await client.read("job", { ticket: tickets[0] ?? "" })).toMatchObject({
+  expect(await client.read("job", { id: ids[0] ?? "" })).toMatchObject({
     state: "ready",
     withheld: expect.stringContaining("pods/exec"),
   });
@@ -174,12 +174,12 @@ test("a lost connection to the API server is `unreachable`, and the console reco
   );
   proxy.thaw();
   await soon(() => expectLive(client));
-  await expectJobs(client, tickets);
+  await expectJobs(client, ids);
 });
 
 test("a frozen pod is named with unknown numbers, and after its restart a new token is fetched", async () => {
   const client = await consoleOf(as("reader"));
-  await soon(() => expectJobs(client, tickets));
+  await soon(() => expectJobs(client, ids));
   const frozen = { namespace, name: pods[1] ?? "" };
   signalSidecar(frozen, "SIGSTOP");
   try {

@@ -76,7 +76,7 @@ test("the drain begins when the pod is deleted, long before its application exit
     if (line === undefined) throw new Error("nothing is taken yet");
     return line;
   };
-  expect((await eventually(begun, waiting)).ticket).toBe(held);
+  expect((await eventually(begun, waiting)).id).toBe(held);
 
   // What the watcher sees is stamped where it is seen, since each look is a kubectl of its own.
   kubectl(["-n", namespace, "delete", "pod", "does-0", "--wait=false"]);
@@ -97,17 +97,17 @@ test("the drain begins when the pod is deleted, long before its application exit
   expect(seenAtMs, "before the application had ended").toBeLessThan(when("ended"));
   // A timer can come a millisecond early by the wall clock.
   expect(when("ended") - when("told to end")).toBeGreaterThanOrEqual(endMs - 1);
-  expect(lines.filter(({ what }) => what === "taken").map(({ ticket }) => ticket)).toEqual([held]);
-  expect(lines.find(({ what }) => what === "done")).toMatchObject({ ticket: held, status: 200 });
+  expect(lines.filter(({ what }) => what === "taken").map(({ id }) => id)).toEqual([held]);
+  expect(lines.find(({ what }) => what === "done")).toMatchObject({ id: held, status: 200 });
 
   apply(namespace, [worker("does-1")]);
-  for (const ticket of [held, ...later]) {
+  for (const id of [held, ...later]) {
     await eventually(
       () => {
-        expect(answerAbout(ticket)).toMatchObject({ state: "done", attempts: { failed: 0 } });
+        expect(answerAbout(id)).toMatchObject({ state: "done", attempts: { failed: 0 } });
         return true;
       },
-      { ...waiting, what: `the outcome of ${ticket}` },
+      { ...waiting, what: `the outcome of ${id}` },
     );
   }
 });
@@ -129,7 +129,7 @@ test("a killed sidecar restarts with a newer incarnation and the same socket and
     ...waiting,
     what: "a backup",
   });
-  const ticket = send(namespace);
+  const id = send(namespace);
   const pod = readPod(asks);
   const { containerID = "", restartCount } = containerOf(pod, sidecarName);
   openedRig().killContainer(pod.spec.nodeName, containerID);
@@ -148,18 +148,18 @@ test("a killed sidecar restarts with a newer incarnation and the same socket and
   expect(after.token).toBe(before.token);
   // A worker was the backup. The response is QUEUE_AWAY until it has taken over.
   const answer = await eventually(() => {
-    const told = answerAbout(ticket);
+    const told = answerAbout(id);
     expect(told).not.toMatchObject({ code: "QUEUE_AWAY" });
     return told;
   }, waiting);
-  expect(answer).toMatchObject({ ticket });
+  expect(answer).toMatchObject({ id });
   expect(containerOf(readPod(asks), "app-0").restartCount, "the application goes on").toBe(0);
   expect(spillway(["send", "-n", namespace, "asks", "{}", "--wait"])).toContain("done");
 });
 
 /** What the application of `asks-0` is told of a job. */
-function answerAbout(ticket: string): unknown {
-  const code = `import("/programs/call.ts").then(({ call }) => call({ path: "/v1/jobs/${ticket}" }))
+function answerAbout(id: string): unknown {
+  const code = `import("/programs/call.ts").then(({ call }) => call({ path: "/v1/jobs/${id}" }))
     .then(({ body }) => console.log(JSON.stringify(body)))`;
   return JSON.parse(runInside(asks, "app-0", code));
 }

@@ -166,12 +166,12 @@ test("a job waits without workers, explain reports why, and it finishes when the
     { intervalMs: 500 },
   );
   const request = JSON.stringify({ image: "", width: 64 });
-  const ticket = JSON.parse(spillway(["send", "-n", namespace, "thumbnails", request])).ticket;
-  expect(spillway(["explain", "-n", namespace, ticket])).toContain("no worker is connected");
+  const id = JSON.parse(spillway(["send", "-n", namespace, "thumbnails", request])).id;
+  expect(spillway(["explain", "-n", namespace, id])).toContain("no worker is connected");
   kubectl(["-n", namespace, "scale", "deployment/worker", "--replicas=3"]);
   await eventually(
     () => {
-      expect(spillway(["explain", "-n", namespace, ticket])).toMatch(/done|dead/);
+      expect(spillway(["explain", "-n", namespace, id])).toMatch(/done|dead/);
       return true;
     },
     { intervalMs: 500 },

@@ -41,12 +41,12 @@ function install(tag: string): void {
 /** Replaces the producer while jobs wait. */
 async function replaceProducer(): Promise<void> {
   const old = producers.pod();
-  const tickets = await producers.add(old, jobs);
-  expect(tickets).toHaveLength(jobs);
+  const ids = await producers.add(old, jobs);
+  expect(ids).toHaveLength(jobs);
   kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
   rolledOut(namespace, ["asks"]);
   await eventually(() => {
-    expect(producers.look(producers.pod([old]), tickets)).toEqual({ ready: jobs });
+    expect(producers.look(producers.pod([old]), ids)).toEqual({ ready: jobs });
     return true;
   }, waiting);
 }
@@ -54,8 +54,8 @@ async function replaceProducer(): Promise<void> {
 /** The producer that is there has its work done by a worker with the sidecar of now. */
 async function expectWork(): Promise<void> {
   apply(namespace, [worker("does", 1)]);
-  const tickets = await producers.add(producers.pod(), jobs);
-  await eventually(() => producers.look(producers.pod(), tickets)["done"] === jobs, waiting);
+  const ids = await producers.add(producers.pod(), jobs);
+  await eventually(() => producers.look(producers.pod(), ids)["done"] === jobs, waiting);
   kubectl(["-n", namespace, "delete", "pod", "does"]);
 }
 

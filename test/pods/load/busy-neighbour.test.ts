@@ -105,7 +105,7 @@ test("beside neighbours that keep all cores busy, no call fails and no leader ch
   process.stdout.write(`busy neighbours: ${JSON.stringify(facts)}\n`);
   expect(Object.keys(sumUp("beside busy neighbours", tallies))).toEqual(["200", "204"]);
   expect(Math.min(adds.length, leases.length)).toBeGreaterThan(busySeconds);
-  expect(adds.filter(({ ticket }) => ticket === undefined)).toEqual([]);
+  expect(adds.filter(({ id }) => id === undefined)).toEqual([]);
   expect(leases.filter(({ isWorked }) => !isWorked)).toEqual([]);
   expect(before.lease).not.toBe("");
   expect(leaders()).toEqual(before);

@@ -24,7 +24,7 @@ const commands = commandsUnder("docs/operations/upgrade.md", "The certificate au
 const checkAt = commands.indexOf("npx --no spillway check");
 const sessions = { from: 1_000, to: 1_050 };
 let queueIdOnDisks: number | undefined;
-let ticketsOnDisks: readonly string[] = [];
+let jobIdsOnDisks: readonly string[] = [];
 
 const tierIn = (namespace: string) => new SharedTier(namespace, "sessions");
 const webIn = (namespace: string) => new Producers(namespace).pod();
@@ -111,7 +111,7 @@ beforeAll(async () => {
     await shell(`kubectl rollout status deployment -n ${namespace}`);
     await write(namespace, sessions);
   }
-  ticketsOnDisks = await new Producers(onDisks).add(webIn(onDisks), 20);
+  jobIdsOnDisks = await new Producers(onDisks).add(webIn(onDisks), 20);
   queueIdOnDisks = (await statusOf(onDisks, "demand/asks")).term?.queueId;
 }, 600_000);
 
@@ -171,7 +171,7 @@ test("the page's commands end with everything working", { timeout: 600_000 }, as
 });
 
 test("jobs on disks are done, and the loss of the queue in memory is reported", async () => {
-  const look = () => new Producers(onDisks).look(webIn(onDisks), ticketsOnDisks);
+  const look = () => new Producers(onDisks).look(webIn(onDisks), jobIdsOnDisks);
   await eventually(() => look()["done"] === 20, { ...waiting, what: "the jobs of before" });
   expect((await statusOf(onDisks, "demand/asks")).term?.queueId).toBe(queueIdOnDisks);
   expect((await statusOf(inMemory, "demand/asks")).losses).toHaveLength(1);

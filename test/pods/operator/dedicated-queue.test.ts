@@ -31,7 +31,7 @@ describe.each([
 ])("dedicated pods in a $kind", ({ namespace, kind, storage }) => {
   const producers = new Producers(namespace);
   const run = (...args: string[]) => kubectlAside(["-n", namespace, ...args], waiting);
-  const tickets: string[] = [];
+  const ids: string[] = [];
   let term: StoredTerm;
 
   const readStatus = async (): Promise<Partial<DemandStatus>> =>
@@ -77,12 +77,12 @@ describe.each([
     const job = await eventually(firstJob, { ...waiting, what: "a Job" });
     await run("patch", "cronjob", "nightly", "-p", '{"spec":{"suspend":true}}');
     await run("wait", job, "--for=condition=Complete", "--timeout=200s");
-    tickets.push(...(await run("logs", job, "-c", "app-0")).trim().split("\n"));
-    expect(new Set(tickets).size).toBe(jobs);
+    ids.push(...(await run("logs", job, "-c", "app-0")).trim().split("\n"));
+    expect(new Set(ids).size).toBe(jobs);
     await run("delete", "cronjob", "nightly", "--cascade=foreground");
     expect(await readStatus()).toMatchObject({ term });
     // The command needs no producer.
-    tickets.push(send(namespace));
+    ids.push(send(namespace));
   });
 
   test("a rollout of the dedicated pods refuses no add", async () => {
@@ -97,7 +97,7 @@ describe.each([
     for (let round = 0; round < 500 && !isOver; round += 1) {
       const added = await producers.add(producer, 2);
       expect(added).toHaveLength(2);
-      tickets.push(...added);
+      ids.push(...added);
     }
     await rollout;
     const uids = [before, term].flatMap(({ primary, backup }) => [primary.uid, backup?.uid]);
@@ -117,7 +117,7 @@ describe.each([
     rig.cutNode(farNode);
     try {
       const addOne = async () => (await producers.add(producer, 1))[0];
-      tickets.push(await eventually(addOne, { ...waiting, what: "an add without the node" }));
+      ids.push(await eventually(addOne, { ...waiting, what: "an add without the node" }));
     } finally {
       rig.joinNode(farNode);
     }
@@ -127,7 +127,7 @@ describe.each([
 
   if (storage !== undefined) {
     test("the queue recovers after both pods are killed and force-deleted", async () => {
-      tickets.push(...(await producers.add(producers.pod(), 50)));
+      ids.push(...(await producers.add(producers.pod(), 50)));
       const names = ["asks-queue-0", "asks-queue-1"];
       for (const name of names) signalSidecar({ namespace, name }, "SIGKILL");
       await run("delete", "pod", ...names, "--wait=false", "--grace-period=0", "--force");
@@ -138,7 +138,7 @@ describe.each([
   test("all jobs are done, and the Demand is healthy without any producer", async () => {
     apply(namespace, [worker("does", 0)]);
     const allDone = () => {
-      expect(producers.look(producers.pod(), tickets)).toEqual({ done: tickets.length });
+      expect(producers.look(producers.pod(), ids)).toEqual({ done: ids.length });
       return true;
     };
     await eventually(allDone, { ...waiting, intervalMs: 5_000, what: "the work on all jobs" });

@@ -112,10 +112,10 @@ export class Day {
   async fill(count: number, bytes = 128): Promise<{ added: number; refusal: string }> {
     const lines = (await this.backlogProgram("add", String(bytes), String(count))).split("\n");
     const refusal = lines.find((it) => it.startsWith("refused: ")) ?? "";
-    const tickets = lines.filter((it) => it !== "" && it !== refusal);
-    this.#backlog = this.#backlog.concat(tickets);
-    this.timeline.note("TEST", `added ${tickets.length} jobs of ${bytes} bytes. ${refusal}`);
-    return { added: tickets.length, refusal };
+    const ids = lines.filter((it) => it !== "" && it !== refusal);
+    this.#backlog = this.#backlog.concat(ids);
+    this.timeline.note("TEST", `added ${ids.length} jobs of ${bytes} bytes. ${refusal}`);
+    return { added: ids.length, refusal };
   }
 
   /** Waits until the Demand says `Redundant`, and both members of its term run. */
@@ -160,14 +160,14 @@ export class Day {
    * counts cover the rest of the backlog.
    */
   async expectNothingLost(): Promise<void> {
-    const steady = [...new Set(this.#steadyAdds().flatMap(({ ticket }) => ticket ?? []))];
+    const steady = [...new Set(this.#steadyAdds().flatMap(({ id }) => id ?? []))];
     const step = Math.ceil(this.#backlog.length / sampleJobs);
-    const tickets = [...steady, ...this.#backlog.toReversed().filter((_, at) => at % step === 0)];
+    const ids = [...steady, ...this.#backlog.toReversed().filter((_, at) => at % step === 0)];
     const { states, counts } = await this.until("the states of the jobs", async () => {
       const counts = JSON.parse(await this.backlogProgram("count")) as Record<string, number>;
       // A primary that is restoring its queue has no counts yet.
       if (Object.keys(counts).length === 0) return false;
-      const states = new Producers(this.namespace).look(this.#producer(), tickets);
+      const states = new Producers(this.namespace).look(this.#producer(), ids);
       return !("503 QUEUE_AWAY" in states) && { states, counts };
     });
     const acknowledged = steady.length + this.#backlog.length;
@@ -176,7 +176,7 @@ export class Day {
     const kept = (all: Readonly<Record<string, number>>) =>
       keptStates.reduce((sum, state) => sum + (all[state] ?? 0), 0);
     expect(acknowledged).toBeGreaterThan(0);
-    expect(kept(states), facts).toBe(tickets.length);
+    expect(kept(states), facts).toBe(ids.length);
     expect(kept(counts), facts).toBeGreaterThanOrEqual(acknowledged);
   }
 
@@ -187,7 +187,7 @@ export class Day {
   }
 
   #steadyAdds(): readonly ProgramLine[] {
-    return this.timeline.programLines.filter((it) => it.what === "add" && it.ticket !== undefined);
+    return this.timeline.programLines.filter((it) => it.what === "add" && it.id !== undefined);
   }
 
   #producer(): string {

@@ -17,9 +17,9 @@ test.concurrent("the jobs of a Kubernetes Job are done after its end", async (co
   const job = { apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" } };
   apply(day.namespace, [{ ...job, spec: { backoffLimit: 0, template } }]);
   await day.kubectl("wait", "job/once", "--for=condition=Complete", "--timeout=90s");
-  const tickets = (await day.kubectl("logs", "job/once", "-c", "app-0")).trim().split("\n");
-  const unfinished = () => tickets.filter((it) => !day.done().some(({ ticket }) => ticket === it));
-  expect(tickets).toHaveLength(jobs);
+  const ids = (await day.kubectl("logs", "job/once", "-c", "app-0")).trim().split("\n");
+  const unfinished = () => ids.filter((it) => !day.done().some(({ id }) => id === it));
+  expect(ids).toHaveLength(jobs);
   expect(unfinished().length, "the jobs that outlive the Kubernetes Job").toBeGreaterThan(0);
   await day.until("the work on all jobs", () => unfinished().length === 0);
 });

@@ -62,7 +62,7 @@ export interface ProgramLine {
   readonly pod: string;
   readonly what: string;
   readonly atMs: number;
-  readonly ticket?: string;
+  readonly id?: string;
   readonly status?: number;
   readonly code?: string;
 }

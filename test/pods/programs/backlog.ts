@@ -1,5 +1,5 @@
 /**
- * `add BYTES COUNT` adds jobs of that size in bulk adds, and prints the ticket of each that was
+ * `add BYTES COUNT` adds jobs of that size in bulk adds, and prints the id of each that was
  * acknowledged. It stops early if the queue stays full, and its last line is then the refusal.
  * `count` prints how many jobs are in each state, as a line of JSON.
  * `delay BYTES COUNT` is like `add`, but the jobs wait for a day.
@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { call } from "./call.ts";
 
 interface Entry {
-  readonly ticket?: string;
+  readonly id?: string;
   readonly problem?: { readonly code: string; readonly detail: string };
 }
 
@@ -33,9 +33,9 @@ async function addMany(demand: string, length: number): Promise<readonly Entry[]
 async function add(demand: string): Promise<void> {
   for (let left = Number(count), refusedCalls = 0; left > 0; ) {
     const entries = await addMany(demand, Math.min(left, jobsPerCall));
-    const tickets = entries.flatMap(({ ticket }) => ticket ?? []);
-    process.stdout.write(tickets.map((it) => `${it}\n`).join(""));
-    left -= tickets.length;
+    const ids = entries.flatMap(({ id }) => id ?? []);
+    process.stdout.write(ids.map((it) => `${it}\n`).join(""));
+    left -= ids.length;
     const problem = entries.find((it) => it.problem !== undefined)?.problem;
     refusedCalls = problem === undefined ? 0 : refusedCalls + 1;
     if (refusedCalls === maxRefusedCalls) {

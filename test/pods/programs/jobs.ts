@@ -1,7 +1,7 @@
 /**
- * `add COUNT` adds jobs and prints the ticket of each that was accepted, a line each.
+ * `add COUNT` adds jobs and prints the id of each that was accepted, a line each.
  * `finish COUNT` adds jobs, waits for their outcomes, and prints them as `look` does.
- * `look` reads tickets from standard input and prints how many are how, as JSON: the state, or the
+ * `look` reads job ids from standard input and prints how many are how, as JSON: the state, or the
  * problem.
  */
 import { text } from "node:stream/consumers";
@@ -26,24 +26,24 @@ async function forAll<T, R>(all: readonly T[], one: (it: T) => Promise<R>): Prom
   return results;
 }
 
-/** The sidecar may end meanwhile: then there is no answer, and no ticket. */
+/** The sidecar may end meanwhile: then there is no answer, and no job id. */
 async function add(): Promise<string | undefined> {
   const path = "/v1/demands/asks/jobs";
   const answer = await call({ method: "POST", path, body: {} }).catch(() => undefined);
-  const ticket = answer?.status === 202 ? String(answer.body.ticket) : undefined;
-  if (ticket !== undefined && what === "add") process.stdout.write(`${ticket}\n`);
-  return ticket;
+  const id = answer?.status === 202 ? String(answer.body.id) : undefined;
+  if (id !== undefined && what === "add") process.stdout.write(`${id}\n`);
+  return id;
 }
 
-async function look(ticket: string): Promise<string> {
+async function look(id: string): Promise<string> {
   const wait = what === "finish" ? "?wait=10s" : "";
-  const { status, body } = await call({ path: `/v1/jobs/${ticket}${wait}` });
+  const { status, body } = await call({ path: `/v1/jobs/${id}${wait}` });
   if (status >= 300) return `${String(status)} ${String(body.code)}`;
   const isOpen = ["ready", "delayed", "running"].includes(body.state);
-  return what === "finish" && isOpen ? await look(ticket) : String(body.state);
+  return what === "finish" && isOpen ? await look(id) : String(body.state);
 }
 
-const tickets =
+const ids =
   what === "look"
     ? (await text(process.stdin)).split("\n")
     : await forAll(
@@ -52,7 +52,7 @@ const tickets =
       );
 if (what !== "add") {
   const seen = new Map<string, number>();
-  const known = tickets.flatMap((it) => it || []);
+  const known = ids.flatMap((it) => it || []);
   for (const how of await forAll(known, look)) seen.set(how, (seen.get(how) ?? 0) + 1);
   process.stdout.write(`${JSON.stringify(Object.fromEntries(seen))}\n`);
 }

@@ -25,7 +25,7 @@ async function add(prefix: string, slot: number, orderingKey = ""): Promise<void
     body: { name: `${key} ${orderingKey}` },
   }).catch(() => undefined);
   const { status = 0, body = { code: "NO_SIDECAR" } } = response ?? {};
-  const result = status === 200 || status === 202 ? { ticket: body.ticket } : { code: body.code };
+  const result = status === 200 || status === 202 ? { id: body.id } : { code: body.code };
   print({
     what: "add",
     pod,

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { call } from "./call.ts";
 
 interface Job {
-  readonly ticket: string;
+  readonly id: string;
   readonly lease: string;
   readonly request: { readonly name?: string };
 }
@@ -14,7 +14,7 @@ interface Job {
 const heartbeatMs = 250;
 let taken = 0;
 
-async function work({ ticket, lease, request }: Job, slot: number): Promise<void> {
+async function work({ id, lease, request }: Job, slot: number): Promise<void> {
   const fromMs = Date.now();
   taken += 1;
   const endMs = fromMs + (slot === 0 ? 8_000 : taken % 10 === 0 ? 1_000 : 50);
@@ -40,7 +40,7 @@ async function work({ ticket, lease, request }: Job, slot: number): Promise<void
     await succeeds("complete");
   }
   const [key = "", orderingKey = ""] = (request.name ?? "").split(" ");
-  const line = { what: "lease", ticket, key, orderingKey, fromMs, validUntilMs, isWorked: isValid };
+  const line = { what: "lease", id, key, orderingKey, fromMs, validUntilMs, isWorked: isValid };
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 

@@ -13,7 +13,7 @@ let isOver = false;
 /** What a line says. */
 export interface WorkerLine {
   readonly what: "taken" | "done" | "told to end" | "ended";
-  readonly ticket?: string;
+  readonly id?: string;
   /** Of the answer. */
   readonly status?: number;
   /** Wall clock, ms. */
@@ -36,18 +36,18 @@ process.once("SIGTERM", () => {
 while (!isOver) {
   const path = `/v1/capabilities/${capability}/pull`;
   const answer = await call({ method: "POST", path, body: { wait: "10s" } }).catch(() => undefined);
-  const [job] = (answer?.body.jobs ?? []) as { ticket: string; lease: string }[];
+  const [job] = (answer?.body.jobs ?? []) as { id: string; lease: string }[];
   if (job === undefined) {
     await delay(100);
     continue;
   }
-  const { ticket, lease } = job;
-  if (workMs > 0) tell({ what: "taken", ticket });
+  const { id, lease } = job;
+  if (workMs > 0) tell({ what: "taken", id });
   const beating = setInterval(() => {
     void call({ method: "POST", path: `/v1/leases/${lease}/heartbeat`, body: {} });
   }, 5_000);
   await delay(workMs);
   clearInterval(beating);
   const done = await call({ method: "POST", path: `/v1/leases/${lease}/complete`, body: {} });
-  if (workMs > 0) tell({ what: "done", ticket, status: done.status });
+  if (workMs > 0) tell({ what: "done", id, status: done.status });
 }

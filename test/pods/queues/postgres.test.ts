@@ -126,6 +126,6 @@ test("a wrong password shows in the condition and in status, and a right one nee
   const uri = sidecarsUri.replace(postgresPassword, "the-next-one");
   inNamespace("patch", "secret/shop-db", "-p", JSON.stringify({ stringData: { uri } }));
   await awaitReady("Ready=True");
-  const ticket = JSON.parse(spillway(["send", "-n", namespace, "mails", "{}", "--wait"]));
-  expect(ticket).toMatchObject({ state: "done" });
+  const id = JSON.parse(spillway(["send", "-n", namespace, "mails", "{}", "--wait"]));
+  expect(id).toMatchObject({ state: "done" });
 });

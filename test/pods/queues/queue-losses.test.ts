@@ -64,10 +64,10 @@ async function filled() {
       const victim = pods.find((it) => readPod(it).spec.nodeName === farNode());
       if (victim === undefined) expect.fail(`no pod is on ${farNode()}`);
       const other = victim.name === "asks-0" ? "asks-1" : "asks-0";
-      const tickets = await producers.add(victim.name, jobs);
-      expect(tickets).toHaveLength(jobs);
-      if (durability !== "Memory") queue.kept.push(...tickets);
-      return { ...queue, victim, other, tickets };
+      const ids = await producers.add(victim.name, jobs);
+      expect(ids).toHaveLength(jobs);
+      if (durability !== "Memory") queue.kept.push(...ids);
+      return { ...queue, victim, other, ids };
     }),
   );
 }
@@ -78,8 +78,8 @@ type Filled = Awaited<ReturnType<typeof filled>>;
 async function expectStates(all: Filled, states: Readonly<Record<string, string>>): Promise<void> {
   const seen = new Set<string>();
   await eventually(() => {
-    const told = all.map(({ durability, producers, other, tickets }) => {
-      const found = producers.look(other, tickets);
+    const told = all.map(({ durability, producers, other, ids }) => {
+      const found = producers.look(other, ids);
       if (states[durability] !== lost) for (const it of Object.keys(found)) seen.add(it);
       return found;
     });
@@ -121,7 +121,7 @@ describe("Disk keeps its jobs, and Memory loses them", () => {
       signalSidecar(victim, "SIGSTOP");
       deleteByForce(victim);
     }
-    // The next pod has another id, and only a disk tells it whose tickets it has.
+    // The next pod has another id, and only a disk tells it whose ids it has.
     await expectStates(all, { ...afterLoss, Memory: "503 QUEUE_AWAY" });
     const reasonsIn = (namespace: string) =>
       kubectl(["-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"]);
@@ -139,8 +139,8 @@ describe("Disk keeps its jobs, and Memory loses them", () => {
 test("jobs of a partitioned pod are unavailable, not lost, and return with it", async () => {
   const all = await filled();
   const join = cutOff(all.map(({ victim }) => victim));
-  for (const { producers, other, tickets, durability } of all) {
-    expect(producers.look(other, tickets.slice(0, 1)), durability).toEqual({ "503 QUEUE_AWAY": 1 });
+  for (const { producers, other, ids, durability } of all) {
+    expect(producers.look(other, ids.slice(0, 1)), durability).toEqual({ "503 QUEUE_AWAY": 1 });
   }
   join();
   await expectStates(all, { ...afterLoss, Memory: "ready" });

@@ -48,7 +48,7 @@ afterAll(() => {
 
 const cordoned: string[] = [];
 
-/** So many pods that add jobs, each with some. @returns the tickets. */
+/** So many pods that add jobs, each with some. @returns the job ids. */
 async function filled(replicas: number): Promise<readonly string[]> {
   apply(namespace, [asksDeployment(replicas)]);
   rolledOut(namespace, ["asks"]);
@@ -58,30 +58,30 @@ async function filled(replicas: number): Promise<readonly string[]> {
     return found;
   }, waiting);
   const added = await Promise.all(pods.map((it) => producers.add(it, jobsOfPod)));
-  const tickets = added.flat();
-  expect(tickets).toHaveLength(replicas * jobsOfPod);
-  return tickets;
+  const ids = added.flat();
+  expect(ids).toHaveLength(replicas * jobsOfPod);
+  return ids;
 }
 
-async function expectStates(tickets: readonly string[], state: string): Promise<void> {
+async function expectStates(ids: readonly string[], state: string): Promise<void> {
   await eventually(
     () => {
-      expect(producers.look(producers.pod(), tickets)).toEqual({ [state]: tickets.length });
+      expect(producers.look(producers.pod(), ids)).toEqual({ [state]: ids.length });
       return true;
     },
-    { ...waiting, what: `${String(tickets.length)} jobs that are ${state}` },
+    { ...waiting, what: `${String(ids.length)} jobs that are ${state}` },
   );
 }
 
 test("nothing is lost when five pods become one", { timeout: 600_000 }, async () => {
-  const tickets = await filled(5);
+  const ids = await filled(5);
   kubectl(["-n", namespace, "scale", "deployment/asks", "--replicas=1"]);
   await eventually(() => producers.pods().length === 1, waiting);
-  await expectStates(tickets, "ready");
+  await expectStates(ids, "ready");
 });
 
 test("nothing is lost when a machine is drained", { timeout: 600_000 }, async () => {
-  const tickets = await filled(3);
+  const ids = await filled(3);
   const { controlNode } = openedRig();
   const nodes = producers.pods().map((name) => readPod({ namespace, name }).spec.nodeName);
   const node = nodes.find((it) => it !== controlNode) ?? expect.fail("all are on one machine");
@@ -89,17 +89,17 @@ test("nothing is lost when a machine is drained", { timeout: 600_000 }, async ()
   const how = ["--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=150s"];
   kubectl(["drain", node, ...how], { timeoutMs: 160_000 });
   kubectl(["uncordon", node]);
-  await expectStates(tickets, "ready");
+  await expectStates(ids, "ready");
 });
 
 test("each job has its outcome when every Deployment is rolled out at once", {
   timeout: 600_000,
 }, async () => {
-  const tickets = await filled(3);
+  const ids = await filled(3);
   apply(namespace, [workers]);
   rolledOut(namespace, ["does"]);
   kubectl(["-n", namespace, "rollout", "restart", "deployment/asks", "deployment/does"]);
   rolledOut(namespace, ["asks", "does"]);
   apply(namespace, [worker("does-last", 1)]);
-  await expectStates(tickets, "done");
+  await expectStates(ids, "done");
 });

@@ -44,15 +44,15 @@ test("a rollout of the producers loses none of 10,000 jobs, and interrupts no wo
     },
     { ...waiting, what: "the long job at its worker" },
   );
-  const tickets = await producers.add(before, waitingJobs);
-  expect(new Set(tickets).size).toBe(waitingJobs);
+  const ids = await producers.add(before, waitingJobs);
+  expect(new Set(ids).size).toBe(waitingJobs);
 
   kubectl(["-n", namespace, "rollout", "restart", "deployment/asks"]);
   rolledOut(namespace, ["asks"]);
   const after = await eventually(() => producers.pod([before]), waiting);
   await eventually(
     () => {
-      expect(producers.look(after, tickets)).toEqual({ ready: waitingJobs });
+      expect(producers.look(after, ids)).toEqual({ ready: waitingJobs });
       return true;
     },
     { ...waiting, what: "all waiting jobs in pods that go on" },
@@ -65,14 +65,14 @@ test("a rollout of the producers loses none of 10,000 jobs, and interrupts no wo
   );
   await eventually(
     () => {
-      expect(producers.look(after, [...tickets, long])).toEqual({ done: waitingJobs + 1 });
+      expect(producers.look(after, [...ids, long])).toEqual({ done: waitingJobs + 1 });
       return true;
     },
     { timeoutMs: 300_000, intervalMs: 10_000, what: "an outcome of each job" },
   );
   const lines = Map.groupBy(
     [...workers, "does-long"].flatMap((it) => workerLines(namespace, it)),
-    ({ ticket }) => ticket,
+    ({ id }) => id,
   );
   expect(lines.size, "jobs that somebody worked on").toBe(waitingJobs + 1);
   const repeated = [...lines.values()].filter(

@@ -13,7 +13,7 @@ import {
   type HistoryLine,
   historyOf,
   jobsOutOfOrder,
-  keysWithTwoTickets,
+  keysWithTwoJobIds,
   lostJobs,
   maxConcurrentLeases,
   overlappingLeases,
@@ -123,7 +123,7 @@ async function expectRecentAdd(pod: string): Promise<void> {
   // Its log ends with the pod, so it is followed. A lost node may break that stream.
   if (!followers.has(pod)) followers.set(pod, readLog(pod, "--follow"));
   const { adds } = historyOf((await readLog(pod)).map((it) => JSON.parse(it) as HistoryLine));
-  const isAdding = adds.some(({ ticket, atMs }) => ticket !== undefined && atMs >= recentMs);
+  const isAdding = adds.some(({ id, atMs }) => id !== undefined && atMs >= recentMs);
   expect(isAdding, `a recent add of ${pod}`).toBe(true);
 }
 
@@ -175,12 +175,12 @@ const loseNode: Fault = async ({ term, nodes }, round) => {
   const isKilled = round % 4 < 2;
   openedRig().cutNode(farNode);
   try {
-    const [ticket = ""] = await eventually(async () => {
-      const tickets = await producers.add(survivor, 1);
-      return tickets.length === 1 && tickets;
+    const [id = ""] = await eventually(async () => {
+      const ids = await producers.add(survivor, 1);
+      return ids.length === 1 && ids;
     }, waiting);
     // The job waits behind the others, so the lost worker's leases have time to end.
-    const isDone = () => producers.look(survivor, [ticket])["done"] === 1;
+    const isDone = () => producers.look(survivor, [id])["done"] === 1;
     await eventually(isDone, { ...waiting, intervalMs: 2_000, what: "work without the node" });
     if (isKilled) for (const name of victims) signalSidecar({ namespace, name }, "SIGKILL");
   } finally {
@@ -260,7 +260,7 @@ function printAdds({ adds }: History, periods: readonly Period[]): void {
 
 /** A limit that was never reached would prove nothing, so that fails too. */
 function expectPromises(history: History): void {
-  expect(keysWithTwoTickets(history)).toEqual([]);
+  expect(keysWithTwoJobIds(history)).toEqual([]);
   expect(jobsOutOfOrder(history)).toEqual([]);
   expect(overlappingLeases(history, maxRunning)).toEqual([]);
   expect(maxConcurrentLeases(history.leases), "the most leases at once").toBe(maxRunning);
@@ -275,7 +275,7 @@ describe("without standbys", () => {
   const pods = new Producers(small);
   const run = (...args: string[]) => kubectlAside(["-n", small, ...args], waiting);
   const jobs = 300;
-  let tickets: readonly string[] = [];
+  let ids: readonly string[] = [];
 
   /** Prints the time until this many producers are left. */
   async function stop(how: string, left: number, ...command: string[]): Promise<void> {
@@ -289,7 +289,7 @@ describe("without standbys", () => {
 
   async function expectJobs(state: string): Promise<void> {
     const probe = () => {
-      expect(pods.look(pods.pod(), tickets)).toEqual({ [state]: jobs });
+      expect(pods.look(pods.pod(), ids)).toEqual({ [state]: jobs });
       return true;
     };
     await eventually(probe, { ...waiting, what: `jobs that are ${state}` });
@@ -318,7 +318,7 @@ describe("without standbys", () => {
     apply(small, [asksDeployment(2)]);
     rolledOut(small, ["asks"]);
     await eventually(async () => (await readStatus(small)).term?.backup !== undefined, waiting);
-    tickets = await pods.add(pods.pod(), jobs);
+    ids = await pods.add(pods.pod(), jobs);
   });
 
   afterAll(() => void kubectl(["delete", "namespace", small, "--wait=false"]));
@@ -398,20 +398,20 @@ test("the default queue keeps its promises through rollouts, forced deletions an
   const stayed = (await readLog(workers[0] ?? "")).map((it) => JSON.parse(it) as HistoryLine);
   const interrupted = historyOf(stayed).leases.filter(({ isWorked }) => !isWorked).length;
   process.stdout.write(`the worker whose node was never lost has lost ${interrupted} leases\n`);
-  const tickets = [...new Set(adds.flatMap(({ ticket }) => ticket ?? []))];
+  const ids = [...new Set(adds.flatMap(({ id }) => id ?? []))];
   const { added, skipped } = history.schedule.at(-1) ?? {};
   const work = `${history.leases.length} leases, at most ${maxConcurrentLeases(history.leases)} at once`;
   process.stdout.write(
-    `${tickets.length} jobs, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
+    `${ids.length} jobs, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
   );
   expectPromises(history);
   await eventually(() => {
-    expect(producers.look(producers.pod(), tickets)).toEqual({ done: tickets.length });
+    expect(producers.look(producers.pod(), ids)).toEqual({ done: ids.length });
     return true;
   }, waiting);
   for (const pod of followers.keys()) {
     expect(
-      adds.some((it) => it.pod === pod && it.ticket !== undefined),
+      adds.some((it) => it.pod === pod && it.id !== undefined),
       `adds of ${pod}`,
     ).toBe(true);
   }

@@ -57,7 +57,7 @@ export type Ending =
 /** Something that the worker or the producer's handler has seen. */
 export interface DriverEvent {
   readonly type: "started" | "step" | "cancelled" | "outcome";
-  readonly ticket: string;
+  readonly id: string;
   /** The name of the task, or of the step whose function runs. */
   readonly name?: string | undefined;
   readonly attempt?: number;

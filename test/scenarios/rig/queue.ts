@@ -111,7 +111,7 @@ export class Queue {
   }
 
   events(type: DriverEvent["type"], id?: string): DriverEvent[] {
-    return this.#events.filter((it) => it.type === type && it.ticket === (id ?? it.ticket));
+    return this.#events.filter((it) => it.type === type && it.id === (id ?? it.id));
   }
 
   /** Waits for the first such event. */

@@ -28,9 +28,7 @@ export class SdkDriver implements Driver {
       worker.run(() => new Capability<Task>({ json, concurrency }, kind ? { [kind]: work } : work));
     this.#capability = this.#newCapability();
     if (hasHandler) {
-      this.#demand.handler((_task, _outcome, { ticket = "" }) =>
-        report({ type: "outcome", ticket }),
-      );
+      this.#demand.handler((_task, _outcome, { id = "" }) => report({ type: "outcome", id }));
     }
   }
 
@@ -52,8 +50,8 @@ export class SdkDriver implements Driver {
   }
 
   async #work(task: Task, job: WorkContext): Promise<unknown> {
-    const { ticket, attempt, holds, kind, batchId, traceparent } = job;
-    const seen = { ticket, name: task.name, attempt, holds, kind, batchId, traceparent };
+    const { id, attempt, holds, kind, batchId, traceparent } = job;
+    const seen = { id, name: task.name, attempt, holds, kind, batchId, traceparent };
     this.#report({ type: "started", ...seen, scheduledAt: job.scheduledAt?.toISOString() });
     if (task.hang) await this.#hang(job);
     const results = [];
@@ -66,20 +64,20 @@ export class SdkDriver implements Driver {
     return task.result ?? (task.steps ? results : null);
   }
 
-  async #hang({ ticket, signal }: WorkContext): Promise<void> {
+  async #hang({ id, signal }: WorkContext): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.#hanging.set(ticket, resolve);
+      this.#hanging.set(id, resolve);
       signal.addEventListener("abort", () => resolve());
       if (signal.aborted) resolve();
     });
-    if (signal.aborted) this.#report({ type: "cancelled", ticket });
+    if (signal.aborted) this.#report({ type: "cancelled", id });
     signal.throwIfAborted();
   }
 
   async #step(step: FunctionStep, job: WorkContext): Promise<unknown> {
     try {
       return await job.step(step.step, (key) => {
-        this.#report({ type: "step", ticket: job.ticket, name: step.step });
+        this.#report({ type: "step", id: job.id, name: step.step });
         failAsTold(step, job.attempt);
         return { key, attempt: job.attempt };
       });

@@ -10,7 +10,7 @@ export const jobsBreaks: readonly SourceBreak[] = [
     checker: "never-early",
     file: batches,
     from: "if (id === undefined) return;\n    const [batch, usage]",
-    to: "if (id === undefined || arguments[0].hasForeignTicket) return;\n    const [batch, usage]",
+    to: "if (id === undefined || arguments[0].hasForeignId) return;\n    const [batch, usage]",
   },
   {
     name: "ends-are-not-replicated",

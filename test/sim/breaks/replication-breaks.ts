@@ -29,14 +29,14 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "backup-forgets-a-large-request",
-    checker: "one-ticket",
+    checker: "one-id",
     file: `${folder}replica.ts`,
     from: "sent.hasSameRequest ?",
     to: "false ?",
   },
   {
     name: "former-primary-is-confirmed",
-    checker: "one-ticket",
+    checker: "one-id",
     firstSeed: 464,
     file: `${folder}queue-pod.ts`,
     from: "    if (term === undefined || this.#primary !== undefined) return;",
@@ -52,7 +52,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "nothing-waits-for-the-backup",
-    checker: "one-ticket",
+    checker: "one-id",
     firstSeed: 41,
     file: `${folder}primary.ts`,
     from: "release({ tick: this.#committedTick,",
@@ -119,7 +119,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "backup-proposed-before-it-is-filled",
-    checker: "one-ticket",
+    checker: "one-id",
     firstSeed: 95,
     file: `${folder}primary.ts`,
     from: 'if (good?.phase.name === "complete") good.propose(',
@@ -158,13 +158,13 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "const maxPauseMs = Infinity;",
   },
   {
-    name: "repeat-has-a-new-ticket",
-    checker: "one-ticket",
+    name: "repeat-has-a-new-id",
+    checker: "one-id",
     file: `${folder}forwarder.ts`,
     from: "pending.map(({ message }) => message);",
     to: `pending.map(({ message }) => {
-      const { tickets } = this.#components;
-      return { ...message, producerId: String(this.#round), ticket: tickets.write(tickets.next()) };
+      const { ids } = this.#components;
+      return { ...message, producerId: String(this.#round), id: ids.write(ids.next()) };
     });`,
   },
   {

@@ -116,8 +116,8 @@ export class Attempt {
   *#batch(): Steps<Settlement | undefined> {
     const [checkpoint, parent] = [this.#checkpoint, this.#member];
     if (checkpoint.hasResult === true) return undefined;
-    const { batch: own = "0", ticket, generation = 0 } = this.#job;
-    parent.batchId = `${Number(own[0]) + 1}.${ticket}.${generation}.children`;
+    const { batch: own = "0", id: jobId, generation = 0 } = this.#job;
+    parent.batchId = `${Number(own[0]) + 1}.${jobId}.${generation}.children`;
     const id = parent.batchId;
     let [size, page] = [
       this.#random.integer(1, 4),

@@ -23,7 +23,7 @@ export interface Member {
   readonly losses: number;
   /** The ends for which somebody has given the queue a reason so far. */
   readonly possibleEnds: Set<End>;
-  ticket?: string;
+  id?: string;
   /** The id of the batch that it adds. */
   batchId?: string;
   /** Somebody has tried to cancel that batch. */
@@ -81,9 +81,9 @@ export class Families {
   }
 
   /** @param saves the numbers of all saves that have led to the delivery's checkpoint. */
-  runBegan(member: Member, { ticket, kind }: PulledJob, saves: readonly number[]): void {
-    member.ticket ??= ticket;
-    this.expect(member.ticket === ticket, "child-once", member, "has two tickets");
+  runBegan(member: Member, { id, kind }: PulledJob, saves: readonly number[]): void {
+    member.id ??= id;
+    this.expect(member.id === id, "child-once", member, "has two job ids");
     this.expect(kind === member.fate, "labels", member, `has the kind ${kind}`);
     const hasAll = member.lastSave === undefined || saves.includes(member.lastSave);
     this.expect(hasAll, "checkpoint", member, `lacks its save ${member.lastSave}`);

@@ -102,10 +102,10 @@ export class TableQueue implements JobsQueue {
     const { table } = this.#run.dependencies;
     const { action, filter } = bulk;
     if (action === "cancel" && filter.batch !== undefined) table.cancelBatch(filter.batch);
-    for (const { rowId, jobId: ticket } of table.find(filter, action === "cancel")) {
+    for (const { rowId, jobId: id } of table.find(filter, action === "cancel")) {
       const input = {
         type: "bulk",
-        bulk: { action, filter: { ...filter, tickets: [ticket] } },
+        bulk: { action, filter: { ...filter, ids: [id] } },
       } as const;
       for (const pod of this.#run.alive) pod.run(() => pod.visit(rowId, () => input));
     }

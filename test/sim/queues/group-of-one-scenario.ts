@@ -13,7 +13,7 @@ import { Cluster, type Place } from "../work/cluster.ts";
 import { requestOf } from "../work/job-behaviour.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
-import { EveryTicket } from "./every-ticket.ts";
+import { EveryJob } from "./every-job.ts";
 import { KeyOrder } from "./key-order.ts";
 import { Alone, DiskSpace, idleMs } from "./resource-checkers.ts";
 
@@ -32,14 +32,14 @@ const quick = Array.from({ length: 20 }, () => "quick" as const);
 const mixture = [...quick, "slow", "slow", "failing", "rejected", "hopeless", "released"] as const;
 const probe = create(PodMessageSchema, { kind: { case: "probe", value: {} } });
 
-type Facts = EveryTicket["counts"] & Run["counts"];
+type Facts = EveryJob["counts"] & Run["counts"];
 
 /** What the pods of one run share. */
 interface Run {
   readonly world: World;
   readonly random: SeededRandom;
   readonly cluster: Cluster;
-  readonly tickets: EveryTicket;
+  readonly jobs: EveryJob;
   readonly untilMs: number;
   readonly counts: { stops: number; crashes: number; powerCuts: number; diskFaults: number };
 }
@@ -48,19 +48,19 @@ interface Run {
 export function runGroupOfOneSimulation(seed: number): SimResult<Facts> {
   const random = new SeededRandom(seed);
   const world = new World();
-  const tickets = new EveryTicket(world);
+  const jobs = new EveryJob(world);
   const alone = new Alone();
   const cluster = new Cluster({
     world,
     random: random.fork(),
     log: { began: () => undefined, ended: () => undefined },
-    watchers: [tickets, alone, new DiskSpace(), new KeyOrder()],
+    watchers: [jobs, alone, new DiskSpace(), new KeyOrder()],
     turns: { gatherMs: random.pick([0, 3, 20]), asDriven: random.chance(0.5) },
     weather: { minDelayMs: 0.2, maxDelayMs: random.pick([2, 10, 60]), maxNoticeMs: 3_000 },
   });
   const untilMs = world.nowMs + faultsMs;
   const counts = { stops: 0, crashes: 0, powerCuts: 0, diskFaults: 0 };
-  const run = { world, random: random.fork(), cluster, tickets, untilMs, counts };
+  const run = { world, random: random.fork(), cluster, jobs, untilMs, counts };
   let violation: SimResult["violation"];
   try {
     cluster.produce(untilMs, random.pick([50, 100, 300]));
@@ -72,7 +72,7 @@ export function runGroupOfOneSimulation(seed: number): SimResult<Facts> {
     const missing = (): string | undefined => {
       if (!pod.isCalm) return "the pod never ends its drain";
       if (cluster.openCalls(0) > 0) return "a call gets no reply";
-      const open = tickets.open();
+      const open = jobs.open();
       return open && `${open} never ends`;
     };
     while (world.nowMs < endAtMs && missing()) world.run(world.nowMs + 1_000, () => false);
@@ -80,14 +80,14 @@ export function runGroupOfOneSimulation(seed: number): SimResult<Facts> {
     if (problem !== undefined) throw new Violation("liveness", problem);
     world.run(world.nowMs + idleMs, () => false);
     alone.end(world.nowMs);
-    tickets.end();
+    jobs.end();
     // A last restart shows what the disk has.
     pod.end(0);
     world.run(world.nowMs + 2 * maxDownMs, () => false);
   } catch (error) {
     violation = violationOf(error, world);
   }
-  return { seed, events: world.eventCount, facts: { ...counts, ...tickets.counts }, violation };
+  return { seed, events: world.eventCount, facts: { ...counts, ...jobs.counts }, violation };
 }
 
 /** A producer with one or two Demands, which share their sequences, and its faults. */
@@ -127,7 +127,7 @@ class FaultyPod {
    * @param lostMs the writes of this last time are lost.
    */
   end(lostMs: number): void {
-    const { world, random, cluster, tickets } = this.#run;
+    const { world, random, cluster, jobs } = this.#run;
     if (this.#state === "down") return;
     const { nodeId } = this.#place;
     const cutMs = lostMs === 0 ? Infinity : world.nowMs - lostMs;
@@ -138,7 +138,7 @@ class FaultyPod {
     this.#state = "down";
     cluster.kill(nodeId);
     for (const disk of this.#disks) disk.loseSince(cutMs);
-    tickets.ended(nodeId, this.#disks.length === 0 ? -Infinity : safeUntilMs);
+    jobs.ended(nodeId, this.#disks.length === 0 ? -Infinity : safeUntilMs);
     world.after(random.integer(20, random.pick([200, maxDownMs])), () => this.#start());
   }
 

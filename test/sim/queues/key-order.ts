@@ -9,7 +9,7 @@ import { type ObservedDemand, Violation, type Watcher } from "../work/observed.t
 
 /** One run of a job that has an ordering key. */
 interface KeyedRun {
-  readonly ticket: string;
+  readonly id: string;
   readonly run: number;
   /** The run that began before it, with the same key in the same queue. */
   readonly previous: KeyedRun | undefined;
@@ -18,7 +18,7 @@ interface KeyedRun {
 /** Learns the order from the replies that producers get, and checks each delivery against it. */
 export class KeyOrder implements Watcher {
   readonly name = "key-order";
-  readonly #byTicket = new Map<string, KeyedRun>();
+  readonly #byId = new Map<string, KeyedRun>();
   /** By queue and key. */
   readonly #latest = new Map<string, KeyedRun>();
 
@@ -29,35 +29,35 @@ export class KeyOrder implements Watcher {
     const taken = deadTaken(effect);
     if (taken?.action === "redrive") for (const it of taken.sequences) this.#began(demand, it);
     if (effect.type !== "send" || effect.message.kind.case !== "deliver") return;
-    for (const { ticket } of effect.message.kind.value.jobs) this.#check(demand, ticket);
+    for (const { id } of effect.message.kind.value.jobs) this.#check(demand, id);
   }
 
   #began({ node, queue }: ObservedDemand, sequence: number): void {
     const record = queue.record(sequence, 0);
     if (record?.options?.orderingKey === undefined) return;
     const key = `${node.nodeId} ${queue.name} ${record.options.orderingKey}`;
-    const { ticket, run } = record;
-    const keyed = { ticket, run, previous: this.#latest.get(key) };
+    const { id, run } = record;
+    const keyed = { id, run, previous: this.#latest.get(key) };
     this.#latest.set(key, keyed);
-    this.#byTicket.set(ticket, keyed);
+    this.#byId.set(id, keyed);
   }
 
-  #check(demand: ObservedDemand, ticket: string): void {
-    const delivered = this.#byTicket.get(ticket);
+  #check(demand: ObservedDemand, id: string): void {
+    const delivered = this.#byId.get(id);
     if (delivered === undefined || recordOf(demand, delivered) === undefined) return;
     for (let earlier = delivered.previous; earlier !== undefined; earlier = earlier.previous) {
       // A crash can undo a redrive, and the next one then has the same run.
-      if (this.#byTicket.get(earlier.ticket) !== earlier) continue;
+      if (this.#byId.get(earlier.id) !== earlier) continue;
       const record = recordOf(demand, earlier);
       if (record === undefined || record.outcome !== undefined) continue;
-      const overtaken = `${earlier.ticket}, which is ${record.state}`;
-      throw new Violation(this.name, `${demand.id} delivered ${ticket} before ${overtaken}`);
+      const overtaken = `${earlier.id}, which is ${record.state}`;
+      throw new Violation(this.name, `${demand.id} delivered ${id} before ${overtaken}`);
     }
   }
 }
 
 /** The job as this queue has it; undefined if it is not there, or is in another run. */
-function recordOf({ queue }: ObservedDemand, { ticket, run }: KeyedRun) {
-  const record = queue.record(queue.sequenceOf(ticket) ?? 0, 0);
+function recordOf({ queue }: ObservedDemand, { id, run }: KeyedRun) {
+  const record = queue.record(queue.sequenceOf(id) ?? 0, 0);
   return record?.run === run ? record : undefined;
 }

@@ -10,11 +10,11 @@ import { Violation } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
 import type { WorkLog } from "../work/worker-app.ts";
 
-/** Knows the ticket of every add. */
+/** Knows the job id of every add. */
 export class OneJob implements WorkLog {
-  /** Repeats that got the ticket of their first add. */
+  /** Repeats that got the job id of their first add. */
   found = 0;
-  readonly #tickets = new Map<number, string>();
+  readonly #ids = new Map<number, string>();
   readonly #acknowledged = new Set<string>();
   readonly #begun = new Set<string>();
   /** By connection: the last add that created a job. */
@@ -37,12 +37,12 @@ export class OneJob implements WorkLog {
   replied(connection: object, request: Uint8Array, reply: DemandReply): void {
     const add = addOf(request);
     if (reply.kind !== "added") {
-      const ticket = this.#tickets.get(add);
-      if (ticket === undefined) return;
-      throw new Violation("one-job", `add ${add} was refused, although it is ${ticket}`);
+      const id = this.#ids.get(add);
+      if (id === undefined) return;
+      throw new Violation("one-job", `add ${add} was refused, although it is ${id}`);
     }
-    this.#saw(add, reply.ticket);
-    this.#acknowledged.add(reply.ticket);
+    this.#saw(add, reply.id);
+    this.#acknowledged.add(reply.id);
     if (!reply.created) {
       this.found += 1;
       return;
@@ -52,24 +52,24 @@ export class OneJob implements WorkLog {
     this.#lastCreated.set(connection, add);
   }
 
-  began(_node: SimNode, { ticket, request }: PulledJob): void {
-    this.#saw(addOf(request), ticket);
-    this.#begun.add(ticket);
+  began(_node: SimNode, { id, request }: PulledJob): void {
+    this.#saw(addOf(request), id);
+    this.#begun.add(id);
   }
 
   ended(): void {
     // Only the beginning of the work counts.
   }
 
-  /** Tickets of acknowledged adds that no worker has seen. */
+  /** Job ids of acknowledged adds that no worker has seen. */
   open(): readonly string[] {
-    return [...this.#acknowledged].filter((ticket) => !this.#begun.has(ticket));
+    return [...this.#acknowledged].filter((id) => !this.#begun.has(id));
   }
 
-  #saw(add: number, ticket: string): void {
-    const first = this.#tickets.get(add) ?? ticket;
-    if (first !== ticket) throw new Violation("one-job", `add ${add} is ${first} and ${ticket}`);
-    this.#tickets.set(add, ticket);
+  #saw(add: number, id: string): void {
+    const first = this.#ids.get(add) ?? id;
+    if (first !== id) throw new Violation("one-job", `add ${add} is ${first} and ${id}`);
+    this.#ids.set(add, id);
   }
 }
 

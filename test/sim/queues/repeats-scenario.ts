@@ -19,7 +19,7 @@ interface RepeatsFacts {
   readonly durability: DemandOptions["queue"]["durability"];
   readonly restarts: number;
   readonly adds: number;
-  /** Repeats that got the ticket of their first add. */
+  /** Repeats that got the job id of their first add. */
   readonly found: number;
 }
 

@@ -2,7 +2,7 @@
 import type { Changes } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member } from "../../../sidecar/terms/queue-term.ts";
 import type { PodStatus } from "../../../sidecar/terms/term-authority.ts";
-import { Tickets } from "../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import {
   FillBudget,
@@ -71,8 +71,8 @@ export class SimSidecar extends SimProcess {
 
   #createPod(demand: number): QueuePod {
     const [self, name] = [this.self, String(demand)];
-    const tickets = new Tickets(self, new Uint8Array(16)).of(name);
-    const shared = { self, tickets, random: this.#cluster.random.fork() };
+    const idIssuer = new JobIdIssuer(self, new Uint8Array(16)).of(name);
+    const shared = { self, idIssuer, random: this.#cluster.random.fork() };
     const compareContracts = () => ({ difference: undefined, isVerified: true });
     const createQueue = (queueId: number): DemandQueue =>
       new DemandQueue(

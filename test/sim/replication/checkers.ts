@@ -15,7 +15,7 @@ export interface Job {
   /** When its first add began, and when one was first acknowledged. */
   readonly beganAtMs: number;
   acknowledgedAtMs: number;
-  ticket: string | undefined;
+  id: string | undefined;
   /** The attempt number that the next run must have at least. */
   minAttempt: number;
   /** How often a worker has failed it. */
@@ -37,7 +37,7 @@ export interface Call {
   readonly atMs: number;
 }
 
-type Tickets = ReadonlySet<string | undefined>;
+type JobIdIssuer = ReadonlySet<string | undefined>;
 
 export class Promises {
   readonly jobs: Job[] = [];
@@ -64,9 +64,9 @@ export class Promises {
   readonly #calls = new Set<Call>();
   readonly #awaited = new Map<Caller, Set<string>>();
   readonly #running = new Map<string, { readonly job: Job; readonly untilMs: number }>();
-  /** The queue that has sent each ticket's result. */
+  /** The queue that has sent each job id's result. */
   readonly #resultQueueIds = new Map<string, number | undefined>();
-  /** The tickets that this queue has granted after it had sent their results. */
+  /** The job ids that this queue has granted after it had sent their results. */
   readonly #lateGrants = new Set<string>();
   /** Nothing is promised about the jobs below this number, because their queue was lost. */
   #firstJob = 0;
@@ -79,7 +79,7 @@ export class Promises {
   newJob(keys: Pick<Job, "idempotencyKey" | "orderingKey" | "producerId">): Job {
     const state = {
       acknowledgedAtMs: Infinity,
-      ticket: undefined,
+      id: undefined,
       minAttempt: 1,
       failures: 0,
       isDone: false,
@@ -138,17 +138,17 @@ export class Promises {
     }
     this.counts.adds += 1;
     job.acknowledgedAtMs = Math.min(job.acknowledgedAtMs, nowMs);
-    this.#expectTicket(job, reply.ticket);
-    this.awaitOutcome(caller, reply.ticket);
+    this.#expectJobId(job, reply.id);
+    this.awaitOutcome(caller, reply.id);
   }
 
-  awaitOutcome(caller: Caller, ticket: string): void {
-    this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(ticket));
+  awaitOutcome(caller: Caller, id: string): void {
+    this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(id));
   }
 
-  outcomeArrived(caller: Caller, ticket: string, info: JobInfo | undefined): void {
-    this.#awaited.get(caller)?.delete(ticket);
-    const job = this.jobs.findLast((it) => it.ticket === ticket);
+  outcomeArrived(caller: Caller, id: string, info: JobInfo | undefined): void {
+    this.#awaited.get(caller)?.delete(id);
+    const job = this.jobs.findLast((it) => it.id === id);
     if (job === undefined) return;
     if (info?.state !== "done" && this.#mayHaveFailed(job)) return;
     // Retention may have dropped the outcome of a job that is done.
@@ -159,13 +159,13 @@ export class Promises {
     this.#expect(isExplained, "pause-is-no-attempt", job, `has ${String(failed)} failed attempts`);
   }
 
-  runBegan(job: Job, { ticket, lease, attempt }: PulledJob): void {
+  runBegan(job: Job, { id, lease, attempt }: PulledJob): void {
     this.counts.runs += 1;
     // This also holds for the jobs of a lost queue, once the next one has done them.
-    if (this.#lateGrants.has(ticket)) {
+    if (this.#lateGrants.has(id)) {
       throw new Violation("grant-after-result", `job ${String(job.number)} runs after its result`);
     }
-    this.#expectTicket(job, ticket);
+    this.#expectJobId(job, id);
     this.#expect(attempt >= job.minAttempt, "attempts", job, `runs as attempt ${String(attempt)}`);
     const { nowMs } = this.#world;
     const others = [...this.#running.values()].filter((it) => nowMs < it.untilMs);
@@ -208,18 +208,18 @@ export class Promises {
     this.mayCountLapses = true;
   }
 
-  resultSent(ticket: string, queueId: number | undefined): void {
-    this.#resultQueueIds.set(ticket, queueId);
+  resultSent(id: string, queueId: number | undefined): void {
+    this.#resultQueueIds.set(id, queueId);
   }
 
   /** A deposed primary that was frozen may still send such a grant, but no worker may take it. */
-  grantSent(ticket: string, queueId: number | undefined): void {
-    this.#grantCounts.set(ticket, (this.#grantCounts.get(ticket) ?? 0) + 1);
-    if (this.#resultQueueIds.get(ticket) === (queueId ?? 0)) this.#lateGrants.add(ticket);
+  grantSent(id: string, queueId: number | undefined): void {
+    this.#grantCounts.set(id, (this.#grantCounts.get(id) ?? 0) + 1);
+    if (this.#resultQueueIds.get(id) === (queueId ?? 0)) this.#lateGrants.add(id);
   }
 
-  grantsOf({ ticket }: Job): number {
-    return this.#grantCounts.get(ticket) ?? 0;
+  grantsOf({ id }: Job): number {
+    return this.#grantCounts.get(id) ?? 0;
   }
 
   /** A worker has received a grant. A stalled connection bunches them, so their sending counts. */
@@ -247,21 +247,19 @@ export class Promises {
   }
 
   /** A job that the present queue has acknowledged, and that is not done. */
-  openJob(excused?: Tickets): Job | undefined {
-    return this.jobs
-      .slice(this.#firstJob)
-      .find((it) => this.#isOpen(it) && !excused?.has(it.ticket));
+  openJob(excused?: JobIdIssuer): Job | undefined {
+    return this.jobs.slice(this.#firstJob).find((it) => this.#isOpen(it) && !excused?.has(it.id));
   }
 
   /** @returns what has not happened yet, although it must in the end. */
-  missing(excused?: Tickets): Violation | undefined {
+  missing(excused?: JobIdIssuer): Violation | undefined {
     const call = [...this.#calls].find(({ caller }) => caller.isAlive);
     if (call !== undefined) return new Violation("stuck", `an add at ${call.caller.id} hangs`);
     const job = this.openJob(excused);
     if (job !== undefined)
       return new Violation("job-lost", `job ${String(job.number)} is not done`);
-    const lacks = (tickets: Tickets) => [...tickets].some((it) => !excused?.has(it));
-    const [caller] = [...this.#awaited].find(([it, tickets]) => it.isAlive && lacks(tickets)) ?? [];
+    const lacks = (idIssuer: JobIdIssuer) => [...idIssuer].some((it) => !excused?.has(it));
+    const [caller] = [...this.#awaited].find(([it, ids]) => it.isAlive && lacks(ids)) ?? [];
     return caller && new Violation("outcome", `${caller.id} lacks the outcome of an add`);
   }
 
@@ -289,11 +287,11 @@ export class Promises {
     return this.isExtreme && (isLate || this.grantsOf(job) >= retry.maxAttempts);
   }
 
-  #expectTicket(job: Job, ticket: string): void {
-    job.ticket ??= ticket;
-    if (job.ticket === ticket) return;
-    const checker = [...this.#times.values()].includes(job) ? "time-once" : "one-ticket";
-    this.#expect(false, checker, job, "has two tickets");
+  #expectJobId(job: Job, id: string): void {
+    job.id ??= id;
+    if (job.id === id) return;
+    const checker = [...this.#times.values()].includes(job) ? "time-once" : "one-id";
+    this.#expect(false, checker, job, "has two job ids");
   }
 
   #expect(isKept: boolean, checker: string, job: Job, what: string): void {

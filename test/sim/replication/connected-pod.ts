@@ -121,7 +121,7 @@ export abstract class ConnectedPod extends SimProcess {
           : undefined;
       if (message === undefined) this.#channels.delete(effect.channelId);
       const grants = message?.kind.case === "deliver" ? message.kind.value.jobs : [];
-      for (const { ticket } of grants) promises.grantSent(ticket, queueId);
+      for (const { id } of grants) promises.grantSent(id, queueId);
       const { nowMs } = this.world;
       const { worker, id } = channel;
       network.send(this, worker.id, () => worker.receive(id, message, nowMs));
@@ -129,9 +129,9 @@ export abstract class ConnectedPod extends SimProcess {
       this.#replies.get(effect.call)?.(effect.reply);
       this.#replies.delete(effect.call);
     } else if (effect.type === "outcome") {
-      promises.resultSent(effect.job.ticket, queueId);
+      promises.resultSent(effect.job.id, queueId);
     } else if (effect.type === "addedJobEnded") {
-      promises.outcomeArrived(this, effect.ticket, effect.job);
+      promises.outcomeArrived(this, effect.id, effect.job);
     }
   }
 }

@@ -24,7 +24,7 @@ export interface Dependencies {
   readonly gatherMs: number;
   /** Large requests spread the changes of one tick over several messages. */
   readonly requestBytes: number;
-  /** Whether programs ask for an outcome only when they have the ticket. */
+  /** Whether programs ask for an outcome only when they have the job id. */
   readonly watchesLate: boolean;
   /** Whether messages are encoded and decoded, which takes most of a run's time. */
   readonly isEncoded: boolean;

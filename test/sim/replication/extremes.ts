@@ -30,11 +30,11 @@ export function extremeOptions(seed: number): Pick<Dependencies, "options" | "wo
 /** @returns what has not happened yet, although no setting prevents it. */
 export function missingAtExtremes(
   { promises, options }: Dependencies,
-  stateOf: (ticket: string) => string | undefined,
+  stateOf: (id: string) => string | undefined,
 ): Violation | undefined {
   const { lease, maxRunning, rateLimit, retry } = options;
   const { initialMs, factor, maxMs } = retry.backoff;
-  const state = ({ ticket }: Job) => (ticket === undefined ? undefined : stateOf(ticket));
+  const state = ({ id }: Job) => (id === undefined ? undefined : stateOf(id));
   const backoffMs = (job: Job) => Math.min(maxMs, initialMs * factor ** promises.grantsOf(job));
   const open = promises.jobs.filter((it) => openStates.has(state(it)));
   const running = open.filter((it) => state(it) === "running" && lease.durationMs > longMs);
@@ -45,5 +45,5 @@ export function missingAtExtremes(
     [maxRunning?.demand, maxRunning?.perKey].some((it) => it && running.length >= it);
   const stuck = open.find((it) => !isLimited && !held.has(it.orderingKey ?? it));
   if (stuck) return new Violation("liveness", `job ${stuck.number} stays ${state(stuck)}`);
-  return promises.missing(new Set(open.map(({ ticket }) => ticket)));
+  return promises.missing(new Set(open.map(({ id }) => id)));
 }

@@ -97,7 +97,7 @@ function run<Of extends Demand>(
   world.after(2_000, () => addJobs(dependencies, demand, maxGapMs));
   const findMissing = () =>
     extremes && demand instanceof SimDemand
-      ? missingAtExtremes(dependencies, (ticket) => demand.stateOf(ticket))
+      ? missingAtExtremes(dependencies, (id) => demand.stateOf(id))
       : promises.missing();
   let violation: SimResult["violation"];
   try {

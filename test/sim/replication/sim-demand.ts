@@ -76,9 +76,9 @@ export class SimDemand {
   }
 
   /** The state of a job at the primary. */
-  stateOf(ticket: string): string | undefined {
+  stateOf(id: string): string | undefined {
     const queue = this.pods.get(this.term?.primary.nodeId ?? "")?.engine.queue;
-    return queue?.job(queue.sequenceOf(ticket) ?? 0)?.state;
+    return queue?.job(queue.sequenceOf(id) ?? 0)?.state;
   }
 
   /** Like `staying`, for the pods of workers. Only a run with standbys has any. */

@@ -5,7 +5,7 @@ import { removedRetentionMs } from "../../../sidecar/terms/term-authority.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { chargeOf } from "../../../sidecar/work/core/memory-charge.ts";
-import { Tickets } from "../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import {
   QueuePod,
   type QueuePodEffect,
@@ -76,13 +76,13 @@ export class SimPod extends ConnectedPod {
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };
     this.#options = options;
-    const tickets = new Tickets(self, new Uint8Array(16)).of(demandName);
+    const idIssuer = new JobIdIssuer(self, new Uint8Array(16)).of(demandName);
     const random = dependencies.random.fork();
     const createQueue = (queueId: number): DemandQueue =>
       new DemandQueue(
         { name: demandName, contract, options },
         {
-          ...{ self, tickets, random, queueId, calendar },
+          ...{ self, idIssuer, random, queueId, calendar },
           digestOf: (request) => request.subarray(0, 2).join(),
           compareContracts: () => ({ difference: undefined, isVerified: true }),
         },
@@ -91,7 +91,7 @@ export class SimPod extends ConnectedPod {
     const spread = dependencies.isCrowded
       ? { demand: demandName, terms, calmMs: 2_000 }
       : undefined;
-    const components = { self, tickets, random, options: () => options, createQueue, spread };
+    const components = { self, idIssuer, random, options: () => options, createQueue, spread };
     const { world, slice } = dependencies;
     const memory = () => (dependencies.isNearlyFull ? { ...self, ...nearlyFull } : undefined);
     const engine = new QueuePod(
@@ -192,8 +192,8 @@ export class SimPod extends ConnectedPod {
       this.#calls.delete(effect.call);
       if (call !== undefined) promises.addEnded(call, effect.reply);
       if (this.#dependencies.watchesLate && effect.reply.kind === "added") {
-        const { ticket } = effect.reply;
-        this.world.after(1, () => this.run(() => this.handle({ type: "watchTicket", ticket })));
+        const { id } = effect.reply;
+        this.world.after(1, () => this.run(() => this.handle({ type: "watchJob", id })));
       }
     } else if (effect.type === "writeReplica") {
       this.#disk?.write(this, effect);

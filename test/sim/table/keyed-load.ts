@@ -40,7 +40,7 @@ export class KeyedLoad {
     const delayMs = random.pick([0, 0, 0, 300, 3_000]);
     const row = table.insert({ request, ...lane, kind, uniqueKey, keeps, delayMs });
     const times = { beganAtMs: world.nowMs, commitFromMs: Infinity, commitByMs: Infinity };
-    const add: KeyedAdd = { key, keeps, ticket: row.jobId, ...times };
+    const add: KeyedAdd = { key, keeps, id: row.jobId, ...times };
     this.#adds.push(add);
     if (random.chance(0.1)) return;
     world.after(random.chance(0.2) ? random.integer(1, 3_000) : 1, () => {
@@ -54,13 +54,13 @@ export class KeyedLoad {
     });
   }
 
-  run(worker: Worker, { ticket, lease, request }: PulledJob): void {
+  run(worker: Worker, { id, lease, request }: PulledJob): void {
     const { random, world } = this.#run.dependencies;
     const add = this.#adds[Buffer.from(request).readUInt16BE()];
     if (add === undefined) throw new Error("a worker got a request that nobody added");
-    const run: KeyedRun = { add, ticket, fromMs: world.nowMs };
+    const run: KeyedRun = { add, id, fromMs: world.nowMs };
     this.#runs.push(run);
-    world.note(() => `${ticket} runs with the request of ${add.ticket}`);
+    world.note(() => `${id} runs with the request of ${add.id}`);
     const delayMs = random.pick([200, 3_000]);
     const settlement: Settlement = random.chance(0.55)
       ? { kind: "complete", result: new Uint8Array(1) }
@@ -70,7 +70,7 @@ export class KeyedLoad {
           { kind: "release", reason: "", delayMs, cause: ReleaseCause.SLEEP },
         ]);
     if (settlement.kind === "release") worker.act(lease, { kind: "save", checkpoint: request });
-    if (settlement.kind === "reject") this.#change(ticket, "redrive");
+    if (settlement.kind === "reject") this.#change(id, "redrive");
     world.after(random.pick([5, 200, 1_500]), () => {
       const untilMs = world.nowMs;
       worker.act(lease, settlement, ({ kind }) => {
@@ -81,23 +81,23 @@ export class KeyedLoad {
 
   /** Call it when every row has ended. */
   check(): void {
-    const jobOf = (ticket: string) => this.#run.dependencies.table.endOf(rowIdOf(ticket) ?? 0);
+    const jobOf = (id: string) => this.#run.dependencies.table.endOf(rowIdOf(id) ?? 0);
     const [broken] = brokenKeyPromises({ adds: this.#adds, runs: this.#runs, jobOf });
     if (broken !== undefined) throw new Violation(...broken);
   }
 
-  #watch(ticket: string): void {
+  #watch(id: string): void {
     const pod = this.#run.alive.at(-1);
     if (pod === undefined) return;
-    this.#run.dependencies.promises.awaitOutcome(pod, ticket);
-    pod.run(() => pod.handle({ type: "watchTicket", ticket }));
+    this.#run.dependencies.promises.awaitOutcome(pod, id);
+    pod.run(() => pod.handle({ type: "watchJob", id }));
   }
 
-  #change(ticket: string, type: "cancel" | "redrive"): void {
+  #change(id: string, type: "cancel" | "redrive"): void {
     const { random, world } = this.#run.dependencies;
     world.after(random.integer(1, 6_000), () => {
       for (const pod of this.#run.alive) {
-        pod.run(() => pod.visit(rowIdOf(ticket) ?? 0, (sequence) => ({ type, sequence })));
+        pod.run(() => pod.visit(rowIdOf(id) ?? 0, (sequence) => ({ type, sequence })));
       }
     });
   }

@@ -100,7 +100,7 @@ export class TableRun {
   toEnd(): void {
     const { world, promises, table } = this.dependencies;
     world.run(busyUntilMs, () => false);
-    const stateOf = (ticket: string) => table.stateOf(rowIdOf(ticket) ?? 0);
+    const stateOf = (id: string) => table.stateOf(rowIdOf(id) ?? 0);
     const unfinished = () =>
       promises.missing() ??
       (table.openRows > 0 ? new Violation("stuck", `${table.openRows} rows are open`) : undefined);
@@ -163,12 +163,12 @@ export class TableRun {
       this.counts.adds += 1;
       world.note(() => `job ${job.number} is the row ${row.rowId}, with the key ${orderingKey}`);
       const pod = fate === "run" && random.chance(0.4) ? this.alive[0] : undefined;
-      const added = { kind: "added", ticket: row.jobId, sequence: 0, state: "ready" } as const;
+      const added = { kind: "added", id: row.jobId, sequence: 0, state: "ready" } as const;
       promises.addEnded(promises.addBegan(job, pod ?? application), {
         ...added,
         created: true,
       });
-      const watch = () => pod?.handle({ type: "watchTicket", ticket: row.jobId });
+      const watch = () => pod?.handle({ type: "watchJob", id: row.jobId });
       world.after(random.pick([1, 5_000]), () => pod?.run(watch));
       if (fate === "cancel" || random.chance(0.3)) this.#visit(row.rowId, fate === "cancel");
     });

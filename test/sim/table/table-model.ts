@@ -6,7 +6,7 @@ import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Member } from "../../../sidecar/terms/queue-term.ts";
 import { unknownBatch } from "../../../sidecar/work/jobs/batches.ts";
-import { rowOf, RowTickets } from "../../../sidecar/work/postgres/rows.ts";
+import { rowOf, RowJobIdIssuer } from "../../../sidecar/work/postgres/rows.ts";
 import {
   type EndedStatement,
   type Lane,
@@ -69,7 +69,7 @@ const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, from
 
 export class TableModel {
   readonly #world: World;
-  readonly #tickets = new RowTickets(demandName);
+  readonly #idIssuer = new RowJobIdIssuer(demandName);
   readonly #rows = new Map<number, StoredRow>();
   /** The same rows, while they are open. */
   readonly #open = new Set<StoredRow>();
@@ -217,7 +217,7 @@ export class TableModel {
   }
 
   #nextName(): RowName {
-    return this.#tickets.nameOf(++this.#lastId, secret);
+    return this.#idIssuer.nameOf(++this.#lastId, secret);
   }
 
   #start({ spareRows: spares, outcomes }: Statement<"start">): ResultOf<"start"> {
@@ -317,7 +317,7 @@ export class TableModel {
     const { rowId, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
     const { nowMs } = this.#world;
     if (isNew && record !== undefined) {
-      const { request, ticket: jobId } = record;
+      const { request, id: jobId } = record;
       this.insert({ request, priority: 4, key: "" }, { rowId, jobId }).commit();
     }
     const row = this.#rows.get(rowId);
@@ -437,6 +437,6 @@ export class TableModel {
       request: Buffer.from(row.request),
       record: record === undefined ? null : Buffer.from(record),
     };
-    return rowOf(columns, this.#tickets, () => ({ problem: "no row of the model is JSON" }));
+    return rowOf(columns, this.#idIssuer, () => ({ problem: "no row of the model is JSON" }));
   }
 }

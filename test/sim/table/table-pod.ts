@@ -1,11 +1,11 @@
 /** A pod whose queue is in the model of a table: a `WindowPod`, and its way to the database. */
 import type { Member, Term } from "../../../sidecar/terms/queue-term.ts";
-import { Tickets } from "../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import {
   type EndedStatement,
-  rowTickets,
+  rowJobIds,
   type Statement,
   type TableEffect,
   type TableInput,
@@ -44,18 +44,18 @@ export class TablePod extends ConnectedPod {
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };
     const random = dependencies.random.fork();
-    const newTickets = () => new Tickets(self, new Uint8Array(16), demandName);
+    const newIdIssuer = () => new JobIdIssuer(self, new Uint8Array(16), demandName);
     this.engine = new WindowPod({
-      ...{ self, random, tickets: newTickets(), options: () => options },
+      ...{ self, random, idIssuer: newIdIssuer(), options: () => options },
       others: () => ({ demands: 2, terms: 0 }),
       memory: () => undefined,
-      createQueue: (queueId, scheduledTicket) => {
-        const tickets = newTickets();
-        tickets.skip(Math.floor(random.next() * rowTickets.offset));
+      createQueue: (queueId, scheduledJobId) => {
+        const idIssuer = newIdIssuer();
+        idIssuer.skip(Math.floor(random.next() * rowJobIds.offset));
         return new DemandQueue(
           { name: demandName, contract, options: windowOptions(options) },
           {
-            ...{ self, tickets, random, queueId, calendar, scheduledTicket },
+            ...{ self, idIssuer, random, queueId, calendar, scheduledJobId },
             digestOf: () => "",
             compareContracts: () => ({ difference: undefined, isVerified: true }),
           },

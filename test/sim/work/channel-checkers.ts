@@ -1,6 +1,6 @@
 /** Promises about what is said over links: before what, to answer what, never after the end. */
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { parseLeaseToken } from "../../../sidecar/work/core/ticket.ts";
+import { parseLeaseToken } from "../../../sidecar/work/core/job-id.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";
 import {
   type CapabilityTurn,
@@ -88,7 +88,7 @@ export class ClosedLast implements Watcher {
 /** The demand hears STARTED, over the delivery's own link, before the application gets the job. */
 export class StartedFirst implements Watcher {
   readonly name = "started-first";
-  /** By capability: the link over which a delivery came, by ticket and delivery. */
+  /** By capability: the link over which a delivery came, by job id and delivery. */
   readonly #links = new Map<string, Map<string, number>>();
 
   afterCapability(capability: ObservedCapability, turn: CapabilityTurn): void {
@@ -99,8 +99,8 @@ export class StartedFirst implements Watcher {
     }
     for (const input of turn.inputs) {
       if (input.type !== "message" || input.message.kind.case !== "deliver") continue;
-      for (const { ticket, lease } of input.message.kind.value.jobs) {
-        links.set(`${ticket} ${String(lease?.delivery)}`, input.channelId);
+      for (const { id, lease } of input.message.kind.value.jobs) {
+        links.set(`${id} ${String(lease?.delivery)}`, input.channelId);
       }
     }
     const started = new Set<string>();
@@ -111,10 +111,10 @@ export class StartedFirst implements Watcher {
         }
       }
       if (effect.type !== "reply" || effect.reply.kind !== "pulled") continue;
-      for (const { ticket, lease } of effect.reply.jobs) {
+      for (const { id, lease } of effect.reply.jobs) {
         const parts = parseLeaseToken(lease);
         const delivery = parts?.delivery ?? 0;
-        const link = links.get(`${ticket} ${String(delivery)}`) ?? 0;
+        const link = links.get(`${id} ${String(delivery)}`) ?? 0;
         const wire = { sequence: BigInt(parts?.jobId.sequence ?? 0), delivery };
         if (started.has(nameOf(link, wire))) continue;
         throw new Violation(this.name, `${capability.id} gave out a job before STARTED`);

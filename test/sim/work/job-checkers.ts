@@ -9,7 +9,7 @@ import type { LeaseLedger } from "./lease-ledger.ts";
 import { deadTaken } from "./demand-effects.ts";
 import { type DemandTurn, type ObservedDemand, Violation, type Watcher } from "./observed.ts";
 
-/** Each run of an accepted ticket of a surviving producer gets exactly one outcome. */
+/** Each run of an accepted job id of a surviving producer gets exactly one outcome. */
 export class OneOutcome implements Watcher {
   readonly name = "one-outcome";
   readonly #open = new Map<

@@ -26,7 +26,7 @@ import type {
 import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import type { ContractComparer } from "../../../sidecar/work/core/ports.ts";
-import { Tickets } from "../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import {
   type QueuePodEffect,
   type QueuePodInput,
@@ -174,9 +174,9 @@ export class SimNode {
     this.#turns = components.turns;
     this.#watchers = components.watchers;
     this.#surroundings = components.surroundings;
-    const tickets = new Tickets(self, new Uint8Array(16));
+    const idIssuer = new JobIdIssuer(self, new Uint8Array(16));
     for (const demand of spec.demands) {
-      const observed = this.#observe(demand, tickets);
+      const observed = this.#observe(demand, idIssuer);
       this.demands.set(demand.name, { observed, pump: this.#demandPump(observed, demand.name) });
     }
     if (spec.capability !== undefined) {
@@ -317,7 +317,7 @@ export class SimNode {
     this.capability?.pump.handle({ type: "connectionDown", nodeId });
   }
 
-  #observe({ name, options, disk }: DemandSpec, issuer: Tickets): ObservedDemand {
+  #observe({ name, options, disk }: DemandSpec, issuer: JobIdIssuer): ObservedDemand {
     const { self } = this;
     const random = this.#random.fork();
     const calendar = {
@@ -330,7 +330,7 @@ export class SimNode {
         { name, contract: contractOf(self), options },
         {
           self,
-          tickets: issuer.of(name, queueId),
+          idIssuer: issuer.of(name, queueId),
           random,
           calendar,
           compareContracts: judgeContracts,
@@ -342,7 +342,7 @@ export class SimNode {
       };
       return queue;
     };
-    const components = { self, random, tickets: issuer, options: () => options, createQueue };
+    const components = { self, random, idIssuer: issuer, options: () => options, createQueue };
     const pod = new QueuePod({ ...components, isGroupOfOne: true }, disk?.mount());
     const observed: ObservedDemand = {
       node: self,
@@ -503,7 +503,7 @@ export type SimReply = DemandReply | CapabilityReply;
 
 function brief(kind: { readonly case?: string | undefined; readonly value?: unknown }): string {
   const text = JSON.stringify(kind.value, (key, value: unknown) => {
-    if (key === "$typeName" || key === "request" || key === "ticket") return undefined;
+    if (key === "$typeName" || key === "request" || key === "id") return undefined;
     if (typeof value === "bigint") return Number(value);
     return value instanceof Uint8Array ? `${String(value.length)} bytes` : value;
   });

@@ -159,7 +159,7 @@ export class WorkerApp {
     this.#log.began(this.#node, job);
     const behaviour = behaviourOf(job.request);
     // A result names its job, so that a checker can tell where it belongs.
-    const result = Buffer.from(job.ticket, "latin1");
+    const result = Buffer.from(job.id, "latin1");
     const quickMs = this.#random.integer(1, this.#habits.maxQuickMs ?? 40);
     switch (behaviour) {
       case "quick":

@@ -30,7 +30,7 @@ const applications: readonly Situation[] = [
     name: "overloaded",
     what: "Every worker is busy, and jobs wait for more than 5 minutes.",
     says: { alert: "SpillwayJobsWaitTooLong" },
-    next: "Start more pods, or raise `concurrency`. `spillway explain -n NAMESPACE TICKET` shows which workers are busy.",
+    next: "Start more pods, or raise `concurrency`. `spillway explain -n NAMESPACE JOB_ID` shows which workers are busy.",
     reproducedBy: "pods",
   },
   {

@@ -24,7 +24,7 @@ const agedCounters = [
   aged("sidecar/sessions/ring/anti-entropy.ts", "#lastCall = 0"),
   aged("sidecar/sessions/ring/coordinator.ts", "#lastRequest = 0"),
   aged("sidecar/work/api/grpc/work-stream.ts", "#lastDelivery = 0"),
-  aged("sidecar/work/core/ticket.ts", "#counter = { last: 0 }"),
+  aged("sidecar/work/core/job-id.ts", "#counter = { last: 0 }"),
   aged("sidecar/work/host/pending-calls.ts", "#lastCall = 0"),
   aged("sidecar/work/host/table-store.ts", "#lastVisit = 0"),
   aged("sidecar/work/jobs/job-store.ts", "#lastOrder = 0", "#lastOutcome = 0"),

@@ -110,7 +110,7 @@ class ManyAdds(Generic[AnyHandle]):
         while self._in_flight and self._in_flight[0][2].is_answered():
             index, request, entry = self._in_flight.popleft()
             self._in_flight_bytes -= entry.size_bytes
-            if entry.ticket:
+            if entry.id:
                 self.handles.append(self._handle_of(entry))
             else:
                 self._failed[index] = FailedAdd(index, request, cast(SpillwayError, entry.end))

@@ -174,7 +174,7 @@ def _encode_filter(filter: Mapping[str, Any], *, changes: bool) -> pb.JobFilter:
                 check_option(name, value, is_list and 0 < len(value) <= 1_000, "1 to 1,000 ids")
                 for id in value:
                     check_text("an id", id)
-                    sent.tickets.append(id)
+                    sent.ids.append(id)
             elif name in ("idempotency_key", "unique_key", "ordering_key"):
                 check_text(name, value)
                 check_option(name, value, value != "", "a key of 1 to 256 characters")

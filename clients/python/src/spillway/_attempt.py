@@ -55,7 +55,7 @@ class Attempt:
     saves has at most 64 KiB. A breach of these rules makes the job dead.
 
     Attributes:
-        ticket: The id of the job, the same in every attempt.
+        id: The id of the job, the same in every attempt.
         kind: The `kind` of its add, or None.
         batch_id: The batch that has added it, or None.
         capability: The name of the Capability.
@@ -75,7 +75,7 @@ class Attempt:
 
     def __init__(self, stream: _Host, job: pb.Job, handler: Handler) -> None:
         """Only the worker makes an attempt. @private."""
-        self.ticket = job.ticket
+        self.id = job.id
         self.kind = job.kind or None
         self.batch_id = job.batch or None
         self.capability: str = stream._name

@@ -251,12 +251,12 @@ class _Demand(Generic[Request, Result]):
 
     def _lookup(self, id: str) -> Flow[JobStatus[Request, Result] | None]:
         response = yield from self._call(pb.Call(lookup=_safe_id(id)))
-        job = _job_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED")
+        job = _job_of(response, "UNKNOWN_JOB", "OUTCOME_DROPPED")
         return None if job is None else read_status(job, self._contract)
 
     def _has_ended(self, id: str) -> Flow[bool]:
         response = yield from self._call(pb.Call(lookup=id))
-        job = _job_of(response, "UNKNOWN_TICKET", "OUTCOME_DROPPED", "QUEUE_LOST")
+        job = _job_of(response, "UNKNOWN_JOB", "OUTCOME_DROPPED", "QUEUE_LOST")
         return job is None or job.HasField("outcome")
 
     def _cancel(self, id: str) -> Flow[bool]:
@@ -272,15 +272,15 @@ class _Demand(Generic[Request, Result]):
             with self._sending(producer, lambda: [entry]):
                 producer.add(entry)
                 yield producer, entry
-            if not entry.ticket:
+            if not entry.id:
                 raise cast(SpillwayError, entry.end)
-            traced.ticket = entry.ticket
+            traced.id = entry.id
 
     @contextmanager
     def _adding_row(
         self, connection: Connection, request: Request, options: AddOptions
     ) -> Iterator[tuple[list[Any], Span]]:
-        """The block runs the statement with these parameters, unless the span has a ticket."""
+        """The block runs the statement with these parameters, unless the span has a job id."""
         with span("send", self.name, pop_traceparent(options)) as traced, raising_refusals():
             entry = self._entry(request, options, traced.traceparent)
             parameters = parameters_of(connection, self.name, request, cast(pb.Add, entry.add))
@@ -288,7 +288,7 @@ class _Demand(Generic[Request, Result]):
                 self._producer().add(entry)
                 if isinstance(entry.end, SpillwayError):
                     raise entry.end
-                traced.ticket = entry.ticket
+                traced.id = entry.id
             yield parameters, traced
 
     @contextmanager
@@ -320,9 +320,7 @@ class _Demand(Generic[Request, Result]):
 
         with span("send", self.name, pop_traceparent(options)) as traced:
             producer = self._producer()
-            adds = ManyAdds(
-                producer, entry_of, lambda it: handle_class(self, producer, it.ticket, it)
-            )
+            adds = ManyAdds(producer, entry_of, lambda it: handle_class(self, producer, it.id, it))
             with self._sending(producer, adds.unanswered):
                 yield adds
             traced.batch_size = adds.read_count
@@ -375,7 +373,7 @@ class Demand(_Demand[Request, Result]):
         """
         with self._adding(request, options) as (producer, entry):
             producer.wait(entry, entry.is_answered, None)
-        return JobHandle(self, producer, entry.ticket, entry)
+        return JobHandle(self, producer, entry.id, entry)
 
     def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
@@ -398,9 +396,9 @@ class Demand(_Demand[Request, Result]):
             ValueError: The connection has no transaction, and would commit the job at once.
         """
         with self._adding_row(connection, request, options) as (parameters, traced):
-            if traced.ticket is None:
-                traced.ticket = select_id(connection, STATEMENT, parameters)
-        return JobHandle(self, None, traced.ticket)
+            if traced.id is None:
+                traced.id = select_id(connection, STATEMENT, parameters)
+        return JobHandle(self, None, traced.id)
 
     def add_and_wait(
         self, request: Request, *, timeout: float | None = None, **options: Unpack[AddOptions]
@@ -422,7 +420,7 @@ class Demand(_Demand[Request, Result]):
             if not producer.wait(entry, entry.is_answered, timeout):
                 raise TimeoutError(f"The queue has not accepted the job within {timeout} s.")
         left = timeout and max(0, began_at + timeout - time.monotonic())
-        return JobHandle(self, producer, entry.ticket, entry).result(left)
+        return JobHandle(self, producer, entry.id, entry).result(left)
 
     def add_many(
         self,
@@ -461,7 +459,7 @@ class Demand(_Demand[Request, Result]):
         """Waits like `JobHandle.result` for a job of this Demand, whichever pod has added it.
 
         Raises:
-            SpillwayError: Also `UNKNOWN_TICKET`, for any text that is not such a job's id.
+            SpillwayError: Also `UNKNOWN_JOB`, for any text that is not such a job's id.
         """
         return JobHandle(self, self._producer(), _safe_id(id)).result(timeout)
 
@@ -472,7 +470,7 @@ class Demand(_Demand[Request, Result]):
             True if the job is now cancelled, and False if it had ended in another way.
 
         Raises:
-            SpillwayError: `UNKNOWN_TICKET`, or what `lookup` raises.
+            SpillwayError: `UNKNOWN_JOB`, or what `lookup` raises.
         """
         return run(self._cancel(id))
 
@@ -485,7 +483,7 @@ class Demand(_Demand[Request, Result]):
         ```
 
         Returns:
-            None if the ticket is unknown, or its outcome is no longer retained.
+            None if the job id is unknown, or its outcome is no longer retained.
 
         Raises:
             SpillwayError: For example `QUEUE_AWAY`, or `SIDECAR_UNREACHABLE` after 20 s.
@@ -609,16 +607,16 @@ class AsyncDemand(_Demand[Request, Result]):
         """Adds a job like `Demand.add`. Cancelling this call interrupts it."""
         with self._adding(request, options) as (producer, entry):
             await producer.wait_async(entry, entry.is_answered)
-        return AsyncJobHandle(self, producer, entry.ticket, entry)
+        return AsyncJobHandle(self, producer, entry.id, entry)
 
     async def add_in_transaction(
         self, connection: Connection, request: Request, **options: Unpack[AddOptions]
     ) -> AsyncJobHandle[Result]:
         """Adds a job like `Demand.add_in_transaction`, with asyncpg, psycopg or SQLAlchemy."""
         with self._adding_row(connection, request, options) as (parameters, traced):
-            if traced.ticket is None:
-                traced.ticket = await select_id_async(connection, STATEMENT, parameters)
-        return AsyncJobHandle(self, None, traced.ticket)
+            if traced.id is None:
+                traced.id = await select_id_async(connection, STATEMENT, parameters)
+        return AsyncJobHandle(self, None, traced.id)
 
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
         """Adds a job and returns its result. Limit the call with `asyncio.timeout`."""
@@ -626,7 +624,7 @@ class AsyncDemand(_Demand[Request, Result]):
         with self._adding(request, options) as (producer, entry):
             entry.is_promised = False
             await producer.wait_async(entry, entry.is_answered)
-        return await AsyncJobHandle(self, producer, entry.ticket, entry).result()
+        return await AsyncJobHandle(self, producer, entry.id, entry).result()
 
     async def add_many(
         self,

@@ -16,13 +16,13 @@ class Outcome(Generic[Result]):
     """How a job ended.
 
     Attributes:
-        ticket: The id of the job.
+        id: The id of the job.
         run: 1, and one more each time that a dead job was tried again.
         worker: The pod or program that did the work, if it is known.
         error: Why there is no result. It is a `WorkerError` if it comes from the worker.
     """
 
-    ticket: str
+    id: str
     run: int
     worker: str | None
     error: SpillwayError | None
@@ -190,7 +190,7 @@ def read_status(
     if job.HasField("failure"):
         failure = Failure(job.failure.code, job.failure.message)
     return JobStatus(
-        id=job.ticket,
+        id=job.id,
         state=job.state,
         kind=job.kind or None,
         batch_id=job.batch or None,
@@ -222,4 +222,4 @@ def read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome
             error = SpillwayError(sent.system.code, sent.system.message)
     if error is not None:
         error.may_be_added = True
-    return Outcome(sent.ticket, sent.run, sent.worker or None, error, value)
+    return Outcome(sent.id, sent.run, sent.worker or None, error, value)

@@ -6,7 +6,7 @@ An add is watched only if the program wants its outcome. A later wait for a job 
 that is sent as `watch`, and all waits for that job share it. Soon after its last wait was given
 up, an entry is dropped with an `unwatch`, unless `on_outcome` or the option `watch` needs it.
 
-When the stream ends, every entry returns to the backlog. One with a ticket is then sent as `watch`.
+When the stream ends, every entry returns to the backlog. One with a job id is then sent as `watch`.
 A pending one is sent again as a repeat, which the queue recognises by the producer's id and the
 entry's number. So no add is lost or doubled.
 
@@ -84,7 +84,7 @@ class Entry:
         self.may_be_shared = add is not None and bool(
             add.options.idempotency_key or add.options.unique_key
         )
-        self.ticket = ""
+        self.id = ""
         self.end: pb.Outcome | SpillwayError | None = None
         self.waiters: list[threading.Event | asyncio.Future[None]] = []
 
@@ -143,7 +143,7 @@ class Producer(Stream):
         self._handling = daemon(f"{title} on_outcome", self._handle_outcomes)
         self._last_number = 0
         self._entries: dict[int, Entry] = {}
-        self._watched_by_ticket: dict[str, Entry] = {}
+        self._watched_by_id: dict[str, Entry] = {}
         # When a wait for each of these entries was last given up.
         self._left_at: dict[Entry, float] = {}
         self._settled = threading.Condition(self.lock)
@@ -182,9 +182,9 @@ class Producer(Stream):
         with self.lock:
             if known and (known.has_ended() or self._entries.get(known.number) is known):
                 return known
-            if (entry := self._watched_by_ticket.get(job_id)) is None:
+            if (entry := self._watched_by_id.get(job_id)) is None:
                 entry = Entry(None)
-                entry.ticket = job_id
+                entry.id = job_id
                 self._begin_watch(entry)
             return entry
 
@@ -210,8 +210,8 @@ class Producer(Stream):
                 if entry.has_ended() or (entry.was_sent and entry.may_be_shared):
                     continue
                 entry.is_abandoned = True
-                if entry.ticket:
-                    self._unsent_calls.append(Call(pb.Call(cancel=entry.ticket)))
+                if entry.id:
+                    self._unsent_calls.append(Call(pb.Call(cancel=entry.id)))
                 elif not entry.was_sent:
                     self._end(entry, SpillwayError("CANCELLED", "The job was not sent."))
             self._sendable.notify()
@@ -303,7 +303,7 @@ class Producer(Stream):
             entry.end = closed_error()
         else:
             self._register(entry)
-            self._watched_by_ticket[entry.ticket] = entry
+            self._watched_by_id[entry.id] = entry
             self._backlog.appendleft(entry)
 
     def _leave(self, entry: Entry) -> None:
@@ -321,8 +321,8 @@ class Producer(Stream):
             if entry.waiters or self._entries.pop(entry.number, None) is None:
                 continue
             entry.is_dropped = True
-            self._watched_by_ticket.pop(entry.ticket, None)
-            watch = pb.Watch(number=entry.number, ticket=entry.ticket)
+            self._watched_by_id.pop(entry.id, None)
+            watch = pb.Watch(number=entry.number, id=entry.id)
             self._send(pb.ProduceRequest(commands=[pb.ProduceCommand(unwatch=watch)]))
         if due:
             self._backlog = deque(it for it in self._backlog if not it.is_dropped)
@@ -350,7 +350,7 @@ class Producer(Stream):
                 break
             self._backlog.popleft()
             if entry.add is None:
-                request.commands.add(watch=pb.Watch(number=entry.number, ticket=entry.ticket))
+                request.commands.add(watch=pb.Watch(number=entry.number, id=entry.id))
             else:
                 entry.add.number = entry.number
                 entry.add.repeat = entry.was_sent
@@ -372,7 +372,7 @@ class Producer(Stream):
                     self._is_open, self._window = True, event.opened
                 case "added":
                     if entry := self._answered(event.added.number):
-                        self._take_ticket(entry, event.added.ticket)
+                        self._take_id(entry, event.added.id)
                 case "refused":
                     if entry := self._answered(event.refused.number):
                         self._take_refusal(entry, event.refused)
@@ -383,14 +383,14 @@ class Producer(Stream):
         if self._is_closed:
             self._settled.notify_all()
 
-    def _take_ticket(self, entry: Entry, job_id: str) -> None:
+    def _take_id(self, entry: Entry, job_id: str) -> None:
         entry.is_accepted = True
         if entry.is_answered():
-            return  # A watch has its ticket already.
-        entry.ticket = job_id
+            return  # A watch has its id already.
+        entry.id = job_id
         self._step(entry)
         if entry.is_watched:
-            self._watched_by_ticket[job_id] = entry
+            self._watched_by_id[job_id] = entry
         else:
             del self._entries[entry.number]
         if entry.is_abandoned:
@@ -458,7 +458,7 @@ class Producer(Stream):
         except BaseException as error:
             if self.is_inherited():
                 leave_child(error)
-            log.exception("on_outcome of the %s failed for job %s.", self.title, outcome.ticket)
+            log.exception("on_outcome of the %s failed for job %s.", self.title, outcome.id)
         if self.is_inherited():
             leave_child(None)
 
@@ -490,7 +490,7 @@ class Producer(Stream):
         return SpillwayError(
             UNREACHABLE,
             f"The sidecar could not be reached for {UNREACHABLE_LIMIT_SECONDS:g} s. "
-            f"{'' if entry.ticket else fate}{self._down_reason}",
+            f"{'' if entry.id else fate}{self._down_reason}",
         )
 
     def _answered(self, number: int) -> Entry | None:
@@ -504,13 +504,13 @@ class Producer(Stream):
     def _end(self, entry: Entry, end: pb.Outcome | SpillwayError) -> None:
         entry.end = end
         del self._entries[entry.number]
-        self._watched_by_ticket.pop(entry.ticket, None)
+        self._watched_by_id.pop(entry.id, None)
         self._step(entry)
         if self._is_closed:
             self._settled.notify_all()
 
     def _step(self, entry: Entry) -> None:
-        """The entry has got its ticket or its end. Wakes each event loop once for a whole batch."""
+        """The entry has got its id or its end. Wakes each event loop once for a whole batch."""
         entry.add = None
         self._unanswered.pop(entry.number, None)
         for waiter in entry.waiters:

@@ -353,7 +353,7 @@ class Steps:
         """Identifies a step or a batch in all attempts, until a redrive restarts the job."""
         if not _HEADER_SAFE_NAME.fullmatch(name):
             name = f"sha256-{hashlib.sha256(name.encode()).hexdigest()}"
-        return f"{self.job.ticket}.{self.job.generation}.{name}"
+        return f"{self.job.id}.{self.job.generation}.{name}"
 
     def begin_work(self) -> None:
         """Comes before a step or a page. A closing worker lets only a step that has begun go on."""

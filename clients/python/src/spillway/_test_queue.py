@@ -28,7 +28,7 @@ class AddedJob:
     """A job that the application has added, also through a batch.
 
     Attributes:
-        ticket: The id of the job.
+        id: The id of the job.
         request: The request as a worker gets it.
         options: The options of the add that were not None, except for `watch`.
         batch_id: The batch that has added it, or None.
@@ -38,7 +38,7 @@ class AddedJob:
         outcome: None until the job has finished.
     """
 
-    ticket: str
+    id: str
     request: Any
     options: AddOptions
     _demand: _Demand[Any, Any] = field(repr=False)
@@ -66,7 +66,7 @@ class AddedJob:
 
     def _end(self, state: str, now_epoch_ms: int, **kind: Any) -> object:
         """Calls `on_outcome`. Returns an awaitable if that has not finished."""
-        self._entry.end = sent = pb.Outcome(ticket=self.ticket, run=self._run, **kind)
+        self._entry.end = sent = pb.Outcome(id=self.id, run=self._run, **kind)
         self.state, self.outcome = state, read_outcome(sent, self._demand._contract.decode_result)
         error, self._failed_epoch_ms = self.outcome.error, now_epoch_ms
         self._failure = None if error is None else {"code": error.code, "message": error.message}
@@ -78,7 +78,7 @@ class AddedJob:
 
     def _redrive(self, restarts: bool) -> None:
         self.state, self.outcome, self._entry = "ready", None, Entry(None)
-        self._entry.ticket, self._run = self.ticket, self._run + 1
+        self._entry.id, self._run = self.id, self._run + 1
         self.attempts = self._failed_attempts = self._all_failures = 0
         if restarts:
             self._checkpoint, self._generation = None, self._generation + 1
@@ -94,7 +94,7 @@ class AddedJob:
     def _status(self, *, is_listed: bool) -> pb.JobStatus:
         has_request = self.state == "dead" or (is_listed and self.outcome is None)
         return pb.JobStatus(
-            ticket=self.ticket,
+            id=self.id,
             state=self.state,
             kind=self._add.options.kind,
             batch=self.batch_id,
@@ -131,14 +131,14 @@ class Queues:
             delay_seconds = max(0, run_at.timestamp() - now_epoch_ms / 1000)
         with refusing_arguments():
             check_add(options, delay_seconds)
-        entry.ticket = secrets.token_urlsafe(16)
+        entry.id = secrets.token_urlsafe(16)
         request = demand._contract.decode_request(add.request)
-        job = AddedJob(entry.ticket, request, options, demand, entry, add, now_epoch_ms, batch_id)
+        job = AddedJob(entry.id, request, options, demand, entry, add, now_epoch_ms, batch_id)
         job._wait(now_epoch_ms, round(delay_seconds * 1000))
         return job
 
     def find(self, name: str, job_id: str) -> AddedJob | None:
-        job = next((it for it in reversed(self.jobs) if it.ticket == job_id), None)
+        job = next((it for it in reversed(self.jobs) if it.id == job_id), None)
         return job if job and job._demand.name == name and not job._is_discarded else None
 
     def move_clock(self, epoch_ms: int) -> None:
@@ -192,7 +192,7 @@ class Queues:
             and not job._is_discarded
             and all(own.get(it.name, wanted) == wanted for it, wanted in filter.ListFields())
             and job._failed_epoch_ms <= self.now_epoch_ms - filter.older_than_ms
-            and (not filter.tickets or job.ticket in filter.tickets)
+            and (not filter.ids or job.id in filter.ids)
         )
 
     def _list(self, name: str, query: pb.ListJobs) -> pb.JobPage:
@@ -264,8 +264,8 @@ class Queues:
 
 
 def unknown_error() -> SpillwayError:
-    """The refusal of a ticket that the Demand does not have."""
-    return SpillwayError("UNKNOWN_TICKET", "The ticket is unknown.")
+    """The refusal of a job id that the Demand does not have."""
+    return SpillwayError("UNKNOWN_JOB", "The job id is unknown.")
 
 
 async def await_in(context: Context, value: object) -> None:

@@ -21,7 +21,7 @@ class Span:
 
     def __init__(self, traceparent: str | None) -> None:
         self.traceparent = traceparent
-        self.ticket: str | None = None
+        self.id: str | None = None
         self.batch_size: int | None = None
 
 
@@ -56,7 +56,7 @@ def span(operation: str, name: str, traceparent: str | None) -> Iterator[Span]:
             current.set_attribute("error.type", code if type(code) is str else type(error).__name__)
             raise
         finally:
-            if facts.ticket is not None:
-                current.set_attribute("messaging.message.id", facts.ticket)
+            if facts.id is not None:
+                current.set_attribute("messaging.message.id", facts.id)
             if facts.batch_size is not None:
                 current.set_attribute("messaging.batch.message_count", facts.batch_size)

@@ -138,7 +138,7 @@ class _WorkStream(Stream):
                 frame = sys._current_frames().get(attempt._thread_id)
                 stack = "" if frame is None else "\n" + "".join(traceback.format_stack(frame, 8))
                 log.warning(
-                    f"Attempt {attempt.attempt} at job {attempt.ticket} of the {self.title} was "
+                    f"Attempt {attempt.attempt} at job {attempt.id} of the {self.title} was "
                     f"cancelled {age_seconds:.0f} s ago, but its function still runs. Such "
                     f"functions hold {len(ages)} of {self._slots} slots. {_HANG_ADVICE}{stack}"
                 )
@@ -217,7 +217,7 @@ class _WorkStream(Stream):
                 case "saved":
                     self._take_saved(event.saved)
                 case "refused":
-                    job_id, refusal = event.refused.ticket, event.refused.refusal
+                    job_id, refusal = event.refused.id, event.refused.refusal
                     message = "The outcome of job %s was refused. %s: %s"
                     log.warning(message, job_id, refusal.code, refusal.message)
                 case "suspended":
@@ -379,7 +379,7 @@ class _WorkStream(Stream):
             message = f"The function has returned, but its result cannot be encoded: {cause}."
             if attempt._handler.contract.description.json:
                 message += " Return JSON values, or give the JsonContract an `encoder`."
-            log.error("Job %s of the %s is dead. %s", attempt.ticket, self.title, message)
+            log.error("Job %s of the %s is dead. %s", attempt.id, self.title, message)
             raise RejectError("INVALID_PAYLOAD", message) from cause
         if len(payload) > MAX_COMMAND_BYTES:
             raise RejectError(
@@ -396,7 +396,7 @@ class _WorkStream(Stream):
         current.set(attempt)
         try:
             with span("process", self._name, attempt.traceparent) as traced:
-                traced.ticket = attempt.ticket
+                traced.id = attempt.id
                 try:
                     yield settle
                 except BaseException as error:
@@ -410,7 +410,7 @@ class _WorkStream(Stream):
             else:
                 settle = self._settlement_of(attempt, error)
         if attempt._steps is not None and (mistake := attempt._steps.mistake):
-            log.error("Job %s of the %s is dead. %s", attempt.ticket, self.title, mistake)
+            log.error("Job %s of the %s is dead. %s", attempt.id, self.title, mistake)
         with self.lock:
             self._running.remove(attempt)
             self._settle(attempt, attempt._finish() or settle)
@@ -432,7 +432,7 @@ class _WorkStream(Stream):
         if not (settle.HasField("sleep") or stands_for(error, RejectError, RetryableError)):
             message = "Attempt %d at job %s of the %s failed.%s"
             end = f" The job is dead: {settle.reject.message}" if settle.HasField("reject") else ""
-            log.error(message, attempt.attempt, attempt.ticket, self.title, end, exc_info=raised)
+            log.error(message, attempt.attempt, attempt.id, self.title, end, exc_info=raised)
         return settle
 
     def _settle(self, attempt: Attempt, settle: pb.Settle) -> None:

@@ -161,7 +161,7 @@ class Environment:
 
     def _open_children(self, parent: AddedJob) -> list[AddedJob]:
         in_batches = ((it, it.batch_id) for it in self._queues.jobs if it.outcome is None)
-        return [it for it, id in in_batches if id and id.split(".")[1] == parent.ticket]
+        return [it for it, id in in_batches if id and id.split(".")[1] == parent.id]
 
     def _due(self) -> Iterator[AddedJob]:
         old_count, added_count = len(self._queues.jobs), 0
@@ -225,7 +225,7 @@ class _Runner(_WorkStream):
         self._max_attempts = add.options.max_attempts or environment.max_attempts or math.inf
         self._first_checkpoint = job._checkpoint
         sent = pb.Job(
-            ticket=job.ticket,
+            id=job.id,
             attempt=job._all_failures + 1,
             is_last_attempt=job._failed_attempts + 1 >= self._max_attempts,
             request=add.request,
@@ -347,7 +347,7 @@ class _Recorder:
             await run_async(self._finish(entry))
 
     def _finish(self, entry: Entry) -> Flow[None]:
-        job = cast(AddedJob, self._queues.find(self._demand.name, entry.ticket))
+        job = cast(AddedJob, self._queues.find(self._demand.name, entry.id))
         return self._environment._finish(job)
 
 

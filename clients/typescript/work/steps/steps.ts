@@ -173,7 +173,7 @@ export class Steps {
   /** Identifies a step or a batch in all attempts, until a redrive restarts the job. */
   keyOf(name: string): string {
     const digest = () => `sha256-${createHash("sha256").update(name).digest("hex")}`;
-    return `${this.job.ticket}.${this.job.generation}.${plainName.test(name) ? name : digest()}`;
+    return `${this.job.id}.${this.job.generation}.${plainName.test(name) ? name : digest()}`;
   }
 
   /** Call it before a step or a page. A closing worker lets only a step that has begun go on. */

@@ -658,7 +658,7 @@ spec:
                       default: 1h
                     keys:
                       type: object
-                      description: Idempotency keys whose outcomes were deleted. An add with such a key still gets the first ticket.
+                      description: Idempotency keys whose outcomes were deleted. An add with such a key still gets the first id.
                       default:
                         maxJobs: 100000
                         maxAge: 24h
@@ -929,7 +929,7 @@ spec:
                       maximum: 1000000000000
                       format: int64
                     running:
-                      description: Jobs that a worker pod is working on.
+                      description: Jobs that a worker runs, or has leased ahead.
                       type: integer
                       minimum: 0
                       maximum: 1000000000000
@@ -1093,7 +1093,7 @@ spec:
         - name: Jobs-Running
           type: integer
           jsonPath: .status.jobs.running
-          description: Jobs that a worker is working on.
+          description: Jobs that a worker runs, or has leased ahead.
         - name: Jobs-Dead
           type: integer
           jsonPath: .status.jobs.dead

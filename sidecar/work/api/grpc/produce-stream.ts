@@ -3,23 +3,23 @@
  * outcomes. work.proto describes the protocol as a client sees it.
  *
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
- * After `added` its ticket is *open*, until the outcome is queued or the program sends `unwatch`
- * (open-tickets.ts). The ticket of an add `without_outcome` is forgotten at once. After a
- * half-close, the stream ends when no add or call is pending and no ticket is open.
+ * After `added` its id is *open*, until the outcome is queued or the program sends `unwatch`
+ * (open-jobs.ts). The job id of an add `without_outcome` is forgotten at once. After a
+ * half-close, the stream ends when no add or call is pending and no job id is open.
  *
  * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
  * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
  * buffers for a program that does not read. Calls have a limit of their own, so that a full queue
  * does not hold them up.
  *
- * **Invariants.** Each add or watch gets one response. Each open ticket gets one outcome, on this
+ * **Invariants.** Each add or watch gets one response. Each open job id gets one outcome, on this
  * stream or, after a `watch`, on a later one. No outcome precedes its `added`.
  *
- * **Reconnects.** The stream has no state that a reconnect needs. The program knows which tickets
+ * **Reconnects.** The stream has no state that a reconnect needs. The program knows which job ids
  * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
  * of the job's record. So whether the connection broke or the sidecar was killed, the program
- * opens a new stream, watches its open tickets and repeats its pending adds. A repeat gets the
- * ticket of the first add.
+ * opens a new stream, watches its open job ids and repeats its pending adds. A repeat gets the
+ * job id of the first add.
  *
  * If the program dies, its jobs continue, and its adds that wait for capacity are withdrawn.
  *
@@ -48,7 +48,7 @@ import type { JobInfo, LocalCaller, WorkService } from "../../service/work-servi
 import { optionsOfAdd } from "../../queue/job-validation.ts";
 import { resultOf } from "../../service/job-pages.ts";
 import { smallResultBytes } from "../../host/worker-backpressure.ts";
-import { OpenTickets } from "./open-tickets.ts";
+import { OpenJobs } from "./open-jobs.ts";
 import { outcomeBytes, outcomeOf, ProducerCalls } from "./producer-calls.ts";
 import { ProgramContract } from "./program-contract.ts";
 
@@ -75,7 +75,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   readonly #context: ProduceContext;
   readonly #open: OpenProducer;
   readonly #contract: ProgramContract;
-  readonly #tickets: OpenTickets;
+  readonly #openJobs: OpenJobs;
   readonly #calls: ProducerCalls;
   /** Aborting these withdraws the adds that may be waiting for capacity. */
   readonly #waiting = new Set<AbortController>();
@@ -92,10 +92,10 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     this.#open = open;
     this.#contract = new ProgramContract(context.work, "demand", open.demand, open.contract);
     this.#calls = new ProducerCalls(context.work, open.demand, this.#contract);
-    this.#tickets = new OpenTickets({
+    this.#openJobs = new OpenJobs({
       ...context,
       stream,
-      onOutcome: (number, ticket, found) => this.#sendOutcome(number, ticket, found),
+      onOutcome: (number, id, found) => this.#sendOutcome(number, id, found),
     });
   }
 
@@ -108,7 +108,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     if (fault !== undefined) return refusal("INVALID_ARGUMENT", fault);
     const contract = this.#contract.current();
     if (!contract.ok) return contract;
-    const refused = this.#tickets.subscribe(demand);
+    const refused = this.#openJobs.subscribe(demand);
     if (refused !== undefined) return { ok: false, refusal: refused };
     this.#send({
       case: "opened",
@@ -124,16 +124,16 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
           this.#takeCredit(kind.value.number, kind.value.request.length) ?? this.#add(kind.value)
         );
       case "watch": {
-        const { number, ticket } = kind.value;
-        const tooLong = ticket.length > apiLimits.tokenLength ? invalidTicket : undefined;
-        return tooLong ?? this.#takeCredit(number, 0) ?? this.#watch(number, ticket);
+        const { number, id } = kind.value;
+        const tooLong = id.length > apiLimits.tokenLength ? invalidJobId : undefined;
+        return tooLong ?? this.#takeCredit(number, 0) ?? this.#watch(number, id);
       }
       case "unwatch":
-        this.#tickets.remove(kind.value.number, kind.value.ticket);
+        this.#openJobs.remove(kind.value.number, kind.value.id);
         return undefined;
       case "cancel":
         // The job's outcome shows whether the cancel came in time.
-        void this.#tickets.cancel(kind.value);
+        void this.#openJobs.cancel(kind.value);
         return undefined;
       case "call":
         return this.#call(kind.value);
@@ -150,7 +150,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       else if (event.kind.case === "called") this.#pendingCalls -= 1;
       else if (this.#unread.size > 0) this.#markRead(event);
     }
-    this.#tickets.resume();
+    this.#openJobs.resume();
     this.#endIfDone();
   }
 
@@ -161,7 +161,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
 
   onClose(): void {
     this.#isClosed = true;
-    this.#tickets.close();
+    this.#openJobs.close();
     // Newest first. Otherwise a small add could overtake a large one that was just withdrawn.
     for (const waiting of [...this.#waiting].reverse()) waiting.abort();
     for (const event of this.#unread.keys()) this.#markRead(event);
@@ -194,11 +194,11 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
       if (waiting !== undefined) this.#waiting.delete(waiting);
       this.#window.releaseBytes(sizeBytes);
       if (this.#isClosed) {
-        if (result.ok && waiter) work.unwatch(result.value.ticket, waiter);
+        if (result.ok && waiter) work.unwatch(result.value.id, waiter);
       } else if (result.ok) {
-        const { ticket, state } = result.value;
-        this.#sendAdded(number, ticket);
-        if (waiter) this.#tickets.add(waiter, ticket, repeat || !openStates.has(state));
+        const { id, state } = result.value;
+        this.#sendAdded(number, id);
+        if (waiter) this.#openJobs.add(waiter, id, repeat || !openStates.has(state));
       } else {
         this.#send({
           case: "refused",
@@ -224,15 +224,15 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     };
   }
 
-  #sendAdded(number: bigint, ticket: string): void {
-    this.#send({ case: "added", value: { $typeName: "spillway.app.v1.Added", number, ticket } });
+  #sendAdded(number: bigint, id: string): void {
+    this.#send({ case: "added", value: { $typeName: "spillway.app.v1.Added", number, id } });
   }
 
-  #watch(number: bigint, ticket: string): undefined {
-    this.#sendAdded(number, ticket);
-    const foreign = this.#calls.refuseForeign(ticket);
-    if (foreign === undefined) this.#tickets.add({ number }, ticket, true);
-    else this.#sendOutcome(number, ticket, foreign);
+  #watch(number: bigint, id: string): undefined {
+    this.#sendAdded(number, id);
+    const foreign = this.#calls.refuseForeign(id);
+    if (foreign === undefined) this.#openJobs.add({ number }, id, true);
+    else this.#sendOutcome(number, id, foreign);
     return undefined;
   }
 
@@ -247,9 +247,9 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
     return undefined;
   }
 
-  #sendOutcome(number: bigint, ticket: string, found: Result<JobInfo>): void {
+  #sendOutcome(number: bigint, id: string, found: Result<JobInfo>): void {
     const job = found.ok ? found.value : undefined;
-    const value = outcomeOf(number, ticket, found);
+    const value = outcomeOf(number, id, found);
     const event = this.#send({ case: "outcome", value }, outcomeBytes(found));
     if (job === undefined || resultOf(job).length <= smallResultBytes) return;
     this.#unread.set(event, job);
@@ -270,7 +270,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   }
 
   #endIfDone(): void {
-    const isIdle = this.#window.isEmpty && this.#tickets.size + this.#pendingCalls === 0;
+    const isIdle = this.#window.isEmpty && this.#openJobs.size + this.#pendingCalls === 0;
     if (this.#isHalfClosed && isIdle) this.#stream.end();
   }
 }
@@ -279,9 +279,9 @@ const maxNumber = BigInt(Number.MAX_SAFE_INTEGER);
 
 const openStates: ReadonlySet<string> = new Set(["ready", "delayed", "running"]);
 
-const invalidTicket: Refusal = {
+const invalidJobId: Refusal = {
   code: "INVALID_ARGUMENT",
-  detail: "The ticket of a watch is too long. Send the ticket of `added`.",
+  detail: "The job id of a watch is too long. Send the job id of `added`.",
 };
 
 const tooManyCalls: Refusal = {

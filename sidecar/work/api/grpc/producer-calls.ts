@@ -10,8 +10,8 @@ import { refusalMessage, unexpectedCommand } from "../../../http/grpc/opening-ha
 import { apiLimits } from "../../../http/limits.ts";
 import { type Refusal, refusal, type Result } from "../../../refusals/refusal.ts";
 import { batchesBytes } from "../../core/job-batches.ts";
-import { foreignTicket, refused } from "../../core/refusal.ts";
-import { parseTicket } from "../../core/ticket.ts";
+import { foreignJobId, refused } from "../../core/refusal.ts";
+import { parseJobId } from "../../core/job-id.ts";
 import { pageBytes } from "../../queue/job-validation.ts";
 import type { CallResult } from "../../service/calls.ts";
 import { cursorAfter, listedBytes } from "../../service/job-pages.ts";
@@ -53,10 +53,10 @@ export class ProducerCalls {
   }
 
   /** The program would decode the result of another Demand with the wrong contract. */
-  refuseForeign(ticket: string): Result<never> | undefined {
+  refuseForeign(id: string): Result<never> | undefined {
     const demand = this.#demand;
-    if ((parseTicket(ticket)?.demand ?? demand) === demand) return undefined;
-    return refused(foreignTicket(demand));
+    if ((parseJobId(id)?.demand ?? demand) === demand) return undefined;
+    return refused(foreignJobId(demand));
   }
 
   async #batch(call: BatchCall): Promise<CallResult<"batch">> {
@@ -91,11 +91,11 @@ export class ProducerCalls {
   }
 
   #statusOf(job: JobInfo): JobStatus {
-    const { ticket, state, kind, batch, request, failure, progress, outcome } = job;
+    const { id, state, kind, batch, request, failure, progress, outcome } = job;
     const { nowMs, nowEpochMs } = this.#work.clocks();
     return {
       $typeName: "spillway.app.v1.JobStatus",
-      ticket,
+      id,
       state,
       kind,
       batch,
@@ -104,7 +104,7 @@ export class ProducerCalls {
       attempts: job.acquired,
       failedAttempts: job.failed,
       progress: progress?.text,
-      outcome: outcome && outcomeOf(0n, ticket, { ok: true, value: job }),
+      outcome: outcome && outcomeOf(0n, id, { ok: true, value: job }),
       batches: (job.batches ?? []).map((it) => ({
         $typeName: "spillway.app.v1.JobBatch",
         ...it,
@@ -131,12 +131,12 @@ function refusalResponse(reason: Refusal): Response {
   return { kind: { case: "refusal", value: refusalMessage(reason) } };
 }
 
-export function outcomeOf(number: bigint, ticket: string, found: Result<JobInfo>): Outcome {
+export function outcomeOf(number: bigint, id: string, found: Result<JobInfo>): Outcome {
   const job = found.ok ? found.value : undefined;
   return {
     $typeName: "spillway.app.v1.Outcome",
     number,
-    ticket,
+    id,
     run: job?.outcome?.run ?? 1,
     worker: job?.worker ?? "",
     kind: kindOf(found),

@@ -71,7 +71,7 @@ const resumeMs = 250;
 
 interface Delivery {
   readonly lease: string;
-  readonly ticket: string;
+  readonly jobId: string;
   unsubscribe: Unsubscribe | undefined;
   isCancelled: boolean;
   isSaving?: boolean;
@@ -232,16 +232,16 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     this.#suspension = undefined;
     this.#unusedCredit -= jobs.length;
     for (const job of jobs) {
-      const { lease, ticket, attempt, request, deadlineMs, traceparent, scheduledEpochMs } = job;
+      const { lease, id, attempt, request, deadlineMs, traceparent, scheduledEpochMs } = job;
       this.#lastDelivery += 1;
-      const id = BigInt(this.#lastDelivery);
-      const delivery: Delivery = { lease, ticket, unsubscribe: undefined, isCancelled: false };
+      const deliveryId = BigInt(this.#lastDelivery);
+      const delivery: Delivery = { lease, jobId: id, unsubscribe: undefined, isCancelled: false };
       this.#deliveries.set(this.#lastDelivery, delivery);
       // Avoids `create`, which takes as long as the encoding.
       const value = {
         $typeName: "spillway.app.v1.Job",
-        delivery: id,
-        ticket,
+        delivery: deliveryId,
+        id,
         attempt,
         request,
         deadlineMs,
@@ -263,7 +263,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
       );
       delivery.unsubscribe = this.#work.onLeaseEnded(lease, (reason, isWithdrawn) => {
         delivery.isCancelled = true;
-        this.#send({ case: "cancellation", value: { delivery: id, reason, isWithdrawn } });
+        this.#send({ case: "cancellation", value: { delivery: deliveryId, reason, isWithdrawn } });
       });
     }
   }
@@ -280,17 +280,17 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     });
   }
 
-  #heartbeat({ delivery: id, progress: text, step }: Heartbeat): void {
-    const lease = this.#deliveries.get(Number(id))?.lease;
+  #heartbeat({ delivery: deliveryId, progress: text, step }: Heartbeat): void {
+    const lease = this.#deliveries.get(Number(deliveryId))?.lease;
     const progress = text?.slice(0, apiLimits.progressLength).toWellFormed();
     if (lease !== undefined) void this.#work.settle(lease, { kind: "heartbeat", progress, step });
   }
 
-  #save({ delivery: id, checkpoint }: Save): Refusal | undefined {
-    const delivery = this.#deliveries.get(Number(id));
+  #save({ delivery: deliveryId, checkpoint }: Save): Refusal | undefined {
+    const delivery = this.#deliveries.get(Number(deliveryId));
     if (delivery === undefined || delivery.isSaving === true) {
       const detail =
-        `No delivery ${id} is open on this stream, or its last save has no response yet. Wait ` +
+        `No delivery ${deliveryId} is open on this stream, or its last save has no response yet. Wait ` +
         "for `saved`, and save nothing after `settle`.";
       return { code: "INVALID_ARGUMENT", detail };
     }
@@ -300,20 +300,20 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     void this.#work.settle(delivery.lease, action).then((saved) => {
       delivery.isSaving = false;
       const refusal = saved.ok ? undefined : refusalMessage(saved.refusal);
-      this.#send({ case: "saved", value: { delivery: id, refusal } });
+      this.#send({ case: "saved", value: { delivery: deliveryId, refusal } });
     });
     return undefined;
   }
 
-  #settle({ delivery: id, kind }: Settle): Refusal | undefined {
-    const delivery = this.#deliveries.get(Number(id));
+  #settle({ delivery: deliveryId, kind }: Settle): Refusal | undefined {
+    const delivery = this.#deliveries.get(Number(deliveryId));
     if (delivery === undefined || kind.case === undefined) {
       const detail =
-        `The settle of delivery ${id} is empty, or no such delivery is open on this stream. ` +
+        `The settle of delivery ${deliveryId} is empty, or no such delivery is open on this stream. ` +
         "Settle each job once, on the stream on which it came.";
       return { code: "INVALID_ARGUMENT", detail };
     }
-    this.#deliveries.delete(Number(id));
+    this.#deliveries.delete(Number(deliveryId));
     delivery.unsubscribe?.();
     if (kind.case === "complete") this.#complete(delivery, kind.value);
     else if (kind.case === "release")
@@ -358,7 +358,7 @@ class Worker implements OpenStreamHandler<WorkCommand, WorkEvent> {
     const { code } = refusal;
     this.#send({
       case: "refused",
-      value: { ticket: delivery.ticket, refusal: refusalMessage(refusal) },
+      value: { id: delivery.jobId, refusal: refusalMessage(refusal) },
     });
     if (code !== "INVALID_PAYLOAD" && code !== "PAYLOAD_TOO_LARGE") return;
     // Another attempt would give the same result.

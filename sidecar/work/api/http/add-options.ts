@@ -18,7 +18,7 @@ const ofQueue = "With `durability: Replicated` the key holds for the whole Deman
 const idempotency = {
   ...key,
   description:
-    "A call with the same key and kind returns the same ticket and adds nothing, while the key " +
+    "A call with the same key and kind returns the same job id and adds nothing, while the key " +
     `is kept (\`retention.keys\`). ${ofQueue} it adds a second job at another pod.`,
 } as const;
 const delay = {
@@ -54,7 +54,7 @@ const unique = {
   ...key,
   description:
     "If a job with this key and kind waits, also for a retry, the call replaces its request " +
-    "and its delay, and returns its ticket. If it runs, one more may wait behind it. A delay " +
+    "and its delay, and returns its id. If it runs, one more may wait behind it. A delay " +
     "debounces: the job starts after ten delays at the latest. " +
     `${ofQueue} each pod may have such a job.`,
 } as const;
@@ -63,7 +63,7 @@ const ifExists = {
   enum: ["replace", "keep"],
   description:
     "With `keep`, a job that has the unique key and waits or runs is left as it is, and the " +
-    "call returns its ticket. Default: `replace`.",
+    "call returns its id. Default: `replace`.",
 } as const;
 const kind = {
   type: "string",

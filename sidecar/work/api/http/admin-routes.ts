@@ -17,12 +17,12 @@ import { afterOtherRequests } from "../../../http/server/request-batching.ts";
 import { refusal, type Result } from "../../../refusals/refusal.ts";
 import { jobStates } from "../../core/job.ts";
 import { noJobs, totalOf } from "../../jobs/kinds.ts";
-import { maxFilterTickets } from "../../jobs/job-filter.ts";
+import { maxFilterIds } from "../../jobs/job-filter.ts";
 import type { Bulk, BulkResult, WorkService } from "../../service/work-service.ts";
 import { bulkCall, sliceOf } from "../../wire/call-messages.ts";
 import { parseWait } from "./add-options.ts";
 import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./job-filter.ts";
-import { countsSchema, coveredPodSchema, restartSchema, ticketSchema } from "./job-schemas.ts";
+import { countsSchema, coveredPodSchema, restartSchema, jobIdSchema } from "./job-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 const tag = { tags: ["Work, administration"] } as const;
@@ -54,11 +54,11 @@ const sliceResponse = {
 
 const changeFields = {
   ...filterFields,
-  tickets: {
+  ids: {
     type: "array",
     minItems: 1,
-    maxItems: maxFilterTickets,
-    items: ticketSchema,
+    maxItems: maxFilterIds,
+    items: jobIdSchema,
     description: "Only these jobs.",
   },
   all: {
@@ -96,7 +96,7 @@ const changes = {
   discard: {
     summary: "Deletes the dead jobs that match a filter.",
     description:
-      "Their requests and outcomes are deleted too. Their tickets then answer `OUTCOME_DROPPED`.",
+      "Their requests and outcomes are deleted too. Their ids then answer `OUTCOME_DROPPED`.",
   },
 } as const;
 
@@ -149,7 +149,7 @@ function changeRoute(app: FastifyInstance, { node }: WorkContext, action: keyof 
   app.route<DemandRoute & { Body: BulkInput }>({
     method: "POST",
     url: `/v1/demands/:demand/${action}`,
-    bodyLimit: maxFilterTickets * apiLimits.tokenLength + apiLimits.smallBodyBytes,
+    bodyLimit: maxFilterIds * apiLimits.tokenLength + apiLimits.smallBodyBytes,
     schema: {
       ...tag,
       operationId: `${action}Jobs`,
@@ -173,7 +173,7 @@ function changeRoute(app: FastifyInstance, { node }: WorkContext, action: keyof 
         ),
         ...problemResponses(
           "UNKNOWN_DEMAND",
-          "UNKNOWN_TICKET",
+          "UNKNOWN_JOB",
           "QUEUE_AWAY",
           ...(isRedrive ? (["DRAINING"] as const) : []),
         ),

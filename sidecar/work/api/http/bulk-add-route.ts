@@ -27,7 +27,7 @@ interface BulkEntry {
 }
 
 interface Added {
-  readonly ticket: string;
+  readonly id: string;
   readonly state: string;
 }
 
@@ -54,7 +54,7 @@ interface PendingEntry {
   readonly added: Promise<Result<Added>>;
 }
 
-/** Adds up to 1,000 jobs in order, and responds with a ticket or a problem for each. */
+/** Adds up to 1,000 jobs in order, and responds with an id or a problem for each. */
 export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
   const windows = new Map<string, Window>();
   app.route<{ Params: { demand: string }; Body: { jobs: readonly BulkEntry[] } }>({
@@ -64,7 +64,7 @@ export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
     schema: {
       tags: ["Work, producer side"],
       operationId: "addJobs",
-      summary: "Adds several jobs, in order. Each gets its own ticket or error.",
+      summary: "Adds several jobs, in order. Each gets its own id or error.",
       params: closedObject({ demand: nameSchema }, ["demand"]),
       body: closedObject(
         {
@@ -88,9 +88,9 @@ export function bulkAddRoute(app: FastifyInstance, context: WorkContext): void {
               type: "array",
               items: {
                 type: "object",
-                description: "Has `ticket` and `state`, or `problem`.",
+                description: "Has `id` and `state`, or `problem`.",
                 properties: {
-                  ticket: { type: "string" },
+                  id: { type: "string" },
                   state: jobStateSchema,
                   problem: { type: "object" },
                 },

@@ -163,7 +163,7 @@ const pullSchema = {
     "answer is 200 without jobs, and the next pull without settlements gets the error.\n\n" +
     "With `Accept: application/x-protobuf` you get one job at most, and cannot use `settle`. " +
     "The body is the request " +
-    "message. The headers are `Spillway-Ticket`, `Spillway-Lease`, `Spillway-Attempt`, " +
+    "message. The headers are `Spillway-Job-Id`, `Spillway-Lease`, `Spillway-Attempt`, " +
     "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
     "`Spillway-Kind`, `Spillway-Batch`, `Spillway-Generation`, `Spillway-Checkpoint-Bytes`, " +
     "`Spillway-Created-At`, `Spillway-Contract` and `traceparent`. Status 204 means that there " +
@@ -191,9 +191,9 @@ const pullSchema = {
           type: "array",
           items: {
             type: "object",
-            required: ["ticket", "lease", "attempt", "request"],
+            required: ["id", "lease", "attempt", "request"],
             properties: {
-              ticket: text,
+              id: text,
               lease: text,
               attempt: number,
               isLastAttempt: {
@@ -396,7 +396,7 @@ function rejectPayload(context: WorkContext, job: PulledJob, failure: PayloadFai
   const message = redactedDetail(refusal);
   const error = { code: refusal.code, message, retryable: false, details: "" };
   void context.node.work.settle(job.lease, { kind: "reject", error }).catch((err: unknown) => {
-    context.logger.error({ jobId: job.ticket, err }, "a job could not be rejected");
+    context.logger.error({ jobId: job.id, err }, "a job could not be rejected");
   });
 }
 

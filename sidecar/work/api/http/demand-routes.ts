@@ -46,7 +46,7 @@ const scheduleSchema = {
       description: "The last time that was added or skipped, or a later change of the expression.",
     },
     next: time,
-    jobId: { ...text, description: "The ticket of its latest job." },
+    jobId: { ...text, description: "The id of its latest job." },
   },
 } as const;
 

@@ -42,11 +42,11 @@ export interface FilterInput extends Omit<JobFilter, "olderThanMs"> {
 
 /** Ignores other fields. Refusal: INVALID_ARGUMENT. */
 export function parseFilter(input: FilterInput): Result<JobFilter> {
-  const { state, kind, batch, code, tickets } = input;
+  const { state, kind, batch, code, ids } = input;
   const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = input;
   const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
   const olderThan = parseDurationField(input.olderThan, "olderThan");
   if (!olderThan.ok) return olderThan;
   const olderThanMs = olderThan.value;
-  return { ok: true, value: { state, kind, batch, ...keys, code, olderThanMs, tickets } };
+  return { ok: true, value: { state, kind, batch, ...keys, code, olderThanMs, ids } };
 }

@@ -22,7 +22,7 @@ export interface ApplicationErrorJson {
 
 /** A job as its producer reads it. */
 export interface JobJson {
-  readonly ticket: string;
+  readonly id: string;
   readonly demand: string;
   readonly state: string;
   readonly kind?: string;
@@ -48,9 +48,9 @@ export interface JobJson {
    * The request in base64, if the contract is no longer configured or the JSON would be too long.
    */
   readonly requestProtobuf?: string;
-  /** Only set for a job that is read by its ticket. */
+  /** Only set for a job that is read by its id. */
   readonly lastAttempts?: readonly AttemptJson[];
-  /** Only set for a parent that is read by its ticket. */
+  /** Only set for a parent that is read by its id. */
   readonly batches?: JobInfo["batches"];
 }
 
@@ -110,10 +110,10 @@ export function payloadBytesOf({ outcome, request }: JobInfo): number {
 
 /** Expensive, because it decodes the result, or the request. */
 function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): JobJson {
-  const { ticket, demand, state, acquired, failed, priority, worker, progress, outcome } = job;
+  const { id, demand, state, acquired, failed, priority, worker, progress, outcome } = job;
   const { kind, batch, fairnessKey, failure, request, lastAttempts } = job;
   return {
-    ticket,
+    id,
     demand,
     state,
     kind,
@@ -132,7 +132,7 @@ function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): Job
       ageSeconds: (clocks.nowMs - progress.reportedAtMs) / 1_000,
     },
     ...(outcome === undefined ? {} : { outcome: outcomeJson(outcome, demand, contracts) }),
-    ...(state === "dead" ? { redrive: `/v1/jobs/${ticket}/redrive` } : {}),
+    ...(state === "dead" ? { redrive: `/v1/jobs/${id}/redrive` } : {}),
     failure,
     ...(request === undefined ? {} : requestJson(request, demand, contracts)),
     lastAttempts: lastAttempts?.map((attempt) => attemptJson(attempt, clocks)),

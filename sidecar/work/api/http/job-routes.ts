@@ -31,21 +31,21 @@ import {
   jobSchema,
   jobStateSchema,
   restartSchema,
-  ticketSchema,
+  jobIdSchema,
 } from "./job-schemas.ts";
 
 const tag = { tags: ["Work, producer side"] } as const;
 
 const jobResponse = {
   description:
-    "The job. It has an `outcome` once it has ended. With `Accept: application/x-protobuf` the result itself, and the headers `Spillway-Ticket` and `Spillway-State`.",
+    "The job. It has an `outcome` once it has ended. With `Accept: application/x-protobuf` the result itself, and the headers `Spillway-Job-Id` and `Spillway-State`.",
   content: {
     "application/json": { schema: jobSchema },
     "application/x-protobuf": { schema: { description: "The result, if there is one." } },
   },
 } as const;
 
-const ticketParams = closedObject({ ticket: ticketSchema }, ["ticket"]);
+const jobIdParams = closedObject({ id: jobIdSchema }, ["id"]);
 
 /** Responds with the job as JSON, or with its bare result if the client prefers protobuf. */
 function sendJob(
@@ -60,7 +60,7 @@ function sendJob(
     context.node.work.contractOf("demand", job.demand)?.response.encoding !== "json";
   if (job.outcome?.kind === "result" && wantsBytes) {
     const { result } = job.outcome;
-    void reply.headers({ "spillway-ticket": job.ticket, "spillway-state": job.state });
+    void reply.headers({ "spillway-job-id": job.id, "spillway-state": job.state });
     return sendWithinBudget(reply.type(protobufType), context, result.length, () => result);
   }
   const render = () => encodeJobJson(job, context.node.work);
@@ -71,9 +71,9 @@ function sendJob(
 function waitForOutcome(
   { node }: WorkContext,
   { socket }: FastifyRequest,
-  { ticket, waitMs, waits }: { ticket: string; waitMs: number; waits: AbortController },
+  { id, waitMs, waits }: { id: string; waitMs: number; waits: AbortController },
 ) {
-  const found = node.work.call({ case: "lookup", value: ticket, waitMs, signal: waits.signal });
+  const found = node.work.call({ case: "lookup", value: id, waitMs, signal: waits.signal });
   return longPoll(socket, found, () => waits.abort());
 }
 
@@ -120,8 +120,8 @@ export function addRoute(
         200: jobResponse,
         202: jsonResponse(
           "Added.",
-          responseObject({ ticket: { type: "string" }, state: jobStateSchema }),
-          { Location: { type: "string", description: "/v1/jobs/{ticket}" } },
+          responseObject({ id: { type: "string" }, state: jobStateSchema }),
+          { Location: { type: "string", description: "/v1/jobs/{id}" } },
         ),
         ...addRefusals,
       },
@@ -146,28 +146,28 @@ export function addRoute(
         context.node.work.add(demand, payload.value, options.value, { ...caller, signal }),
       );
       if (!added.ok) return sendProblem(reply, added.refusal);
-      const { ticket, state } = added.value;
-      void reply.header("location", `/v1/jobs/${ticket}`);
+      const { id, state } = added.value;
+      void reply.header("location", `/v1/jobs/${id}`);
       const waitMs = wait.value ?? (pendingStates.has(state) ? undefined : 0);
       if (waitMs !== undefined) {
-        const job = await waitForOutcome(context, request, { ticket, waitMs, waits });
+        const job = await waitForOutcome(context, request, { id, waitMs, waits });
         if (job.ok && job.value.outcome !== undefined) {
           if (wait.value !== undefined) {
             void reply.header("preference-applied", `wait=${String(wait.value / 1_000)}`);
           }
           return sendJob(context, request, reply, shown(job.value));
         }
-        if (waiter !== undefined) context.node.work.unwatch(ticket, waiter);
+        if (waiter !== undefined) context.node.work.unwatch(id, waiter);
       }
-      return reply.code(202).send({ ticket, state });
+      return reply.code(202).send({ id, state });
     },
   });
 }
 
 function getJobRoute(app: FastifyInstance, context: WorkContext): void {
-  app.route<{ Params: { ticket: string }; Querystring: { wait?: string } }>({
+  app.route<{ Params: { id: string }; Querystring: { wait?: string } }>({
     method: "GET",
-    url: "/v1/jobs/:ticket",
+    url: "/v1/jobs/:id",
     schema: {
       ...tag,
       operationId: "getJob",
@@ -176,7 +176,7 @@ function getJobRoute(app: FastifyInstance, context: WorkContext): void {
         "`lastAttempts` has its last 10 attempts, also those before a redrive. Each has `worker`, " +
         "`startedAt`, `durationMs` and `end`, and a failed one `code` and `message`. A dead job " +
         "also has its `request`.",
-      params: ticketParams,
+      params: jobIdParams,
       querystring: closedObject({
         wait: {
           type: "string",
@@ -189,7 +189,7 @@ function getJobRoute(app: FastifyInstance, context: WorkContext): void {
         200: jobResponse,
         ...problemResponses(
           "UNKNOWN_DEMAND",
-          "UNKNOWN_TICKET",
+          "UNKNOWN_JOB",
           "QUEUE_LOST",
           "OUTCOME_DROPPED",
           "QUEUE_AWAY",
@@ -198,14 +198,14 @@ function getJobRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const { ticket } = request.params;
+      const { id } = request.params;
       const wait = parseWait(request.query.wait, "query.wait");
       if (!wait.ok) return sendProblem(reply, wait.refusal);
       const found =
         wait.value === undefined
-          ? await context.node.work.call({ case: "lookup", value: ticket })
+          ? await context.node.work.call({ case: "lookup", value: id })
           : await waitForOutcome(context, request, {
-              ticket,
+              id,
               waitMs: wait.value,
               waits: untilClientGone(reply),
             });
@@ -222,20 +222,20 @@ export function explainRoute(
   context: WorkContext,
   shown = (view: ExplanationView, _request: FastifyRequest) => view,
 ): void {
-  app.route<{ Params: { ticket: string } }>({
+  app.route<{ Params: { id: string } }>({
     method: "GET",
-    url: "/v1/jobs/:ticket/explain",
+    url: "/v1/jobs/:id/explain",
     schema: {
       ...tag,
       operationId: "explainJob",
       summary: "Says why a job is not moving. Each reason has a code, a message and facts.",
       description: "errors.md lists the codes.",
-      params: ticketParams,
+      params: jobIdParams,
       response: {
         200: jsonResponse("The state and the reasons.", explanationSchema),
         ...problemResponses(
           "UNKNOWN_DEMAND",
-          "UNKNOWN_TICKET",
+          "UNKNOWN_JOB",
           "QUEUE_LOST",
           "OUTCOME_DROPPED",
           "QUEUE_AWAY",
@@ -243,8 +243,8 @@ export function explainRoute(
       },
     },
     handler: async (request, reply) => {
-      const { ticket } = request.params;
-      const explained = await context.node.work.call({ case: "explain", value: ticket });
+      const { id } = request.params;
+      const explained = await context.node.work.call({ case: "explain", value: id });
       if (!explained.ok) return sendProblem(reply, explained.refusal);
       return reply.send(shown(explained.value, request));
     },
@@ -252,20 +252,20 @@ export function explainRoute(
 }
 
 function cancelRoute(app: FastifyInstance, context: WorkContext): void {
-  app.route<{ Params: { ticket: string } }>({
+  app.route<{ Params: { id: string } }>({
     method: "DELETE",
-    url: "/v1/jobs/:ticket",
+    url: "/v1/jobs/:id",
     schema: {
       ...tag,
       operationId: "cancelJob",
       summary:
         "Cancels a job. If a worker has it, the worker is told to stop. You may repeat the call.",
-      params: ticketParams,
+      params: jobIdParams,
       response: {
         200: jobResponse,
         ...problemResponses(
           "UNKNOWN_DEMAND",
-          "UNKNOWN_TICKET",
+          "UNKNOWN_JOB",
           "ALREADY_ENDED",
           "QUEUE_LOST",
           "OUTCOME_DROPPED",
@@ -274,8 +274,8 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async (request, reply) => {
-      const { ticket } = request.params;
-      const cancelled = await context.node.work.call({ case: "cancel", value: ticket });
+      const { id } = request.params;
+      const cancelled = await context.node.work.call({ case: "cancel", value: id });
       return cancelled.ok
         ? sendJob(context, request, reply, cancelled.value)
         : sendProblem(reply, cancelled.refusal);
@@ -284,25 +284,25 @@ function cancelRoute(app: FastifyInstance, context: WorkContext): void {
 }
 
 function redriveRoute(app: FastifyInstance, context: WorkContext): void {
-  app.route<{ Params: { ticket: string }; Body: { readonly restart?: boolean } }>({
+  app.route<{ Params: { id: string }; Body: { readonly restart?: boolean } }>({
     method: "POST",
-    url: "/v1/jobs/:ticket/redrive",
+    url: "/v1/jobs/:id/redrive",
     schema: {
       ...tag,
       operationId: "redriveJob",
-      summary: "Tries a dead job again, or runs a delayed one now. It keeps its ticket.",
+      summary: "Tries a dead job again, or runs a delayed one now. It keeps its id.",
       description:
         "A dead job gets all its attempts again. A delayed one continues with those that it " +
         "has left, whether it waits for a retry or for its producer's delay. A job that " +
         "sleeps goes to a worker now, but sleeps on if its checkpoint has a sleep or a batch " +
         "that has not ended.",
-      params: ticketParams,
+      params: jobIdParams,
       body: closedObject({ restart: restartSchema }),
       response: {
         200: jobResponse,
         ...problemResponses(
           "UNKNOWN_DEMAND",
-          "UNKNOWN_TICKET",
+          "UNKNOWN_JOB",
           "QUEUE_LOST",
           "OUTCOME_DROPPED",
           "QUEUE_AWAY",
@@ -314,7 +314,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
     handler: async (request, reply) => {
       const redriven = await context.node.work.call({
         case: request.body.restart === true ? "restart" : "redrive",
-        value: request.params.ticket,
+        value: request.params.id,
       });
       return redriven.ok
         ? sendJob(context, request, reply, redriven.value)
@@ -323,7 +323,7 @@ function redriveRoute(app: FastifyInstance, context: WorkContext): void {
   });
 }
 
-/** The routes that take a ticket. */
+/** The routes that take a job id. */
 export function jobRoutes(app: FastifyInstance, context: WorkContext): void {
   getJobRoute(app, context);
   explainRoute(app, context);

@@ -3,8 +3,8 @@ import { apiLimits } from "../../../http/limits.ts";
 import { jobStates } from "../../core/job.ts";
 import { reasonCodes } from "../../service/reason-code.ts";
 
-/** Tickets are opaque to clients. */
-export const ticketSchema = {
+/** Job ids are opaque to clients. */
+export const jobIdSchema = {
   type: "string",
   pattern: "^[A-Za-z0-9_-]+$",
   maxLength: apiLimits.tokenLength,
@@ -101,16 +101,16 @@ const attemptSchema = {
 
 export const jobSchema = {
   type: "object",
-  required: ["ticket", "demand", "state", "attempts", "priority", "createdAt"],
+  required: ["id", "demand", "state", "attempts", "priority", "createdAt"],
   properties: {
-    ticket: { type: "string" },
+    id: { type: "string" },
     demand: { type: "string" },
     state: jobStateSchema,
     kind: { type: "string" },
     batch: { type: "string", description: "The id of the batch that has added it." },
     batches: {
       type: "array",
-      description: "Only for a parent that is read by its ticket: the batches that it has begun.",
+      description: "Only for a parent that is read by its id: the batches that it has begun.",
       items: {
         type: "object",
         required: ["name", "demand", "id"],
@@ -155,7 +155,7 @@ export const jobSchema = {
     lastAttempts: {
       type: "array",
       description:
-        "Only for a job that is read by its ticket: its last 10 attempts, the oldest first. " +
+        "Only for a job that is read by its id: its last 10 attempts, the oldest first. " +
         "They include those before a redrive.",
       items: attemptSchema,
     },

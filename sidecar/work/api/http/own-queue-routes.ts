@@ -21,7 +21,7 @@ import {
 } from "../../service/own-queue-service.ts";
 import { filterFields } from "./job-filter.ts";
 import { payloadBytesOf } from "./job-json.ts";
-import { ticketSchema } from "./job-schemas.ts";
+import { jobIdSchema } from "./job-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 export interface OwnQueuesContext extends WorkContext {
@@ -35,9 +35,9 @@ const maxPayloadTextBytes = 1_048_576;
 const maxChangedJobs = 100;
 
 const text = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
-const ticketRoute = { schema: { params: closedObject({ ticket: ticketSchema }, ["ticket"]) } };
+const jobIdRoute = { schema: { params: closedObject({ id: jobIdSchema }, ["id"]) } };
 
-type TicketRoute = { Params: { ticket: string } };
+type JobIdRoute = { Params: { id: string } };
 
 /** It gives numbers, error codes and node ids, but nothing of a job. So it needs no token. */
 export function activityRoute(app: FastifyInstance, context: OwnQueuesContext): void {
@@ -74,8 +74,8 @@ export function ownJobRoutes(app: FastifyInstance, context: OwnQueuesContext): v
     { schema: { querystring } },
     ({ query }, reply) => respond(context, reply, (queues) => queues.list(query)),
   );
-  app.get<TicketRoute>("/v1/queues/jobs/:ticket", ticketRoute, ({ params }, reply) =>
-    respond(context, reply, (queues) => queues.job(params.ticket)),
+  app.get<JobIdRoute>("/v1/queues/jobs/:id", jobIdRoute, ({ params }, reply) =>
+    respond(context, reply, (queues) => queues.job(params.id)),
   );
   payloadsRoute(app, context);
   app.get<{ Querystring: { demand: string } }>(
@@ -88,14 +88,14 @@ export function ownJobRoutes(app: FastifyInstance, context: OwnQueuesContext): v
       })),
   );
   const action = { type: "string", enum: jobActions };
-  const tickets = { type: "array", maxItems: maxChangedJobs, items: ticketSchema };
-  app.post<{ Body: { action: JobAction; tickets: string[] } }>(
+  const ids = { type: "array", maxItems: maxChangedJobs, items: jobIdSchema };
+  app.post<{ Body: { action: JobAction; ids: string[] } }>(
     "/v1/queues/changes",
-    { schema: { body: closedObject({ action, tickets }, ["action", "tickets"]) } },
+    { schema: { body: closedObject({ action, ids }, ["action", "ids"]) } },
     ({ body }, reply) =>
       respond(context, reply, async (queues) => ({
         ok: true,
-        value: await queues.change(body.action, body.tickets),
+        value: await queues.change(body.action, body.ids),
       })),
   );
 }
@@ -103,11 +103,11 @@ export function ownJobRoutes(app: FastifyInstance, context: OwnQueuesContext): v
 function payloadsRoute(app: FastifyInstance, context: OwnQueuesContext): void {
   // The console polls the checkpoint of an open page, and decoding a large request is expensive.
   const querystring = closedObject({ only: { type: "string", enum: ["checkpoint"] } });
-  const options = { schema: { ...ticketRoute.schema, querystring } };
-  type Route = TicketRoute & { Querystring: { only?: "checkpoint" } };
-  app.get<Route>("/v1/queues/jobs/:ticket/payloads", options, async (call, reply) => {
+  const options = { schema: { ...jobIdRoute.schema, querystring } };
+  type Route = JobIdRoute & { Querystring: { only?: "checkpoint" } };
+  app.get<Route>("/v1/queues/jobs/:id/payloads", options, async (call, reply) => {
     const { work, ownQueues } = context.node;
-    const found = await ownQueues?.withPayloads(call.params.ticket);
+    const found = await ownQueues?.withPayloads(call.params.id);
     if (found?.ok !== true) return sendProblem(reply, found?.refusal ?? notConfigured);
     const { demand, state, request, outcome } = found.value;
     const saved = found.value.checkpoint;

@@ -143,7 +143,7 @@ export class PushDelivery {
    * Set while the route is missing. One job at a time tries it until the response is different.
    */
   #missingRoute: NotReadyReason | undefined;
-  /** The ticket of the last job that was released because the route was missing. */
+  /** The id of the last job that was released because the route was missing. */
   #lastReleased = "";
   #running: Promise<void> | undefined;
   #onSlotFree: (() => void) | undefined;
@@ -283,16 +283,16 @@ export class PushDelivery {
     return this.#presence?.id;
   }
 
-  /** The callbacks must capture only the ticket and the lease, because the request may be large. */
+  /** The callbacks must capture only the job id and the lease, because the request may be large. */
   #startDelivery(job: PulledJob): void {
-    const { ticket, lease } = job;
+    const { id, lease } = job;
     const controller = new AbortController();
     const { requests, responses } = this.#budgets;
     const memory = { request: requests.open(), response: responses.open(apiLimits.jsonBodyBytes) };
     const work = this.#deliver(job, { memory, signal: controller.signal });
-    const delivery = this.#settle({ ticket, lease }, work, controller)
+    const delivery = this.#settle({ id, lease }, work, controller)
       .catch((err: unknown) => {
-        this.#components.logger.error({ jobId: ticket, err }, "a delivery failed because of a bug");
+        this.#components.logger.error({ jobId: id, err }, "a delivery failed because of a bug");
       })
       .finally(() => {
         memory.request.close();
@@ -306,7 +306,7 @@ export class PushDelivery {
   }
 
   async #settle(
-    { ticket, lease }: Pick<PulledJob, "ticket" | "lease">,
+    { id, lease }: Pick<PulledJob, "id" | "lease">,
     work: Promise<Settlement>,
     controller: AbortController,
   ): Promise<void> {
@@ -319,7 +319,7 @@ export class PushDelivery {
     });
     try {
       const proposed = await work.catch((err: unknown): Settlement => {
-        logger.error({ jobId: ticket, err }, "a delivery failed because of a bug");
+        logger.error({ jobId: id, err }, "a delivery failed because of a bug");
         return failedByBug;
       });
       // An ended lease holds its slot until it is settled. A result may still be accepted.
@@ -328,7 +328,7 @@ export class PushDelivery {
       const settled = await node.work.settle(lease, settlement);
       if (!settled.ok) {
         const { code } = settled.refusal;
-        logger.debug({ jobId: ticket, verb: settlement.kind, code }, "a settlement came too late");
+        logger.debug({ jobId: id, verb: settlement.kind, code }, "a settlement came too late");
       }
     } finally {
       unsubscribe();
@@ -356,11 +356,11 @@ export class PushDelivery {
       return { kind: "reject", error: { code, message, retryable: false, details: "" } };
     }
     const pending = this.#post(job, body.value, codec, context);
-    return this.#toSettlement(job.ticket, pending, codec);
+    return this.#toSettlement(job.id, pending, codec);
   }
 
   async #toSettlement(
-    ticket: string,
+    id: string,
     pending: Promise<PushResponse>,
     codec: PayloadCodec,
   ): Promise<Settlement> {
@@ -369,7 +369,7 @@ export class PushDelivery {
     if (!this.#routeWorked && isMissingRoute(response)) {
       this.#missingRoute = noRoute(this.#target, response.status);
       this.#stopPulling(this.#missingRoute);
-      return this.#releaseForMissingRoute(ticket, this.#missingRoute.detail);
+      return this.#releaseForMissingRoute(id, this.#missingRoute.detail);
     }
     if (response.kind === "refused") this.#stopPulling(notListening(this.#target.port));
     else this.#onResponse(response);
@@ -379,9 +379,9 @@ export class PushDelivery {
   /**
    * Releases a job for other workers. If it comes straight back, it is delayed behind the others.
    */
-  #releaseForMissingRoute(ticket: string, reason: string): Settlement {
-    const cameBack = this.#lastReleased === ticket;
-    this.#lastReleased = ticket;
+  #releaseForMissingRoute(id: string, reason: string): Settlement {
+    const cameBack = this.#lastReleased === id;
+    this.#lastReleased = id;
     if (!cameBack) return { kind: "release", reason };
     const { delayPerTryMs, minDelayMs, maxDelayMs } = missingRoute;
     const delayMs = Math.min(maxDelayMs, Math.max(minDelayMs, delayPerTryMs * this.#failures));

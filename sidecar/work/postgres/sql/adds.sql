@@ -2,9 +2,9 @@
 create function spillway.new_secret() returns bytea language sql
 return substr(sha256(uuid_send(gen_random_uuid())), 1, 8);
 
--- The base64url of a spillway.work.v1.Ticket. Its issuer is "pg", and its sequence 2^42 + row id, which
+-- The base64url of a spillway.work.v1.JobId. Its issuer is "pg", and its sequence 2^42 + row id, which
 -- always takes seven bytes.
-create function spillway.ticket(demand text, row_id bigint, secret bytea) returns text
+create function spillway.job_id(demand text, row_id bigint, secret bytea) returns text
 language sql stable
 return translate(encode(
   set_byte('\x2a00', 1, length(demand)) || convert_to(demand, 'UTF8') || '\x0a0270671001'::bytea ||
@@ -82,7 +82,7 @@ begin
   end if;
 end $$;
 
--- Adds a job to a Demand, as a part of the caller's transaction, and returns its ticket.
+-- Adds a job to a Demand, as a part of the caller's transaction, and returns its id.
 -- A refusal has the SQLSTATE 22023, and a message that begins with its code.
 create function spillway.add(
   demand text,
@@ -172,7 +172,7 @@ begin
     perform spillway.refuse('IDEMPOTENCY_CONFLICT',
       'The idempotency key was already used for another request. Use a new key for new work.');
   end if;
-  return spillway.ticket(demand, job.row_id, job.secret);
+  return spillway.job_id(demand, job.row_id, job.secret);
 end $$;
 
 -- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its job,

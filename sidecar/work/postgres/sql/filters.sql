@@ -77,8 +77,8 @@ begin
   end if;
   if named is not null then
     named := array(select coalesce(merged_into, row_id) from spillway.jobs where row_id = any (named)
-      and spillway.ticket((select name from spillway.demands where id = d), row_id, secret)
-        = any (array(select jsonb_array_elements_text(filter -> 'tickets'))));
+      and spillway.job_id((select name from spillway.demands where id = d), row_id, secret)
+        = any (array(select jsonb_array_elements_text(filter -> 'ids'))));
   end if;
   named := coalesce(named, spillway.keyed_rows(d, states, filter),
     spillway.rare_rows(d, states, filter ->> 'kind'));

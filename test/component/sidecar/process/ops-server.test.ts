@@ -65,7 +65,7 @@ describe("the ops listener", () => {
     expect(node.drains).toBe(1);
   });
 
-  test("does not serve jobs without a token, by ticket or as a list", async () => {
+  test("does not serve jobs without a token, by id or as a list", async () => {
     const { node, call } = opsServer();
     await node.add("pictures", new Uint8Array(), {});
     for (const path of ["/v1/jobs/t1", "/v1/demands/pictures/jobs"]) {
@@ -102,22 +102,22 @@ describe("the ops listener", () => {
     expect((await call("/v1/jobs/t1/explain", withToken)).json()).toEqual(value);
   });
 
-  test("on a port, names tickets in the list of demands only with a token", async () => {
+  test("on a port, names job ids in the list of demands only with a token", async () => {
     const { node, server, call, withToken } = opsServer();
-    const [ticket, ageSeconds] = ["s3cret", 1];
+    const [id, ageSeconds] = ["s3cret", 1];
     const schedule = { name: "a", cron: "* * * * *", timeZone: "UTC", added: 1, skipped: 0 };
     const reports = node.work.demands().map((it) => ({
       ...it,
-      lastDead: { jobId: ticket, code: "BAD", ageSeconds },
-      progress: { jobId: ticket, text: "half", runningSeconds: 1, ageSeconds },
-      schedules: [{ ...schedule, jobId: ticket }],
-      stalledBatches: [{ id: `1.${ticket}.0.send`, open: 1, idleSeconds: 600 }],
+      lastDead: { jobId: id, code: "BAD", ageSeconds },
+      progress: { jobId: id, text: "half", runningSeconds: 1, ageSeconds },
+      schedules: [{ ...schedule, jobId: id }],
+      stalledBatches: [{ id: `1.${id}.0.send`, open: 1, idleSeconds: 600 }],
     }));
     vi.spyOn(node.work, "demands").mockReturnValue(reports);
     await server.listen({ host: "127.0.0.1", port: 0 });
     expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(4);
     const { body } = await call("/v1/demands");
-    expect([body.includes("BAD"), body.includes(ticket)]).toEqual([true, false]);
+    expect([body.includes("BAD"), body.includes(id)]).toEqual([true, false]);
   });
 
   test("on a port, refuses a POST that a program was tricked into, but not preStop", async () => {
@@ -159,7 +159,7 @@ describe("the ops listener", () => {
     const { call } = opsServer();
     const added = await call("/v1/demands/pictures/jobs", {}, "POST", { url: "a" });
     expect(added.statusCode).toBe(202);
-    expect(added.json()).toEqual({ ticket: "t1", state: "ready" });
+    expect(added.json()).toEqual({ id: "t1", state: "ready" });
     expect((await call("/v1/jobs/t1/explain")).json()).toEqual({
       state: "ready",
       nodeId: "web-0",

@@ -37,7 +37,7 @@ function pageOf(
   const last = examined.length < rest.length ? examined.at(-1) : undefined;
   const jobs = examined
     .filter((it) => it.matches)
-    .map((it) => ({ ...fields, ...place(it), ticket: String(it.id) }));
+    .map((it) => ({ ...fields, ...place(it), id: String(it.id) }));
   return { nodeId, jobs, next: last && place(last) };
 }
 
@@ -57,7 +57,7 @@ function readAll(
       pageOf(id, all, cursors.get(id), sizes),
     );
     const { jobs, next } = mergeJobs(responses, from, sizes.limit);
-    if (pages.push(jobs.map(({ ticket }) => Number(ticket))) > 500) throw new Error("no end");
+    if (pages.push(jobs.map(({ id }) => Number(id))) > 500) throw new Error("no end");
     if (next !== undefined) between(pages.length, next);
     from = next;
   }

@@ -95,7 +95,7 @@ describe("a bulk call", () => {
     await expect(bulkJobs(pods, request)).rejects.toMatchObject({ code });
   });
 
-  test("refuses a broken ticket in place of a Demand", async () => {
+  test("refuses a broken id in place of a Demand", async () => {
     const asked = bulkJobs([pod("a", () => silent)], { ...request, demand: "ChNwcm9k" });
     await expect(asked).rejects.toMatchObject({ code: "UNKNOWN_DEMAND" });
   });

@@ -14,7 +14,7 @@ function problem(status: number, code: string): OpsResult {
 
 const explained: OpsResult = { ok: true, status: 200, body: { state: "ready", reasons } };
 const job = {
-  ...{ ticket: "t-1", demand: "d", state: "ready", createdAtMs: 0, priority: 4, attemptCount: 0 },
+  ...{ id: "t-1", demand: "d", state: "ready", createdAtMs: 0, priority: 4, attemptCount: 0 },
   attempts: [],
 };
 const gone: OpsResult = { ok: false, reason: "the pod is gone" };
@@ -23,7 +23,7 @@ const gone: OpsResult = { ok: false, reason: "the pod is gone" };
 function places(
   answers: Readonly<Record<string, OpsResult>>,
   asked: string[] = [],
-  ticket = "t-1",
+  id = "t-1",
   details = (): OpsResult => ({ ok: true, status: 200, body: job }),
 ): SidecarEndpoint[] {
   return Object.entries(answers).map(([name, answer]) => ({
@@ -31,7 +31,7 @@ function places(
     nodeId: `uid-${name}`,
     request: async (call) => {
       if (call.needsToken) return details();
-      expect(call).toMatchObject({ method: "GET", path: `/v1/jobs/${ticket}/explain` });
+      expect(call).toMatchObject({ method: "GET", path: `/v1/jobs/${id}/explain` });
       asked.push(name);
       return answer;
     },
@@ -97,12 +97,12 @@ describe("explain", () => {
     await expect(silent).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
   });
 
-  test("queries the ticket's issuer first, then the other sidecars", async () => {
+  test("queries the job id's issuer first, then the other sidecars", async () => {
     const asked: string[] = [];
     const lost = problem(410, "QUEUE_LOST");
-    const ticket = Buffer.from("uid-b").toString("base64url");
-    const of = places({ a: lost, b: lost, c: explained }, asked, ticket);
-    expect((await explainJob(of, ticket)).text).toContain("queue of c");
+    const id = Buffer.from("uid-b").toString("base64url");
+    const of = places({ a: lost, b: lost, c: explained }, asked, id);
+    expect((await explainJob(of, id)).text).toContain("queue of c");
     expect(asked).toEqual(["b", "a", "c"]);
   });
 
@@ -126,7 +126,7 @@ describe("explain", () => {
     expect(answer).toMatchObject({ good: false, text: "QUEUE_LOST: It is QUEUE_LOST.\n" });
   });
 
-  test("refuses a malformed ticket, and fails if no sidecar responds", async () => {
+  test("refuses a malformed id, and fails if no sidecar responds", async () => {
     await expect(explainJob([], "t/../1")).rejects.toMatchObject({ code: "ARGUMENT_INVALID" });
     await expect(explainJob([], "t-1")).rejects.toMatchObject({ code: "NOTHING_ANSWERS" });
     await expect(explainJob(places({ a: gone }), "t-1")).rejects.toMatchObject({
@@ -135,11 +135,11 @@ describe("explain", () => {
     });
   });
 
-  test("refuses a ticket that the sidecar rejects, and quotes the sidecar's message", async () => {
-    const unknown = explainJob(places({ a: problem(404, "UNKNOWN_TICKET") }), "t-1");
+  test("refuses a job id that the sidecar rejects, and quotes the sidecar's message", async () => {
+    const unknown = explainJob(places({ a: problem(404, "UNKNOWN_JOB") }), "t-1");
     await expect(unknown).rejects.toMatchObject({
       code: "INPUT_REFUSED",
-      message: expect.stringMatching(/"t-1" .* UNKNOWN_TICKET\. It is UNKNOWN_TICKET\./),
+      message: expect.stringMatching(/"t-1" .* UNKNOWN_JOB\. It is UNKNOWN_JOB\./),
     });
   });
 

@@ -22,7 +22,7 @@ const withBody = (body: object): OpsResult => ({ ok: true, status: 200, body });
 function read(saved: object, batch: OpsResult) {
   const checkpoint = Buffer.from(JSON.stringify(saved)).toString("base64");
   const owner = responding(withBody({ checkpoint }));
-  return readProgress(owner, { ticket: "abc", sizeBytes: 1 }, async () => [responding(batch)]);
+  return readProgress(owner, { id: "abc", sizeBytes: 1 }, async () => [responding(batch)]);
 }
 
 test.for([

@@ -33,7 +33,7 @@ function place(
   };
 }
 
-const accepted: OpsResult = { ok: true, status: 202, body: { ticket: "t-1", state: "ready" } };
+const accepted: OpsResult = { ok: true, status: 202, body: { id: "t-1", state: "ready" } };
 const silent: OpsResult = { ok: false, reason: "nobody there" };
 
 describe("send", () => {
@@ -45,7 +45,7 @@ describe("send", () => {
       place("c", demands("thumbs"), accepted, calls),
     ];
     const answer = await sendJob(of, { ...request, json: '{"width": 1}' });
-    expect(answer).toEqual({ status: 202, body: { ticket: "t-1", state: "ready" }, good: true });
+    expect(answer).toEqual({ status: 202, body: { id: "t-1", state: "ready" }, good: true });
     expect(calls.at(-1)).toEqual({
       method: "POST",
       path: "/v1/demands/thumbs/jobs",

@@ -3,9 +3,9 @@ import { deadProblems } from "../../../../cli/inspect/work-status.ts";
 import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
 import { facts } from "../../../support/message-facts.ts";
 
-function told(name: string, ticket: string): string | undefined {
+function told(name: string, id: string): string | undefined {
   const counts = { ready: 0, running: 0, delayed: 0, done: 0, dead: 1 };
-  const queue = { name, counts, lastDead: { jobId: ticket, code: "INVALID", ageSeconds: 1 } };
+  const queue = { name, counts, lastDead: { jobId: id, code: "INVALID", ageSeconds: 1 } };
   return deadProblems(name, [queue as DemandReport], "-n shop")[0]?.text;
 }
 
@@ -15,7 +15,7 @@ test("the problem of dead jobs suggests explain and redrive commands", () => {
   );
 });
 
-test("the problem of dead jobs suggests their list if the sidecar names no ticket", () => {
+test("the problem of dead jobs suggests their list if the sidecar names no id", () => {
   expect(told("thumbs", "")).toContain("spillway jobs -n shop thumbs --state dead");
 });
 
@@ -24,11 +24,8 @@ test.each([
   ["thumbs", "a\ntouch /tmp/PWNED"],
   ["thumbs", "--folder=x"],
   ["x; touch /tmp/PWNED #", "CgYIARIB"],
-])(
-  "no command is suggested for an unsafe name or ticket from a sidecar: %s, %s",
-  (name, ticket) => {
-    expect(told(name, ticket)).toMatch(facts("1 job", name, "dead", "INVALID"));
-    expect(told(name, ticket)).not.toMatch(/spillway|explain|redrive/);
-    expect(told(name, ticket)).not.toContain(ticket);
-  },
-);
+])("no command is suggested for an unsafe name or job id from a sidecar: %s, %s", (name, id) => {
+  expect(told(name, id)).toMatch(facts("1 job", name, "dead", "INVALID"));
+  expect(told(name, id)).not.toMatch(/spillway|explain|redrive/);
+  expect(told(name, id)).not.toContain(id);
+});

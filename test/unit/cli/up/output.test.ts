@@ -23,13 +23,13 @@ test("a JSON log record is printed as text, with its fields as key=value", () =>
     pid: 7,
     hostname: "x",
     component: "sidecar:work",
-    ticket: "t-1",
+    id: "t-1",
     reason: "no credit",
     msg: "the job waits",
   };
   output.line({ name: "web-0.sidecar", stream: "stdout" }, JSON.stringify(record));
   expect(lines).toEqual([
-    'web-0.sidecar │ warn 00:00:01.000 sidecar:work: the job waits ticket=t-1 reason="no credit"\n',
+    'web-0.sidecar │ warn 00:00:01.000 sidecar:work: the job waits id=t-1 reason="no credit"\n',
   ]);
 });
 

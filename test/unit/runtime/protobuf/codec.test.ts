@@ -145,8 +145,8 @@ function addOf(add: { request?: Uint8Array; options?: { priority: number }; numb
 }
 
 /** A request with one `cancel` of these bytes. */
-function cancelOf(ticket: readonly number[]): Uint8Array {
-  return Uint8Array.of(0x0a, ticket.length + 2, 0x22, ticket.length, ...ticket);
+function cancelOf(id: readonly number[]): Uint8Array {
+  return Uint8Array.of(0x0a, id.length + 2, 0x22, id.length, ...id);
 }
 
 test.each([100, 100_000])("a payload of %i bytes is a view, or with slabs a copy", (sizeBytes) => {
@@ -163,9 +163,9 @@ test.each([
   ["an overlong form", [0xc0, 0xaf]],
   ["a surrogate", [0xed, 0xa0, 0x80]],
   ["a long text that is cut off", [...Buffer.from("a".repeat(20)), 0xe2, 0x82]],
-])("a string with %s is refused", (_, ticket) => {
-  expect(codec.tryDecode(cancelOf(ticket.map(() => 0x61)))).toBeDefined();
-  expect(codec.tryDecode(cancelOf(ticket))).toBeUndefined();
+])("a string with %s is refused", (_, id) => {
+  expect(codec.tryDecode(cancelOf(id.map(() => 0x61)))).toBeDefined();
+  expect(codec.tryDecode(cancelOf(id))).toBeUndefined();
 });
 
 test("a value that does not fit is not encoded, and leaves nothing in the next message", () => {

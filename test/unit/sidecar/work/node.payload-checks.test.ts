@@ -36,7 +36,7 @@ test.each([
   const unfit = await cluster.add(producer, "echo", { request: invalid });
   const fit = await cluster.add(producer, "echo");
   producer.configure({ demands: [{ name: "echo", version }] });
-  expect(await cluster.pull(worker, "echo")).toMatchObject({ ticket: fit });
+  expect(await cluster.pull(worker, "echo")).toMatchObject({ id: fit });
   expect(producer.node.demands.job(unfit)).toMatchObject({
     value: { state: "dead", outcome: { error: { code: "INVALID_PAYLOAD" } } },
   });

@@ -59,7 +59,7 @@ test.each([
     worker.configure({ capabilities: [{ name: "echo" }], peers: ["producer"] });
     // Those that it asked first are given up after 10 s.
     await cluster.time.elapse(10_000);
-    const ticket = await cluster.add(producer, "echo");
-    expect(await cluster.pull(worker, "echo")).toMatchObject({ ticket });
+    const id = await cluster.add(producer, "echo");
+    expect(await cluster.pull(worker, "echo")).toMatchObject({ id });
   },
 );

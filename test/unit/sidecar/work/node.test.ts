@@ -37,16 +37,16 @@ const result = new Uint8Array([0x10, 0x05]);
 describe("a node", () => {
   it("delivers a job to a statically configured peer, and gets its result", async () => {
     const { cluster, producer, worker } = await pair();
-    const ticket = await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
+    const id = await cluster.add(producer, "echo", { request: new Uint8Array([0x10, 0x07]) });
     const job = await cluster.pull(worker, "echo");
-    expect(job.ticket).toBe(ticket);
+    expect(job.id).toBe(id);
     expect([...job.request]).toEqual([0x10, 0x07]);
     const settled = await cluster.after(
       worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
     expect(settled).toEqual({ ok: true, value: { state: "done", cancelled: false } });
-    const view = producer.node.demands.job(ticket);
+    const view = producer.node.demands.job(id);
     expect(view.ok && view.value.outcome).toEqual({ run: 1, kind: "result", result });
     expect(view.ok && view.value.worker).toBe("worker");
   });
@@ -58,9 +58,9 @@ describe("a node", () => {
       const producer = await cluster.start("producer", { demands: [demand] });
       const worker = await cluster.start("worker", { capabilities: [capability] });
       worker.node.configureControlPeers([{ ...address, ...told }]);
-      const ticket = await cluster.add(producer, "echo");
+      const id = await cluster.add(producer, "echo");
       const job = await cluster.pull(worker, "echo");
-      expect(job.ticket).toBe(ticket);
+      expect(job.id).toBe(id);
       expect(sourcesOf(worker)[0]).toContain("control");
     }
   });
@@ -122,14 +122,14 @@ describe("a node", () => {
   it("works for itself when it holds both the demand and the capability", async () => {
     const cluster = new NodeCluster();
     const both = await cluster.start("both", { demands: [demand], capabilities: [capability] });
-    const ticket = await cluster.add(both, "echo");
+    const id = await cluster.add(both, "echo");
     const job = await cluster.pull(both, "echo");
-    expect(job.ticket).toBe(ticket);
+    expect(job.id).toBe(id);
     await cluster.after(
       both.node.capabilities.settle(job.lease, { kind: "complete", result }),
       1_000,
     );
-    const view = both.node.demands.job(ticket);
+    const view = both.node.demands.job(id);
     expect(view.ok && view.value.state).toBe("done");
   });
 
@@ -147,9 +147,9 @@ describe("a node", () => {
         maxInputsPerTick: 1_024,
       });
       const count = 100;
-      const tickets: string[] = [];
-      while (tickets.length < count) tickets.push(await cluster.add(producer, "echo"));
-      const waits = tickets.map((ticket) => producer.node.demands.waitForJob(ticket, 60_000));
+      const ids: string[] = [];
+      while (ids.length < count) ids.push(await cluster.add(producer, "echo"));
+      const waits = ids.map((id) => producer.node.demands.waitForJob(id, 60_000));
       const leases: string[] = [];
       while (leases.length < count) leases.push((await cluster.pull(worker, "echo")).lease);
       const verb = { kind: "complete", result } as const;
@@ -163,7 +163,7 @@ describe("a node", () => {
 
   it("retains a lease across a reconnect of the same incarnation", async () => {
     const { cluster, producer, worker } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const presence = worker.node.capabilities.openPresence("echo");
     if (!presence.ok) throw new Error("no presence");
     const job = await cluster.pull(worker, "echo", presence.value.id);
@@ -175,13 +175,13 @@ describe("a node", () => {
       5_000,
     );
     expect(settled.ok).toBe(true);
-    const view = producer.node.demands.job(ticket);
+    const view = producer.node.demands.job(id);
     expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
   it("redelivers a job at once to a restarted worker, and counts the attempt", async () => {
     const { cluster, producer, worker } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     await cluster.pull(worker, "echo");
     // Until STARTED has arrived the job counts as never started.
     await cluster.time.elapse(5);
@@ -192,22 +192,22 @@ describe("a node", () => {
     });
     // Far less than the lease of 15 s: the newer incarnation ends the older one's leases.
     const job = await cluster.pull(again, "echo");
-    expect(job.ticket).toBe(ticket);
+    expect(job.id).toBe(id);
     expect(job.attempt).toBe(2);
   });
 
   it("applies added and removed demands at runtime", async () => {
     const { cluster, producer, worker } = await pair();
     producer.configure({ demands: [demand, { name: "second" }] });
-    const ticket = await cluster.add(producer, "second");
-    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
+    const id = await cluster.add(producer, "second");
+    expect((await cluster.pull(worker, "echo")).id).toBe(id);
     producer.configure({ demands: [{ name: "second" }] });
     expect(producer.node.demands.demand("echo").ok).toBe(false);
   });
 
   it("leaves running work alone when a configuration is applied again", async () => {
     const { cluster, producer, worker } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const job = await cluster.pull(worker, "echo");
     const spec = { capabilities: [capability], peers: ["producer"] };
     worker.configure(spec);
@@ -219,7 +219,7 @@ describe("a node", () => {
       2_000,
     );
     expect(settled.ok).toBe(true);
-    const view = producer.node.demands.job(ticket);
+    const view = producer.node.demands.job(id);
     expect(view.ok && view.value).toMatchObject({ acquired: 1, failed: 0 });
   });
 
@@ -228,24 +228,24 @@ describe("a node", () => {
     const changed = { request: "echo.v1.Ask", response: "echo.v1.Ask" };
     producer.configure({ demands: [{ ...demand, ...changed }] });
     worker.configure({ capabilities: [{ ...capability, ...changed }], peers: ["producer"] });
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const job = await cluster.pull(worker, "echo");
     await cluster.after(
       worker.node.capabilities.settle(job.lease, { kind: "complete", result }),
       2_000,
     );
-    const view = producer.node.demands.job(ticket);
+    const view = producer.node.demands.job(id);
     expect(view.ok && view.value.state).toBe("done");
   });
 
   it("applies a configuration atomically", async () => {
     const { cluster, producer } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const bad = { name: "bad", request: "echo.v1.Nothing" };
     expect(() => producer.configure({ demands: [{ name: "other" }, bad] })).toThrow(
       expect.objectContaining({ code: "CONTRACT_UNRESOLVED" }),
     );
-    expect(producer.node.demands.job(ticket).ok).toBe(true);
+    expect(producer.node.demands.job(id).ok).toBe(true);
     expect(producer.node.demands.demand("other").ok).toBe(false);
   });
 
@@ -263,11 +263,11 @@ describe("a node", () => {
 
   it("notifies listeners when a lease is cancelled", async () => {
     const { cluster, producer, worker } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const job = await cluster.pull(worker, "echo");
     const reasons: string[] = [];
     worker.node.capabilities.onLeaseEnded(job.lease, (reason) => reasons.push(reason));
-    const cancelled = await cluster.after(producer.work.cancel(ticket), 1_000);
+    const cancelled = await cluster.after(producer.work.cancel(id), 1_000);
     expect(cancelled.ok && cancelled.value.state).toBe("cancelled");
     await cluster.time.elapse(50);
     expect(reasons).toHaveLength(1);
@@ -278,7 +278,7 @@ describe("a node", () => {
 
   it("refuses new jobs and finishes held ones while it drains", async () => {
     const { cluster, producer, worker } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const job = await cluster.pull(worker, "echo");
     const drained = Promise.all([producer.node.drain(), worker.node.drain()]);
     const refused = await producer.work.add("echo", new Uint8Array(), {});
@@ -288,15 +288,15 @@ describe("a node", () => {
       1_000,
     );
     await cluster.after(drained, 1_000);
-    const view = producer.node.demands.job(ticket);
+    const view = producer.node.demands.job(id);
     expect(view.ok && view.value.state).toBe("done");
   });
 
   it("accepts jobs from its own application while the pod terminates", async () => {
     const { cluster, producer, worker } = await pair();
     await producer.node.capabilities.drain();
-    const ticket = await cluster.add(producer, "echo");
-    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
+    const id = await cluster.add(producer, "echo");
+    expect((await cluster.pull(worker, "echo")).id).toBe(id);
   });
 
   it("leaves no timer behind when it closes", async () => {

@@ -20,18 +20,18 @@ test("jobs are listed from the queue, page after page, and a foreign cursor is r
   const cluster = new NodeCluster();
   const started = await cluster.start("node", { demands: [{ name: "ask" }, { name: "more" }] });
   const { work } = started;
-  const tickets: string[] = [];
+  const ids: string[] = [];
   for (const demand of ["ask", "more", "ask", "ask"]) {
-    const ticket = await cluster.add(started, demand);
-    if (demand === "ask") tickets.push(ticket);
+    const id = await cluster.add(started, demand);
+    if (demand === "ask") ids.push(id);
   }
   const first = await work.jobs("ask", { filter: {}, limit: 2 });
   expect(first).toMatchObject({ ok: true, value: { more: true } });
-  const told = first.ok ? first.value.jobs.map(({ ticket }) => ticket) : [];
-  expect(told).toEqual(tickets.slice(0, 2));
+  const told = first.ok ? first.value.jobs.map(({ id }) => id) : [];
+  expect(told).toEqual(ids.slice(0, 2));
   const [cursor] = first.ok ? first.value.jobs.slice(1).map(cursorAfter) : [];
   const last = await work.jobs("ask", { filter: {}, limit: 2, cursor });
-  expect(last).toMatchObject({ value: { more: false, jobs: [{ ticket: tickets[2] }] } });
+  expect(last).toMatchObject({ value: { more: false, jobs: [{ id: ids[2] }] } });
   expect(await work.jobs("ask", { filter: { state: "dead" }, limit: 2 })).toMatchObject({
     ok: true,
     value: { jobs: [], more: false },
@@ -45,19 +45,19 @@ test("jobs are listed from the queue, page after page, and a foreign cursor is r
   });
 });
 
-test("dead jobs are read with their request and errors, and redriven by ticket", async () => {
+test("dead jobs are read with their request and errors, and redriven by id", async () => {
   const cluster = new NodeCluster();
   const spec = { demands: [{ name: "ask" }], capabilities: [{ name: "answer" }] };
   const { work } = await cluster.start("node", spec);
   const other = await cluster.start("other", { demands: [{ name: "ask" }] });
   const request = new Uint8Array();
   const added = await work.add("ask", request, {});
-  const ticket = added.ok ? added.value.ticket : "";
+  const id = added.ok ? added.value.id : "";
   const pulling = work.pull("answer", { max: 1, waitMs: 10_000 });
   await cluster.time.elapse(1_000);
   const pulled = await pulling;
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
-  const waiting = work.waitForJob(ticket, 10_000);
+  const waiting = work.waitForJob(id, 10_000);
   const settled = work.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", {
     kind: "reject",
     error,
@@ -70,20 +70,20 @@ test("dead jobs are read with their request and errors, and redriven by ticket",
     lastAttempts: [{ code: "BAD", message: "not a question" }],
   };
   expect(await waiting).toMatchObject({ value: dead });
-  expect(await work.job(ticket)).toMatchObject({ value: dead });
+  expect(await work.job(id)).toMatchObject({ value: dead });
 
   const foreign = await cluster.add(other, "ask");
-  const query = { action: "redrive", filter: { tickets: [ticket, foreign] } } as const;
-  const invalid = { ...query, filter: { tickets: [ticket, "abc"] } };
+  const query = { action: "redrive", filter: { ids: [id, foreign] } } as const;
+  const invalid = { ...query, filter: { ids: [id, "abc"] } };
   expect(await work.bulk("ask", invalid)).toMatchObject({
-    refusal: { code: "UNKNOWN_TICKET" },
+    refusal: { code: "UNKNOWN_JOB" },
   });
   expect(await work.bulk("ask", query)).toMatchObject({
     ok: true,
     value: { counts: { dead: 1 } },
     pod: "node",
   });
-  expect(await work.redrive(ticket)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
+  expect(await work.redrive(id)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
   expect(await work.bulk("nothing", query)).toMatchObject({
     refusal: { code: "UNKNOWN_DEMAND" },
   });

@@ -5,7 +5,7 @@ import {
   type HistoryLine,
   historyOf,
   jobsOutOfOrder,
-  keysWithTwoTickets,
+  keysWithTwoJobIds,
   type LeaseLine,
   lostJobs,
   overlappingLeases,
@@ -13,14 +13,14 @@ import {
   scheduleViolations,
 } from "../../../support/queue-history.ts";
 
-function add(key: string, result: Pick<AddLine, "ticket" | "code">, atMs = 0): AddLine {
+function add(key: string, result: Pick<AddLine, "id" | "code">, atMs = 0): AddLine {
   return { what: "add", pod: "web-0", key, atMs, notBeforeMs: atMs, tookMs: 1, ...result };
 }
 
-/** A lease of 100 ms, whose key is named like its ticket. */
-function lease(ticket: string, fromMs: number, more: Partial<LeaseLine> = {}): LeaseLine {
+/** A lease of 100 ms, whose key is named like its id. */
+function lease(id: string, fromMs: number, more: Partial<LeaseLine> = {}): LeaseLine {
   const times = { fromMs, validUntilMs: fromMs + 100 };
-  return { what: "lease", ticket, key: ticket, orderingKey: "", isWorked: true, ...times, ...more };
+  return { what: "lease", id, key: id, orderingKey: "", isWorked: true, ...times, ...more };
 }
 
 function reading(minute: number, added: number, skipped: number, lateMs = 1_000): ScheduleLine {
@@ -32,9 +32,9 @@ const ordered = { orderingKey: "o" };
 const scheduled = { key: "schedule" };
 
 const correct: readonly HistoryLine[] = [
-  add("a", { ticket: "a" }),
-  add("a", { ticket: "a" }),
-  add("b", { ticket: "b" }, 10),
+  add("a", { id: "a" }),
+  add("a", { id: "a" }),
+  add("b", { id: "b" }, 10),
   add("refused", { code: "QUEUE_AWAY" }),
   lease("a", 1_000, ordered),
   lease("b", 1_100, ordered),
@@ -49,7 +49,7 @@ function violationsOf(lines: readonly HistoryLine[]): string[] {
   const history = historyOf(lines);
   return [
     ...lostJobs(history),
-    ...keysWithTwoTickets(history),
+    ...keysWithTwoJobIds(history),
     ...jobsOutOfOrder(history),
     ...overlappingLeases(history, 2),
     ...excessGrants(history, { perSecond: 1, burst: 2, slots: 3 }),
@@ -65,15 +65,11 @@ const abandoned = lease("d", 9_000, { isWorked: false });
 const tooFast = [0, 1, 2, 3, 4, 5].map((at) => lease(`fast-${at}`, 9_000 + 150 * at));
 
 test.each<[string, readonly HistoryLine[], string]>([
-  ["a lost job", [add("d", { ticket: "d" })], "never done"],
-  ["a job that was only begun", [add("d", { ticket: "d" }), abandoned], "never done"],
-  ["a second ticket in a response", [add("a", { ticket: "b" })], "has the tickets a and b"],
-  ["a second job of a key", [lease("d", 9_000, { key: "a" })], "has the tickets a and d"],
-  [
-    "a job that overtakes",
-    [add("d", { ticket: "d" }, 5), lease("d", 500, ordered)],
-    "d ran before a",
-  ],
+  ["a lost job", [add("d", { id: "d" })], "never done"],
+  ["a job that was only begun", [add("d", { id: "d" }), abandoned], "never done"],
+  ["a second id in a response", [add("a", { id: "b" })], "has the job ids a and b"],
+  ["a second job of a key", [lease("d", 9_000, { key: "a" })], "has the job ids a and d"],
+  ["a job that overtakes", [add("d", { id: "d" }, 5), lease("d", 500, ordered)], "d ran before a"],
   ["two leases of an ordering key", [lease("d", 950, ordered)], "o had two valid leases"],
   ["two leases of a job", [lease("c", 1_220)], "c had two valid leases"],
   ["too many leases", [lease("d", 1_160)], "3 leases were valid at once"],

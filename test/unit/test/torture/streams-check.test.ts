@@ -4,19 +4,19 @@ import { checkHistory, type LogEntry } from "../../../torture/streams-check.ts";
 interface Story {
   /** The outcomes that the producer received. */
   readonly outcomes?: readonly string[];
-  /** What the sidecar says of each ticket. Workers have seen them all, and the producer `t1`. */
+  /** What the sidecar says of each job id. Workers have seen them all, and the producer `t1`. */
   readonly stored?: Readonly<Record<string, string>>;
   readonly killed?: "program" | "sidecar";
 }
 
 async function faultsOf(demand: string, story: Story): Promise<number> {
   const { outcomes = ["a"], stored = { t1: "a" }, killed } = story;
-  const [payload, ticket, program, socketPath] = [`${demand}/p/0`, "t1", "p", "socket"];
+  const [payload, id, program, socketPath] = [`${demand}/p/0`, "t1", "p", "socket"];
   const endOf = (end = "") => (end.length === 1 ? `${payload} ${end}` : end);
   const entries: LogEntry[] = [
-    { type: "added", payload, ticket, demand, program, socketPath, sentAtMs: 1, addedAtMs: 2 },
-    ...Object.keys(stored).map((it) => ({ type: "delivered", payload, ticket: it }) as const),
-    ...outcomes.map((end) => ({ type: "outcome", payload, ticket, end: endOf(end) }) as const),
+    { type: "added", payload, id, demand, program, socketPath, sentAtMs: 1, addedAtMs: 2 },
+    ...Object.keys(stored).map((it) => ({ type: "delivered", payload, id: it }) as const),
+    ...outcomes.map((end) => ({ type: "outcome", payload, id, end: endOf(end) }) as const),
     { type: "finished", program: killed === "program" ? "next" : program, socketPath },
   ];
   const sidecarKills = [{ socketPath, atMs: killed === "sidecar" ? 3 : 0 }];
@@ -37,7 +37,7 @@ test.each<[string, string, Story]>([
   ["one result", "disk", {}],
   ["a result that a killed program missed", "disk", { outcomes: [], killed: "program" }],
   ["a loss with the sidecar", "memory", { ...lost, killed: "sidecar" }],
-  ["a second ticket after the first was lost", "memory", lostTwin],
+  ["a second id after the first was lost", "memory", lostTwin],
 ])("the checker accepts %s (%s)", async (_name, demand, story) => {
   expect(await faultsOf(demand, story)).toBe(0);
 });
@@ -50,7 +50,7 @@ test.each<[string, string, Story]>([
   ["a loss", "disk", { ...lost, killed: "sidecar" }],
   ["a loss without a kill", "memory", lost],
   ["a doubled add", "memory", { stored: { t1: "a", t2: "b" }, killed: "sidecar" }],
-  ["a second ticket after the first was lost", "disk", lostTwin],
+  ["a second id after the first was lost", "disk", lostTwin],
 ])("the checker finds %s (%s)", async (_name, demand, story) => {
   expect(await faultsOf(demand, story)).toBe(1);
 });

@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyKCBAoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciJwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEg4KBnRpY2tldBgCIAEoCSLXAQoEQ2FsbBIOCgZudW1iZXIYASABKAQSEAoGbG9va3VwGAIgASgJSAASEAoGY2FuY2VsGAMgASgJSAASKQoEbGlzdBgEIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5MaXN0Sm9ic0gAEiUKBGJ1bGsYBSABKAsyFS5zcGlsbHdheS5hcHAudjEuQnVsa0gAEhQKCnNldF9wYXVzZWQYBiABKAhIABIrCgViYXRjaBgHIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaENhbGxIAEIGCgRraW5kIo8CCgZDYWxsZWQSDgoGbnVtYmVyGAEgASgEEikKA2pvYhgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIoCgRwYWdlGAQgASgLMhguc3BpbGx3YXkuYXBwLnYxLkpvYlBhZ2VIABIrCgVzbGljZRgFIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CdWxrU2xpY2VIABIVCgtoYXNfY2hhbmdlZBgGIAEoCEgAEicKBWJhdGNoGAcgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkJhdGNoSABCBgoEa2luZCKdAwoJSm9iU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZRIOCgZ0aWNrZXQYBiABKAkSEQoEa2luZBgHIAEoCUgBiAEBEhIKBWJhdGNoGAggASgJSAKIAQESGAoQY3JlYXRlZF9lcG9jaF9tcxgJIAEoARIUCgdyZXF1ZXN0GAogASgMSAOIAQESKQoHZmFpbHVyZRgLIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsEhkKDGZhaXJuZXNzX2tleRgMIAEoCUgEiAEBEioKB2JhdGNoZXMYDSADKAsyGS5zcGlsbHdheS5hcHAudjEuSm9iQmF0Y2hCCwoJX3Byb2dyZXNzQgcKBV9raW5kQggKBl9iYXRjaEIKCghfcmVxdWVzdEIPCg1fZmFpcm5lc3Nfa2V5IjQKCEpvYkJhdGNoEgwKBG5hbWUYASABKAkSDgoGZGVtYW5kGAIgASgJEgoKAmlkGAMgASgJIvACCglKb2JGaWx0ZXISEgoFc3RhdGUYASABKAlIAIgBARIRCgRraW5kGAIgASgJSAGIAQESEgoFYmF0Y2gYAyABKAlIAogBARIZCgxmYWlybmVzc19rZXkYBCABKAlIA4gBARIRCgRjb2RlGAUgASgJSASIAQESGgoNb2xkZXJfdGhhbl9tcxgGIAEoAUgFiAEBEg8KB3RpY2tldHMYByADKAkSHAoPaWRlbXBvdGVuY3lfa2V5GAggASgJSAaIAQESFwoKdW5pcXVlX2tleRgJIAEoCUgHiAEBEhkKDG9yZGVyaW5nX2tleRgKIAEoCUgIiAEBQggKBl9zdGF0ZUIHCgVfa2luZEIICgZfYmF0Y2hCDwoNX2ZhaXJuZXNzX2tleUIHCgVfY29kZUIQCg5fb2xkZXJfdGhhbl9tc0ISChBfaWRlbXBvdGVuY3lfa2V5Qg0KC191bmlxdWVfa2V5Qg8KDV9vcmRlcmluZ19rZXkiZQoITGlzdEpvYnMSKgoGZmlsdGVyGAEgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIk8KB0pvYlBhZ2USKAoEam9icxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip4BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIqCgZmaWx0ZXIYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iRmlsdGVyEgsKA2FsbBgDIAEoCBISCgVsaW1pdBgEIAEoDUgAiAEBEhMKBmN1cnNvchgFIAEoCUgBiAEBEg8KB3Jlc3RhcnQYBiABKAhCCAoGX2xpbWl0QgkKB19jdXJzb3IidQoJQnVsa1NsaWNlEioKBmNvdW50cxgBIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CglKb2JDb3VudHMSDQoFcmVhZHkYASABKA0SDwoHcnVubmluZxgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJzCglCYXRjaENhbGwSCgoCaWQYASABKAkSKAoEcGFnZRgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaFBhZ2USEAoIaXNfc2F2ZWQYAyABKAgSEwoGdW5waW5zGAQgASgISACIAQFCCQoHX3VucGlucyJ5CglCYXRjaFBhZ2USDgoGbnVtYmVyGAEgASgNEiIKBGpvYnMYAiADKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkEhEKBG5leHQYAyABKAlIAIgBARISCgVmZW5jZRgEIAEoAUgBiAEBQgcKBV9uZXh0QggKBl9mZW5jZSKlAgoFQmF0Y2gSEAoIaXNfa25vd24YASABKAgSDQoFcGFnZXMYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQESEQoJaXNfc2VhbGVkGAQgASgIEhUKDXdhc19jYW5jZWxsZWQYBSABKAgSDQoFYWRkZWQYBiABKA0SDAoEb3BlbhgHIAEoDRIMCgRkb25lGAggASgNEgwKBGRlYWQYCSABKA0SEQoJY2FuY2VsbGVkGAogASgNEg8KB2V4cGlyZWQYCyABKA0SEAoIaXNfc2F2ZWQYDCABKAgSEgoFZmVuY2UYDSABKAFIAYgBARIWCglpc19waW5uZWQYDiABKAhIAogBAUIJCgdfY3Vyc29yQggKBl9mZW5jZUIMCgpfaXNfcGlubmVkIkAKD1Byb2R1Y2VSZXNwb25zZRItCgZldmVudHMYASADKAsyHS5zcGlsbHdheS5hcHAudjEuUHJvZHVjZUV2ZW50IvoBCgxQcm9kdWNlRXZlbnQSMQoGb3BlbmVkGAEgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VyT3BlbmVkSAASJwoFYWRkZWQYAiABKAsyFi5zcGlsbHdheS5hcHAudjEuQWRkZWRIABIuCgdyZWZ1c2VkGAMgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkFkZFJlZnVzZWRIABIrCgdvdXRjb21lGAQgASgLMhguc3BpbGx3YXkuYXBwLnYxLk91dGNvbWVIABIpCgZjYWxsZWQYBSABKAsyFy5zcGlsbHdheS5hcHAudjEuQ2FsbGVkSABCBgoEa2luZCI/Cg5Qcm9kdWNlck9wZW5lZBIXCg93aW5kb3dfY29tbWFuZHMYASABKA0SFAoMd2luZG93X2J5dGVzGAIgASgNIicKBUFkZGVkEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkiRwoKQWRkUmVmdXNlZBIOCgZudW1iZXIYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIsABCgdPdXRjb21lEg4KBm51bWJlchgBIAEoBBIOCgZ0aWNrZXQYAiABKAkSCwoDcnVuGAMgASgNEg4KBndvcmtlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kIoACCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSAASJQoEc2F2ZRgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5TYXZlSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3Qi5gEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAEicKBXNsZWVwGAYgASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNsZWVwSAASFgoMdW5rbm93bl9raW5kGAcgASgISABCBgoEa2luZCIyCgVTbGVlcBIQCghkZWxheV9tcxgBIAEoDRIXCg9oYXNfb25seV9sb29rZWQYAiABKAgiLAoEU2F2ZRIQCghkZWxpdmVyeRgBIAEoBBISCgpjaGVja3BvaW50GAIgASgMIkQKBVNhdmVkEhAKCGRlbGl2ZXJ5GAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCKGAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESGAoLaG9sZF9rZXlfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCDgoMX2hvbGRfa2V5X21zIl0KCUhlYXJ0YmVhdBIQCghkZWxpdmVyeRgBIAEoBBIVCghwcm9ncmVzcxgCIAEoCUgAiAEBEhEKBHN0ZXAYAyABKAlIAYgBAUILCglfcHJvZ3Jlc3NCBwoFX3N0ZXAiBwoFRHJhaW4iOgoMV29ya1Jlc3BvbnNlEioKBmV2ZW50cxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Xb3JrRXZlbnQi7wIKCVdvcmtFdmVudBIvCgZvcGVuZWQYASABKAsyHS5zcGlsbHdheS5hcHAudjEuV29ya2VyT3BlbmVkSAASIwoDam9iGAIgASgLMhQuc3BpbGx3YXkuYXBwLnYxLkpvYkgAEjUKDGNhbmNlbGxhdGlvbhgDIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5DYW5jZWxsYXRpb25IABIxCgdyZWZ1c2VkGAQgASgLMh4uc3BpbGx3YXkuYXBwLnYxLlNldHRsZVJlZnVzZWRIABItCglzdXNwZW5kZWQYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAEisKB2RyYWluZWQYBiABKAsyGC5zcGlsbHdheS5hcHAudjEuRHJhaW5lZEgAEhUKC2NvbmN1cnJlbmN5GAcgASgNSAASJwoFc2F2ZWQYCCABKAsyFi5zcGlsbHdheS5hcHAudjEuU2F2ZWRIAEIGCgRraW5kIiMKDFdvcmtlck9wZW5lZBITCgtjb25jdXJyZW5jeRgBIAEoDSLBAwoDSm9iEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnRpY2tldBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCBIRCgRraW5kGAogASgJSAOIAQESEgoFYmF0Y2gYCyABKAlIBIgBARIXCgpjaGVja3BvaW50GAwgASgMSAWIAQESEgoKZ2VuZXJhdGlvbhgNIAEoDRIQCgNydW4YDiABKA1IBogBARIdChBjcmVhdGVkX2Vwb2NoX21zGA8gASgBSAeIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zIlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJKCg1TZXR0bGVSZWZ1c2VkEg4KBnRpY2tldBgBIAEoCRIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwiCQoHRHJhaW5lZDKoAQoLV29ya1NlcnZpY2USUAoHUHJvZHVjZRIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVxdWVzdBogLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlUmVzcG9uc2UoATABEkcKBFdvcmsSHC5zcGlsbHdheS5hcHAudjEuV29ya1JlcXVlc3QaHS5zcGlsbHdheS5hcHAudjEuV29ya1Jlc3BvbnNlKAEwAWIGcHJvdG8z", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyKCBAoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhkKDGZhaXJuZXNzX2tleRgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCDwoNX2ZhaXJuZXNzX2tleUINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciIwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJItcBCgRDYWxsEg4KBm51bWJlchgBIAEoBBIQCgZsb29rdXAYAiABKAlIABIQCgZjYW5jZWwYAyABKAlIABIpCgRsaXN0GAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkxpc3RKb2JzSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAQgYKBGtpbmQijwIKBkNhbGxlZBIOCgZudW1iZXIYASABKAQSKQoDam9iGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYlN0YXR1c0gAEisKB3JlZnVzYWwYAyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAEigKBHBhZ2UYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuSm9iUGFnZUgAEisKBXNsaWNlGAUgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJ1bGtTbGljZUgAEhUKC2hhc19jaGFuZ2VkGAYgASgISAASJwoFYmF0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuQmF0Y2hIAEIGCgRraW5kIpkDCglKb2JTdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lEgoKAmlkGAYgASgJEhEKBGtpbmQYByABKAlIAYgBARISCgViYXRjaBgIIAEoCUgCiAEBEhgKEGNyZWF0ZWRfZXBvY2hfbXMYCSABKAESFAoHcmVxdWVzdBgKIAEoDEgDiAEBEikKB2ZhaWx1cmUYCyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbBIZCgxmYWlybmVzc19rZXkYDCABKAlIBIgBARIqCgdiYXRjaGVzGA0gAygLMhkuc3BpbGx3YXkuYXBwLnYxLkpvYkJhdGNoQgsKCV9wcm9ncmVzc0IHCgVfa2luZEIICgZfYmF0Y2hCCgoIX3JlcXVlc3RCDwoNX2ZhaXJuZXNzX2tleSI0CghKb2JCYXRjaBIMCgRuYW1lGAEgASgJEg4KBmRlbWFuZBgCIAEoCRIKCgJpZBgDIAEoCSLsAgoJSm9iRmlsdGVyEhIKBXN0YXRlGAEgASgJSACIAQESEQoEa2luZBgCIAEoCUgBiAEBEhIKBWJhdGNoGAMgASgJSAKIAQESGQoMZmFpcm5lc3Nfa2V5GAQgASgJSAOIAQESEQoEY29kZRgFIAEoCUgEiAEBEhoKDW9sZGVyX3RoYW5fbXMYBiABKAFIBYgBARILCgNpZHMYByADKAkSHAoPaWRlbXBvdGVuY3lfa2V5GAggASgJSAaIAQESFwoKdW5pcXVlX2tleRgJIAEoCUgHiAEBEhkKDG9yZGVyaW5nX2tleRgKIAEoCUgIiAEBQggKBl9zdGF0ZUIHCgVfa2luZEIICgZfYmF0Y2hCDwoNX2ZhaXJuZXNzX2tleUIHCgVfY29kZUIQCg5fb2xkZXJfdGhhbl9tc0ISChBfaWRlbXBvdGVuY3lfa2V5Qg0KC191bmlxdWVfa2V5Qg8KDV9vcmRlcmluZ19rZXkiZQoITGlzdEpvYnMSKgoGZmlsdGVyGAEgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIk8KB0pvYlBhZ2USKAoEam9icxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip4BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIqCgZmaWx0ZXIYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iRmlsdGVyEgsKA2FsbBgDIAEoCBISCgVsaW1pdBgEIAEoDUgAiAEBEhMKBmN1cnNvchgFIAEoCUgBiAEBEg8KB3Jlc3RhcnQYBiABKAhCCAoGX2xpbWl0QgkKB19jdXJzb3IidQoJQnVsa1NsaWNlEioKBmNvdW50cxgBIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CglKb2JDb3VudHMSDQoFcmVhZHkYASABKA0SDwoHcnVubmluZxgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJzCglCYXRjaENhbGwSCgoCaWQYASABKAkSKAoEcGFnZRgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CYXRjaFBhZ2USEAoIaXNfc2F2ZWQYAyABKAgSEwoGdW5waW5zGAQgASgISACIAQFCCQoHX3VucGlucyJ5CglCYXRjaFBhZ2USDgoGbnVtYmVyGAEgASgNEiIKBGpvYnMYAiADKAsyFC5zcGlsbHdheS5hcHAudjEuQWRkEhEKBG5leHQYAyABKAlIAIgBARISCgVmZW5jZRgEIAEoAUgBiAEBQgcKBV9uZXh0QggKBl9mZW5jZSKlAgoFQmF0Y2gSEAoIaXNfa25vd24YASABKAgSDQoFcGFnZXMYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQESEQoJaXNfc2VhbGVkGAQgASgIEhUKDXdhc19jYW5jZWxsZWQYBSABKAgSDQoFYWRkZWQYBiABKA0SDAoEb3BlbhgHIAEoDRIMCgRkb25lGAggASgNEgwKBGRlYWQYCSABKA0SEQoJY2FuY2VsbGVkGAogASgNEg8KB2V4cGlyZWQYCyABKA0SEAoIaXNfc2F2ZWQYDCABKAgSEgoFZmVuY2UYDSABKAFIAYgBARIWCglpc19waW5uZWQYDiABKAhIAogBAUIJCgdfY3Vyc29yQggKBl9mZW5jZUIMCgpfaXNfcGlubmVkIkAKD1Byb2R1Y2VSZXNwb25zZRItCgZldmVudHMYASADKAsyHS5zcGlsbHdheS5hcHAudjEuUHJvZHVjZUV2ZW50IvoBCgxQcm9kdWNlRXZlbnQSMQoGb3BlbmVkGAEgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VyT3BlbmVkSAASJwoFYWRkZWQYAiABKAsyFi5zcGlsbHdheS5hcHAudjEuQWRkZWRIABIuCgdyZWZ1c2VkGAMgASgLMhsuc3BpbGx3YXkuYXBwLnYxLkFkZFJlZnVzZWRIABIrCgdvdXRjb21lGAQgASgLMhguc3BpbGx3YXkuYXBwLnYxLk91dGNvbWVIABIpCgZjYWxsZWQYBSABKAsyFy5zcGlsbHdheS5hcHAudjEuQ2FsbGVkSABCBgoEa2luZCI/Cg5Qcm9kdWNlck9wZW5lZBIXCg93aW5kb3dfY29tbWFuZHMYASABKA0SFAoMd2luZG93X2J5dGVzGAIgASgNIiMKBUFkZGVkEg4KBm51bWJlchgBIAEoBBIKCgJpZBgCIAEoCSJHCgpBZGRSZWZ1c2VkEg4KBm51bWJlchgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwivAEKB091dGNvbWUSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJEgsKA3J1bhgDIAEoDRIOCgZ3b3JrZXIYBCABKAkSEAoGcmVzdWx0GAUgASgMSAASMgoFZXJyb3IYBiABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEioKBnN5c3RlbRgHIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSABCBgoEa2luZCI9CgtXb3JrUmVxdWVzdBIuCghjb21tYW5kcxgBIAMoCzIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrQ29tbWFuZCKAAgoLV29ya0NvbW1hbmQSKwoEb3BlbhgBIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5PcGVuV29ya2VySAASEAoGY3JlZGl0GAIgASgNSAASKQoGc2V0dGxlGAMgASgLMhcuc3BpbGx3YXkuYXBwLnYxLlNldHRsZUgAEi8KCWhlYXJ0YmVhdBgEIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5IZWFydGJlYXRIABInCgVkcmFpbhgFIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5EcmFpbkgAEiUKBHNhdmUYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuU2F2ZUgAQgYKBGtpbmQiTQoKT3BlbldvcmtlchISCgpjYXBhYmlsaXR5GAEgASgJEisKCGNvbnRyYWN0GAIgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkNvbnRyYWN0IuYBCgZTZXR0bGUSEAoIZGVsaXZlcnkYASABKAQSEgoIY29tcGxldGUYAiABKAxIABIlCgRmYWlsGAMgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkZhaWxIABIzCgZyZWplY3QYBCABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvckgAEhEKB3JlbGVhc2UYBSABKAlIABInCgVzbGVlcBgGIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TbGVlcEgAEhYKDHVua25vd25fa2luZBgHIAEoCEgAQgYKBGtpbmQiMgoFU2xlZXASEAoIZGVsYXlfbXMYASABKA0SFwoPaGFzX29ubHlfbG9va2VkGAIgASgIIiwKBFNhdmUSEAoIZGVsaXZlcnkYASABKAQSEgoKY2hlY2twb2ludBgCIAEoDCJECgVTYXZlZBIQCghkZWxpdmVyeRgBIAEoBBIpCgdyZWZ1c2FsGAIgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwihgEKBEZhaWwSMAoFZXJyb3IYASABKAsyIS5zcGlsbHdheS5hcHAudjEuQXBwbGljYXRpb25FcnJvchIVCghkZWxheV9tcxgCIAEoDUgAiAEBEhgKC2hvbGRfa2V5X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQg4KDF9ob2xkX2tleV9tcyJdCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBARIRCgRzdGVwGAMgASgJSAGIAQFCCwoJX3Byb2dyZXNzQgcKBV9zdGVwIgcKBURyYWluIjoKDFdvcmtSZXNwb25zZRIqCgZldmVudHMYASADKAsyGi5zcGlsbHdheS5hcHAudjEuV29ya0V2ZW50Iu8CCglXb3JrRXZlbnQSLwoGb3BlbmVkGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLldvcmtlck9wZW5lZEgAEiMKA2pvYhgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5Kb2JIABI1CgxjYW5jZWxsYXRpb24YAyABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2FuY2VsbGF0aW9uSAASMQoHcmVmdXNlZBgEIAEoCzIeLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVSZWZ1c2VkSAASLQoJc3VzcGVuZGVkGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIrCgdkcmFpbmVkGAYgASgLMhguc3BpbGx3YXkuYXBwLnYxLkRyYWluZWRIABIVCgtjb25jdXJyZW5jeRgHIAEoDUgAEicKBXNhdmVkGAggASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNhdmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0ivQMKA0pvYhIQCghkZWxpdmVyeRgBIAEoBBIKCgJpZBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg0KBWhvbGRzGAcgASgNEh8KEnNjaGVkdWxlZF9lcG9jaF9tcxgIIAEoBEgCiAEBEhcKD2lzX2xhc3RfYXR0ZW1wdBgJIAEoCBIRCgRraW5kGAogASgJSAOIAQESEgoFYmF0Y2gYCyABKAlIBIgBARIXCgpjaGVja3BvaW50GAwgASgMSAWIAQESEgoKZ2VuZXJhdGlvbhgNIAEoDRIQCgNydW4YDiABKA1IBogBARIdChBjcmVhdGVkX2Vwb2NoX21zGA8gASgBSAeIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zIlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJGCg1TZXR0bGVSZWZ1c2VkEgoKAmlkGAEgASgJEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCIJCgdEcmFpbmVkMqgBCgtXb3JrU2VydmljZRJQCgdQcm9kdWNlEh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXF1ZXN0GiAuc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXNwb25zZSgBMAESRwoEV29yaxIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVxdWVzdBodLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVzcG9uc2UoATABYgZwcm90bzM", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -212,7 +212,7 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
   } | {
     /**
      * The program no longer awaits the outcome that an `add` or a `watch` has requested. Send the
-     * number and the ticket of its `added`. The job continues. There is no response, and an
+     * number and the job id of its `added`. The job continues. There is no response, and an
      * `outcome` that is already on its way still arrives. Do not send it after a `cancel`, which
      * the sidecar only repeats while it awaits the outcome.
      *
@@ -289,7 +289,7 @@ export type Add = Message<"spillway.app.v1.Add"> & {
 
   /**
    * The add was sent on an earlier stream, which closed before the response. If the queue accepted
-   * the add then, it returns the same ticket. This holds for 10 minutes.
+   * the add then, it returns the same job id. This holds for 10 minutes.
    *
    * @generated from field: bool repeat = 3;
    */
@@ -303,7 +303,7 @@ export type Add = Message<"spillway.app.v1.Add"> & {
   confirmedThrough: bigint;
 
   /**
-   * No `outcome` follows, so no sidecar has to remember the ticket. Set it unless you wait for the
+   * No `outcome` follows, so no sidecar has to remember the job id. Set it unless you wait for the
    * outcome. A `watch` can still request it, for as long as the queue retains it.
    *
    * @generated from field: bool without_outcome = 5;
@@ -384,7 +384,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
 
   /**
    * If a job with this key and kind waits, also for a retry, the add replaces its request and its
-   * delay, and gets its ticket. If it runs, one more may wait behind it. At most 256 characters.
+   * delay, and gets its id. If it runs, one more may wait behind it. At most 256 characters.
    *
    * @generated from field: optional string unique_key = 8;
    */
@@ -414,7 +414,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   maxAttempts?: number | undefined;
 
   /**
-   * With `unique_key`: if a job with the key waits or runs, the add gets its ticket, and changes
+   * With `unique_key`: if a job with the key waits or runs, the add gets its id, and changes
    * nothing.
    *
    * @generated from field: optional bool keep_existing = 12;
@@ -445,11 +445,11 @@ export type Watch = Message<"spillway.app.v1.Watch"> & {
   number: bigint;
 
   /**
-   * The ticket from `added`. At most 512 characters.
+   * The job id from `added`. At most 512 characters.
    *
-   * @generated from field: string ticket = 2;
+   * @generated from field: string id = 2;
    */
-  ticket: string;
+  id: string;
 };
 
 /**
@@ -481,7 +481,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
    */
   kind: {
     /**
-     * Reads the job of a ticket, without waiting for its outcome. It may be any text.
+     * Reads the job of an id, without waiting for its outcome. It may be any text.
      *
      * @generated from field: string lookup = 2;
      */
@@ -489,7 +489,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
     case: "lookup";
   } | {
     /**
-     * Cancels the job of a ticket. If it had ended in another way, the refusal is `ALREADY_ENDED`.
+     * Cancels the job of an id. If it had ended in another way, the refusal is `ALREADY_ENDED`.
      *
      * @generated from field: string cancel = 3;
      */
@@ -565,7 +565,7 @@ export type Called = Message<"spillway.app.v1.Called"> & {
     case: "job";
   } | {
     /**
-     * For example `UNKNOWN_TICKET`, `OUTCOME_DROPPED`, `QUEUE_AWAY` or `QUEUE_LOST`.
+     * For example `UNKNOWN_JOB`, `OUTCOME_DROPPED`, `QUEUE_AWAY` or `QUEUE_LOST`.
      *
      * @generated from field: spillway.app.v1.Refusal refusal = 3;
      */
@@ -657,9 +657,9 @@ export type JobStatus = Message<"spillway.app.v1.JobStatus"> & {
   /**
    * Identifies the job.
    *
-   * @generated from field: string ticket = 6;
+   * @generated from field: string id = 6;
    */
-  ticket: string;
+  id: string;
 
   /**
    * As in the add.
@@ -806,9 +806,9 @@ export type JobFilter = Message<"spillway.app.v1.JobFilter"> & {
   /**
    * At most 1,000. Empty: any.
    *
-   * @generated from field: repeated string tickets = 7;
+   * @generated from field: repeated string ids = 7;
    */
-  tickets: string[];
+  ids: string[];
 
   /**
    * The key of the add that made the job. Like the next two, it must not be empty, and it selects
@@ -1076,7 +1076,7 @@ export const JobCountsSchema: GenMessage<JobCounts> = /*@__PURE__*/
  */
 export type BatchCall = Message<"spillway.app.v1.BatchCall"> & {
   /**
-   * `LEVEL.TICKET.GENERATION.NAME`, with the parent's ticket and generation. The level is 1, or 1
+   * `LEVEL.JOB_ID.GENERATION.NAME`, with the parent's job id and generation. The level is 1, or 1
    * more than that of the parent's own batch, up to 4.
    *
    * @generated from field: string id = 1;
@@ -1397,9 +1397,9 @@ export type Added = Message<"spillway.app.v1.Added"> & {
   /**
    * Identifies the job, also in the HTTP interface and in `spillway explain`.
    *
-   * @generated from field: string ticket = 2;
+   * @generated from field: string id = 2;
    */
-  ticket: string;
+  id: string;
 };
 
 /**
@@ -1453,9 +1453,9 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
   /**
    * Identifies the job.
    *
-   * @generated from field: string ticket = 2;
+   * @generated from field: string id = 2;
    */
-  ticket: string;
+  id: string;
 
   /**
    * Starts at 1, and increases with each redrive.
@@ -2026,9 +2026,9 @@ export type Job = Message<"spillway.app.v1.Job"> & {
   /**
    * Identifies the job. It is the same in every attempt.
    *
-   * @generated from field: string ticket = 2;
+   * @generated from field: string id = 2;
    */
-  ticket: string;
+  id: string;
 
   /**
    * Starts at 1.
@@ -2173,9 +2173,9 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
   /**
    * Identifies the job.
    *
-   * @generated from field: string ticket = 1;
+   * @generated from field: string id = 1;
    */
-  ticket: string;
+  id: string;
 
   /**
    * For example `STALE_LEASE` or `INVALID_PAYLOAD`.
@@ -2222,7 +2222,7 @@ export const WorkService: GenService<{
    * With `overflow: Wait`, adds stay pending while the queue is full.
    *
    * Jobs continue when the stream ends. To reconnect without losing or repeating any, open a new
-   * stream with the same `producer_id`. Send `watch` for each ticket whose outcome you still await,
+   * stream with the same `producer_id`. Send `watch` for each job id whose outcome you still await,
    * and send each add that was pending again, with its old number and `repeat`.
    *
    * If the program half-closes the stream, the sidecar ends it with `OK` after the last outcome.

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/replication.proto.
  */
 export const file_spillway_queues_v1_replication: GenFile = /*@__PURE__*/
-  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIq0BCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2USEwoLaXNfZGVjbGluZWQYBiABKAgidgoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAESEwoLZW5kZWRfYnl0ZXMYAyABKAESGAoQZXhwZW5kYWJsZV9ieXRlcxgEIAEoARIUCgxiYXRjaF93ZWlnaHQYBSABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIn8KB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkSEQoJdW53YXRjaGVkGAcgAygJIoYCCgxGb3J3YXJkZWRBZGQSDgoGbnVtYmVyGAEgASgBEg4KBnRpY2tldBgCIAEoCRIPCgdyZXF1ZXN0GAMgASgMEhQKDGNvbnRyYWN0X3RhZxgEIAEoDRITCgtwcm9kdWNlcl9pZBgFIAEoCRISCgphZGRfbnVtYmVyGAYgASgBEhkKEWNvbmZpcm1lZF90aHJvdWdoGAcgASgBEhEKCWlzX3JlcGVhdBgIIAEoCBIRCglpc19sb29rdXAYCSABKAgSFwoPd2l0aG91dF9vdXRjb21lGAogASgIEiwKB29wdGlvbnMYCyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyJxCgdSZXN1bHRzEg0KBXJvdW5kGAEgASgBEisKBGFkZHMYAiADKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVzdWx0EioKBWVuZGVkGAMgAygLMhsuc3BpbGx3YXkucXVldWVzLnYxLkpvYkluZm8iawoJQWRkUmVzdWx0Eg4KBm51bWJlchgBIAEoARIOCgZ0aWNrZXQYAiABKAkSDQoFc3RhdGUYAyABKAkSLwoHcmVmdXNhbBgEIAEoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZWZ1c2FsItABCgpBZGRSZWZ1c2FsEgwKBGNvZGUYASABKAkSDgoGZGV0YWlsGAIgASgJEhsKDnJldHJ5X2FmdGVyX21zGAMgASgBSACIAQESEgoFYm91bmQYBCABKAFIAYgBARIZCgx2YWx1ZV9udW1iZXIYBSABKAFIAogBARIZCgx2YWx1ZV9zdHJpbmcYBiABKAlIA4gBAUIRCg9fcmV0cnlfYWZ0ZXJfbXNCCAoGX2JvdW5kQg8KDV92YWx1ZV9udW1iZXJCDwoNX3ZhbHVlX3N0cmluZ2IGcHJvdG8z", [file_spillway_app_v1_work, file_spillway_queues_v1_queues]);
+  fileDesc("CiRzcGlsbHdheS9xdWV1ZXMvdjEvcmVwbGljYXRpb24ucHJvdG8SEnNwaWxsd2F5LnF1ZXVlcy52MSKMAwoKUG9kTWVzc2FnZRImCgR0ZXJtGAEgASgLMhguc3BpbGx3YXkucXVldWVzLnYxLlRlcm0SLgoHY2hhbmdlcxgCIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFuZ2VzSAASMgoJY29uZmlybWVkGAMgASgLMh0uc3BpbGx3YXkucXVldWVzLnYxLkNvbmZpcm1lZEgAEioKBXByb2JlGAQgASgLMhkuc3BpbGx3YXkucXVldWVzLnYxLlByb2JlSAASKgoFYWxpdmUYBSABKAsyGS5zcGlsbHdheS5xdWV1ZXMudjEuQWxpdmVIABIuCgdmb3J3YXJkGAYgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLkZvcndhcmRIABIuCgdyZXN1bHRzGAcgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlJlc3VsdHNIABIyCglyZXN0b3JpbmcYCCABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuUmVzdG9yaW5nSABCBgoEa2luZCKwAQoEVGVybRIOCgZudW1iZXIYASABKAESEAoIcXVldWVfaWQYAiABKAESKwoHcHJpbWFyeRgDIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5NZW1iZXISFQoNcHJpbWFyeV9zaW5jZRgEIAEoARIqCgZiYWNrdXAYBSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuTWVtYmVyEhYKDmZpbmlzaGVkX3NpbmNlGAYgASgBIi4KBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhMKC2luY2FybmF0aW9uGAIgASgBIi4KB1ZlcnNpb24SFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIMCgR0aWNrGAIgASgBIqMCCgdDaGFuZ2VzEiwKB3JlY29yZHMYASABKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuUmVjb3JkcxINCgVpbmRleBgCIAEoARIsCgd2ZXJzaW9uGAMgASgLMhsuc3BpbGx3YXkucXVldWVzLnYxLlZlcnNpb24SKQoEYmFzZRgEIAEoCzIbLnNwaWxsd2F5LnF1ZXVlcy52MS5WZXJzaW9uEhMKC3Byb3Bvc2VkX2luGAUgASgBEhUKDWxhc3Rfc2VxdWVuY2UYBiABKAESFAoMbGFzdF9vdXRjb21lGAcgASgBEhQKDGlzX3F1aWVzY2VudBgIIAEoCBIqCgZjaGFyZ2UYCSABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlIq0BCglDb25maXJtZWQSFQoNcHJpbWFyeV9zaW5jZRgBIAEoARIOCgZzdHJlYW0YAiABKA0SDQoFaW5kZXgYAyABKAESKQoFbGltaXQYBCABKAsyGi5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhcmdlEioKBm90aGVycxgFIAEoCzIaLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFyZ2USEwoLaXNfZGVjbGluZWQYBiABKAgidgoGQ2hhcmdlEhIKCmhlYXBfYnl0ZXMYASABKAESEwoLdG90YWxfYnl0ZXMYAiABKAESEwoLZW5kZWRfYnl0ZXMYAyABKAESGAoQZXhwZW5kYWJsZV9ieXRlcxgEIAEoARIUCgxiYXRjaF93ZWlnaHQYBSABKAEiBwoFUHJvYmUiBwoFQWxpdmUiCwoJUmVzdG9yaW5nIn8KB0ZvcndhcmQSDQoFcm91bmQYASABKAESLgoEYWRkcxgCIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Gb3J3YXJkZWRBZGQSEQoJYWJhbmRvbmVkGAMgAygBEg8KB3dhdGNoZWQYBCADKAkSEQoJdW53YXRjaGVkGAcgAygJIoICCgxGb3J3YXJkZWRBZGQSDgoGbnVtYmVyGAEgASgBEgoKAmlkGAIgASgJEg8KB3JlcXVlc3QYAyABKAwSFAoMY29udHJhY3RfdGFnGAQgASgNEhMKC3Byb2R1Y2VyX2lkGAUgASgJEhIKCmFkZF9udW1iZXIYBiABKAESGQoRY29uZmlybWVkX3Rocm91Z2gYByABKAESEQoJaXNfcmVwZWF0GAggASgIEhEKCWlzX2xvb2t1cBgJIAEoCBIXCg93aXRob3V0X291dGNvbWUYCiABKAgSLAoHb3B0aW9ucxgLIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRPcHRpb25zInEKB1Jlc3VsdHMSDQoFcm91bmQYASABKAESKwoEYWRkcxgCIAMoCzIdLnNwaWxsd2F5LnF1ZXVlcy52MS5BZGRSZXN1bHQSKgoFZW5kZWQYAyADKAsyGy5zcGlsbHdheS5xdWV1ZXMudjEuSm9iSW5mbyJnCglBZGRSZXN1bHQSDgoGbnVtYmVyGAEgASgBEgoKAmlkGAIgASgJEg0KBXN0YXRlGAMgASgJEi8KB3JlZnVzYWwYBCABKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuQWRkUmVmdXNhbCLQAQoKQWRkUmVmdXNhbBIMCgRjb2RlGAEgASgJEg4KBmRldGFpbBgCIAEoCRIbCg5yZXRyeV9hZnRlcl9tcxgDIAEoAUgAiAEBEhIKBWJvdW5kGAQgASgBSAGIAQESGQoMdmFsdWVfbnVtYmVyGAUgASgBSAKIAQESGQoMdmFsdWVfc3RyaW5nGAYgASgJSAOIAQFCEQoPX3JldHJ5X2FmdGVyX21zQggKBl9ib3VuZEIPCg1fdmFsdWVfbnVtYmVyQg8KDV92YWx1ZV9zdHJpbmdiBnByb3RvMw", [file_spillway_app_v1_work, file_spillway_queues_v1_queues]);
 
 /**
  * A message from one pod of a Demand to another.
@@ -470,14 +470,14 @@ export type Forward = Message<"spillway.queues.v1.Forward"> & {
   abandoned: number[];
 
   /**
-   * The tickets of earlier adds, also those of other pods, whose outcomes the sender awaits.
+   * The job ids of earlier adds, also those of other pods, whose outcomes the sender awaits.
    *
    * @generated from field: repeated string watched = 4;
    */
   watched: string[];
 
   /**
-   * The tickets whose outcomes the sender no longer awaits.
+   * The job ids whose outcomes the sender no longer awaits.
    *
    * @generated from field: repeated string unwatched = 7;
    */
@@ -505,11 +505,11 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
   number: number;
 
   /**
-   * The ticket that a new job gets.
+   * The id that a new job gets.
    *
-   * @generated from field: string ticket = 2;
+   * @generated from field: string id = 2;
    */
-  ticket: string;
+  id: string;
 
   /**
    * The encoded request.
@@ -554,7 +554,7 @@ export type ForwardedAdd = Message<"spillway.queues.v1.ForwardedAdd"> & {
   isRepeat: boolean;
 
   /**
-   * The sender would refuse the add, and only asks whether it already has a ticket.
+   * The sender would refuse the add, and only asks whether it already has a job id.
    *
    * @generated from field: bool is_lookup = 9;
    */
@@ -618,7 +618,7 @@ export const ResultsSchema: GenMessage<Results> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_replication, 12);
 
 /**
- * The response to a forwarded add. With neither ticket nor refusal, the add waits for capacity.
+ * The response to a forwarded add. With neither job id nor refusal, the add waits for capacity.
  *
  * @generated from message spillway.queues.v1.AddResult
  */
@@ -631,11 +631,11 @@ export type AddResult = Message<"spillway.queues.v1.AddResult"> & {
   number: number;
 
   /**
-   * The ticket of the job.
+   * The id of the job.
    *
-   * @generated from field: string ticket = 2;
+   * @generated from field: string id = 2;
    */
-  ticket: string;
+  id: string;
 
   /**
    * Name of its state.

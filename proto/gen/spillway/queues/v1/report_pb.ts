@@ -287,7 +287,7 @@ export const KindReportSchema: GenMessage<KindReport> = /*@__PURE__*/
  */
 export type StalledBatch = Message<"spillway.queues.v1.StalledBatch"> & {
   /**
-   * It contains the ticket of its parent.
+   * It contains the job id of its parent.
    *
    * @generated from field: string id = 1;
    */
@@ -636,7 +636,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
   skipped: number;
 
   /**
-   * The ticket of its latest job.
+   * The id of its latest job.
    *
    * @generated from field: optional string job_id = 6;
    */

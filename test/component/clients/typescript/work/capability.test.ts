@@ -153,9 +153,9 @@ describe("a cancellation", () => {
   });
 });
 
-test("a settlement that the sidecar refuses is reported with its ticket", async () => {
+test("a settlement that the sidecar refuses is reported with its id", async () => {
   const { link, host } = await ends((job) => job);
-  link.send({ case: "refused", value: { ticket: "t1", refusal: { code: "STALE_LEASE" } } });
+  link.send({ case: "refused", value: { id: "t1", refusal: { code: "STALE_LEASE" } } });
   expect(host.warnings).toMatchObject([
     { code: "RESULT_LOST", message: expect.stringContaining("t1") },
   ]);

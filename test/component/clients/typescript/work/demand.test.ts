@@ -22,9 +22,9 @@ function openDemand(host = new FakeHost()) {
   const demand = host.run(
     () => new Demand<StringValue, StringValue>({ request: Text, response: Text }),
   );
-  const told: { job: string; outcome: Outcome<StringValue>; ticket: string | undefined }[] = [];
-  demand.handler(async (job, outcome, { ticket }) => {
-    told.push({ job: job.value, outcome, ticket });
+  const told: { job: string; outcome: Outcome<StringValue>; id: string | undefined }[] = [];
+  demand.handler(async (job, outcome, { id }) => {
+    told.push({ job: job.value, outcome, id });
   });
   return { host, demand, told };
 }
@@ -52,13 +52,13 @@ afterEach(async () => {
   expect(unhandled).toEqual([]);
 });
 
-describe("the ticket", () => {
+describe("the job id", () => {
   test("is returned synchronously and is not thenable", async () => {
     const { demand } = announced();
     const ticket = demand.addWorkItem({ value: "a" });
     expect("then" in ticket).toBe(false);
     expect(await Promise.resolve(ticket)).toBe(ticket);
-    expect(await ticket.id).toBe("ticket-1");
+    expect(await ticket.id).toBe("id-1");
   });
 
   test("gives the outcome with its type", async () => {
@@ -79,7 +79,7 @@ describe("the ticket", () => {
     link.send({ case: "refused", value: { number: 1n, refusal } });
     expect(await ticket.outcome).toEqual({ run: 0, kind: "system", system: refusal });
     await expect(ticket.id).rejects.toMatchObject(refusal);
-    expect(told).toMatchObject([{ job: "a", ticket: undefined, outcome: { kind: "system" } }]);
+    expect(told).toMatchObject([{ job: "a", id: undefined, outcome: { kind: "system" } }]);
   });
 
   test("of a job that cannot be encoded is refused as INVALID_PAYLOAD", async () => {
@@ -134,7 +134,7 @@ describe("the jobs of a Demand", () => {
       const { demand } = announced();
       const refused = demand.addWorkItem({ value: "a" }, options);
       expect(await refused.outcome).toMatchObject({ system: { code: "INVALID_ARGUMENT" } });
-      expect(await demand.addWorkItem({ value: "b" }).id).toBe("ticket-1");
+      expect(await demand.addWorkItem({ value: "b" }).id).toBe("id-1");
     },
   );
 
@@ -169,7 +169,7 @@ describe("the jobs of a Demand", () => {
     tickets[0]?.cancel();
     demand.addWorkItem({ value: "d" });
     await eventually(() => expect(link.adds).toHaveLength(2));
-    expect([link.watched, link.cancelled]).toEqual([["ticket-1", "ticket-3"], ["ticket-1"]]);
+    expect([link.watched, link.cancelled]).toEqual([["id-1", "id-3"], ["id-1"]]);
     expect(link.adds).toMatchObject([
       { number: 2n, repeat: true, confirmedThrough: 1n },
       { number: 4n, repeat: false, confirmedThrough: 1n },
@@ -185,7 +185,7 @@ describe("the outcome handler", () => {
     link.sendOutcome(id, result("A"));
     link.sendOutcome(id, result("A"));
     await ticket.outcome;
-    expect(told).toMatchObject([{ job: "a", ticket: id }]);
+    expect(told).toMatchObject([{ job: "a", id }]);
   });
 
   test("is called once for two adds with the same idempotency key", async () => {

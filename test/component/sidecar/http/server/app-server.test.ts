@@ -243,6 +243,6 @@ test("requests are counted by route, not by path", async () => {
   await app.inject("/v1/jobs/two");
   await app.inject("/v1/nothing");
   const text = await metrics.expose();
-  expect(text).toContain('{route="/v1/jobs/:ticket",method="GET",status="404"} 2');
+  expect(text).toContain('{route="/v1/jobs/:id",method="GET",status="404"} 2');
   expect(text).toContain('{route="unknown",method="GET",status="404"} 1');
 });

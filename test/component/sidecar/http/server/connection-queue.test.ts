@@ -83,7 +83,7 @@ test.each<[string, "add" | "waitForJob" | "pull", SocketCall]>([
     "waitForJob",
     { ...add, headers: { ...post.headers, prefer: "wait=20" } },
   ],
-  ["the outcome of a ticket", "waitForJob", { path: "/v1/jobs/t1?wait=20s" }],
+  ["the outcome of a job id", "waitForJob", { path: "/v1/jobs/t1?wait=20s" }],
   ["room", "add", add],
   ["a job", "pull", { ...post, path: "/v1/capabilities/resizer/pull" }],
 ])(

@@ -80,7 +80,7 @@ describe("a wrong filter changes nothing", () => {
     ["an unknown field", { kinds: "late", all: true }, "INVALID_OPTION"],
     ["an undefined field", { state: "delayed", kind: undefined }, "INVALID_OPTION"],
     ["no ids", { state: "delayed", ids: [] }, "INVALID_OPTION"],
-    ["an id beyond a message", { ids: ["x".repeat(2 ** 24)] }, "UNKNOWN_TICKET"],
+    ["an id beyond a message", { ids: ["x".repeat(2 ** 24)] }, "UNKNOWN_JOB"],
     ["an unknown state", { state: "waiting" }, "INVALID_ARGUMENT"],
     ["an age of NaN", { olderThanMs: NaN }, "INVALID_ARGUMENT"],
   ])("%s", async (_what, filter, code) => {

@@ -111,12 +111,8 @@ test.each([{ concurency: 2 }, { middleware: [] }, { exitWhenStuckMs: -1 }])(
 
 test("a middleware runs around each attempt, and decides how it ends", async () => {
   const steps: string[] = [];
-  const middleware = async (
-    job: number,
-    context: { ticket: string },
-    next: () => Promise<number>,
-  ) => {
-    steps.push(`before ${context.ticket}`);
+  const middleware = async (job: number, context: { id: string }, next: () => Promise<number>) => {
+    steps.push(`before ${context.id}`);
     const result = await next().catch(() => Promise.reject(new RejectError("MAPPED", "")));
     return result + job;
   };

@@ -46,7 +46,7 @@ describe("add", () => {
     expect(onAdded).not.toHaveBeenCalled();
     link.accept(1n);
     await tick();
-    expect(JSON.stringify(onAdded.mock.calls)).toBe('[[{"id":"ticket-1"}]]');
+    expect(JSON.stringify(onAdded.mock.calls)).toBe('[[{"id":"id-1"}]]');
   });
 
   test("rejects with the code of the refusal", async () => {
@@ -77,7 +77,7 @@ describe("add", () => {
   test("is not limited by the default size of a queue, which only the manifest sets", async () => {
     const { demand } = open();
     const jobs = await Promise.all(Array.from({ length: 10_001 }, (_, at) => demand.add(at)));
-    expect(jobs.at(-1)?.id).toBe("ticket-10001");
+    expect(jobs.at(-1)?.id).toBe("id-10001");
   });
 
   test.each([{ delay: 5 }, { uniqueKey: 5 }, { deadlineMs: "5s" }])(
@@ -107,7 +107,7 @@ describe("an outcome", () => {
     const { demand, link } = open();
     const all = Promise.all([demand.addAndWait({}), { ...demand.addWorkItem({}) }.outcome]);
     await tick();
-    for (const ticket of ["ticket-1", "ticket-2"]) link.sendOutcome(ticket, result);
+    for (const id of ["id-1", "id-2"]) link.sendOutcome(id, result);
     expect(await all).toMatchObject([7, { result: 7 }]);
     expect(link.watched).toEqual([]);
   });
@@ -122,10 +122,10 @@ describe("an outcome", () => {
     const all = Promise.all([job.result(), accepted.outcome, pending.outcome]);
     link.accept(3n);
     await tick();
-    expect(link.watched.splice(0)).toEqual(["ticket-1", "ticket-2", "ticket-3"]);
+    expect(link.watched.splice(0)).toEqual(["id-1", "id-2", "id-3"]);
     await reconnect();
     expect(link.watched).toHaveLength(3);
-    for (const ticket of link.watched) link.sendOutcome(ticket, result);
+    for (const id of link.watched) link.sendOutcome(id, result);
     expect(await all).toMatchObject([7, { result: 7 }, { result: 7 }]);
   });
 
@@ -154,7 +154,7 @@ describe("an outcome", () => {
     await Promise.allSettled(waits);
     link.accept(2n);
     await tick();
-    expect(link.cancelled).toEqual(["ticket-2"]);
+    expect(link.cancelled).toEqual(["id-2"]);
   });
 
   test("is thrown if it is no result", async () => {
@@ -212,7 +212,7 @@ describe("an outcome", () => {
     await reconnect();
     collectGarbage();
     expect(signal.deref()).toBeUndefined();
-    expect([link.watched, link.unwatched]).toEqual([[], ["ticket-1", "ticket-2"]]);
+    expect([link.watched, link.unwatched]).toEqual([[], ["id-1", "id-2"]]);
   });
 
   test("that addAndWait gives up still reaches the handler", async () => {
@@ -222,7 +222,7 @@ describe("an outcome", () => {
     await tick();
     waiting.abort("enough");
     await expect(wait).rejects.toBe("enough");
-    link.sendOutcome("ticket-1", result);
+    link.sendOutcome("id-1", result);
     await tick();
     expect(handler).toHaveBeenCalledOnce();
   });
@@ -236,7 +236,7 @@ describe("an outcome", () => {
     await Promise.all([waits, other.close(), vi.advanceTimersByTimeAsync(25_000)]);
     link.accept(1n);
     await tick();
-    expect(link.unwatched).toEqual(["t", "ticket-1"]);
+    expect(link.unwatched).toEqual(["t", "id-1"]);
   });
 
   test("is not held up by adds that wait for a full queue", async () => {
@@ -251,7 +251,7 @@ describe("an outcome", () => {
 
   test.each(["x".repeat(513), "\ud800", undefined])("of a visitor's id %#", async (id) => {
     const { demand, link } = open();
-    const unknown = { code: "UNKNOWN_TICKET" };
+    const unknown = { code: "UNKNOWN_JOB" };
     await expect(demand.result(id as string)).rejects.toMatchObject(unknown);
     await expect(demand.cancel(id as string)).rejects.toMatchObject(unknown);
     expect([link.watched, link.calls]).toEqual([[], []]);
@@ -262,7 +262,7 @@ describe("an outcome", () => {
     const handler = vi.fn();
     demand.handler(handler).addWorkItem({ to: "ann" });
     await tick();
-    link.sendOutcome("ticket-1", result);
+    link.sendOutcome("id-1", result);
     await tick();
     expect(handler.mock.calls).toMatchObject([[{ to: "ann" }, { result: 7 }, {}]]);
   });
@@ -276,7 +276,7 @@ describe("addMany", () => {
   test("adds an async iterable in order, with the options of each job", async () => {
     const { demand, link } = open();
     const jobs = await demand.addMany(numbers([], 2_500), (_, at) => ({ uniqueKey: `k${at}` }));
-    expect(jobs.map(({ id }) => id)).toEqual(link.adds.map(({ number }) => `ticket-${number}`));
+    expect(jobs.map(({ id }) => id)).toEqual(link.adds.map(({ number }) => `id-${number}`));
     expect(link.adds.map((it) => it.options?.uniqueKey)).toEqual(jobs.map((_, at) => `k${at}`));
   });
 
@@ -312,7 +312,7 @@ describe("addMany", () => {
     expect(error.refused).toMatchObject([{ index: 1, request: 1, error: full }]);
     expect(error.unknown).toMatchObject([{ index: 2, request: 2 }]);
     expect(error.added.map(({ index, job }) => [index, job.id])).toEqual(
-      read.filter((it) => it !== 1 && it !== 2).map((it) => [it, `ticket-${it + 1}`]),
+      read.filter((it) => it !== 1 && it !== 2).map((it) => [it, `id-${it + 1}`]),
     );
   });
 
@@ -401,12 +401,12 @@ describe("close", () => {
     link.autoAccept = false;
     const pending = demand.add("pending");
     const closed = demand.close();
-    link.sendOutcome("ticket-2", result);
+    link.sendOutcome("id-2", result);
     await tick();
     expect(link.closed).toBe(false);
     link.accept(3n);
     await closed;
-    expect([await wanted, (await pending).id]).toEqual([7, "ticket-3"]);
+    expect([await wanted, (await pending).id]).toEqual([7, "id-3"]);
   });
 
   test("without a sidecar waits for every job, because the queue ends with it", async () => {
@@ -415,7 +415,7 @@ describe("close", () => {
     const closed = demand.close();
     await tick();
     expect(link.closed).toBe(false);
-    link.sendOutcome("ticket-1", result);
+    link.sendOutcome("id-1", result);
     await closed;
   });
 
@@ -430,7 +430,7 @@ describe("close", () => {
     expect(await abandoned).toMatchObject({ code: "DEMAND_CLOSED", mayBeAdded: true });
     link.autoAccept = true;
     link.accept(1n);
-    expect((await added).id).toBe("ticket-2");
+    expect((await added).id).toBe("id-2");
     expect([host.demandEndpoints.length, link.closed]).toEqual([1, false]);
   });
 });

@@ -101,14 +101,14 @@ describe("a connection with expiring certificates", () => {
       }
     };
     const workers = Array.from({ length: 4 }, work);
-    const tickets: string[] = [];
+    const ids: string[] = [];
     for (let count = 0; count < 2_000; count++) {
-      tickets.push(await cluster.add(producer, "echo"));
+      ids.push(await cluster.add(producer, "echo"));
       await cluster.time.elapse(1);
     }
     expect(worker.node.neighbourhood.connections()[0]).not.toBe(before);
     await cluster.time.elapse(1_000);
-    const views = tickets.map((ticket) => producer.node.demands.job(ticket));
+    const views = ids.map((id) => producer.node.demands.job(id));
     const once = { ok: true, value: { state: "done", acquired: 1 } };
     for (const view of views) expect(view).toMatchObject(once);
     working = false;

@@ -71,7 +71,7 @@ test("a key has at most maxJobsPerKey open jobs, and is refused only then", {
     for (const step of steps) {
       const isFull = step.is === "add" && count(step.options.fairnessKey) === 3;
       player.play(step);
-      if (step.is === "add") expect(player.adds.at(-1)?.ticket === undefined).toBe(isFull);
+      if (step.is === "add") expect(player.adds.at(-1)?.id === undefined).toBe(isFull);
       expect(Math.max(...["a", "b", "c", undefined].map(count))).toBeLessThanOrEqual(3);
     }
   });

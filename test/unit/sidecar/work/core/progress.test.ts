@@ -68,10 +68,10 @@ test("the queue shows the longest-running job that has reported progress", () =>
   const shown = () => rig.queue.snapshot(rig.nowMs).progress;
   expect(shown()).toBeUndefined();
   say(worker, second, "short");
-  expect(shown()).toMatchObject({ jobId: rig.job(sequences[1]).ticket, runningSeconds: 0 });
+  expect(shown()).toMatchObject({ jobId: rig.job(sequences[1]).id, runningSeconds: 0 });
   say(worker, first, "long");
   expect(shown()).toEqual({
-    jobId: rig.job(sequences[0]).ticket,
+    jobId: rig.job(sequences[0]).id,
     runningSeconds: 0.01,
     text: "long",
     ageSeconds: 0,

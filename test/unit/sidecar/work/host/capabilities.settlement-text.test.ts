@@ -18,11 +18,11 @@ async function pulled() {
   const cluster = new NodeCluster();
   const echo = [{ name: "echo" }];
   const both = await cluster.start("both", { demands: echo, capabilities: echo });
-  const ticket = await cluster.add(both, "echo");
+  const id = await cluster.add(both, "echo");
   const { lease } = await cluster.pull(both, "echo");
   const settle = (verb: Settlement) =>
     cluster.after(both.node.capabilities.settle(lease, verb), 1_000);
-  return { settle, job: () => both.node.demands.job(ticket) };
+  return { settle, job: () => both.node.demands.job(id) };
 }
 
 test.each(verbs)("the error of a $kind is truncated and made valid Unicode", async (verb) => {

@@ -31,10 +31,10 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
     web: await start(first),
     add: (options?: AddOptions): Promise<string> =>
       cluster.after(cluster.add(pod.web, "echo", options), 100),
-    cancel: (ticket: string): Promise<unknown> => cluster.after(pod.web.work.cancel(ticket), 100),
+    cancel: (id: string): Promise<unknown> => cluster.after(pod.web.work.cancel(id), 100),
     /** The state of a job, or the code of the refusal. */
-    lookUp(this: void, ticket: string): string {
-      const found = pod.web.node.demands.job(ticket);
+    lookUp(this: void, id: string): string {
+      const found = pod.web.node.demands.job(id);
       return found.ok ? found.value.state : found.refusal.code;
     },
     /** Kills the sidecar, and starts the next one on this disk. */
@@ -52,13 +52,13 @@ async function podWith(more: object = {}, spec: ClusterNodeSpec = {}) {
 describe("after a restart", () => {
   test("a job that was dropped is never reported as lost", async () => {
     const pod = await podWith({ retention: { maxAgeMs: 1_000 } });
-    const ticket = await pod.add();
-    await pod.cancel(ticket);
+    const id = await pod.add();
+    await pod.cancel(id);
     await pod.cluster.time.elapse(3_000);
     // The disk remembers fewer writers than this.
     for (let restarts = 0; restarts < 40; restarts++) {
       await pod.restart();
-      expect(pod.lookUp(ticket)).toBe("OUTCOME_DROPPED");
+      expect(pod.lookUp(id)).toBe("OUTCOME_DROPPED");
     }
   });
 
@@ -77,12 +77,12 @@ describe("after a restart", () => {
     const pod = await podWith({ retention: { maxJobs: 0 } });
     await pod.add();
     const header = [...pod.disk.list("echo/1")].filter(({ key }) => key === "header");
-    const ticket = await pod.add();
+    const id = await pod.add();
     await pod.disk.write("echo/1", { jobs: header, isSnapshot: false }, 0);
     await pod.restart();
-    await pod.cancel(ticket);
+    await pod.cancel(id);
     await pod.add();
-    expect([header.length, pod.lookUp(ticket)]).toEqual([1, "OUTCOME_DROPPED"]);
+    expect([header.length, pod.lookUp(id)]).toEqual([1, "OUTCOME_DROPPED"]);
   });
 
   test.each(["new", "damaged"])("a job that a %s disk lacks is reported as lost", async (how) => {
@@ -100,7 +100,7 @@ describe("after a restart", () => {
   test("a running job comes again with a higher attempt, which does not count", async () => {
     const pod = await podWith({ retry: { maxAttempts: 1 } });
     const { cluster, worker } = pod;
-    const ticket = await pod.add();
+    const id = await pod.add();
     const first = await cluster.pull(worker, "echo");
     await cluster.time.elapse(100);
     await pod.restart();
@@ -110,7 +110,7 @@ describe("after a restart", () => {
       cluster.after(worker.node.capabilities.settle(lease, { kind: "complete", result }), 1_000);
     expect(await complete(first)).toMatchObject({ ok: false });
     expect(await complete(second)).toMatchObject({ ok: true });
-    expect(pod.lookUp(ticket)).toBe("done");
+    expect(pod.lookUp(id)).toBe("done");
   });
 
   test("keys, holds and schedule times continue, and leave the disk when they end", async () => {
@@ -174,7 +174,7 @@ test("neither a reply nor a delivery leaves before the disk has its change", asy
 test("while its disk fails, a queue refuses adds and works off its jobs", async () => {
   const pod = await podWith();
   const { cluster, worker, disk } = pod;
-  const ticket = await pod.add();
+  const id = await pod.add();
   disk.beforeWrite = () => Promise.reject(new Error("EIO"));
   const { lease } = await cluster.pull(worker, "echo");
   await cluster.after(worker.node.capabilities.settle(lease, { kind: "complete", result }), 100);
@@ -183,7 +183,7 @@ test("while its disk fails, a queue refuses adds and works off its jobs", async 
   await cluster.time.elapse(5_100);
   const later = await pod.add();
   await pod.restart();
-  expect([ticket, later].map(pod.lookUp)).toEqual(["done", "ready"]);
+  expect([id, later].map(pod.lookUp)).toEqual(["done", "ready"]);
 });
 
 test("an add whose write fails is not acknowledged", async () => {
@@ -197,13 +197,13 @@ describe("at a planned stop", () => {
   test("a pod with a claim ends at once, and its waiters get no outcome", async () => {
     const pod = await podWith({}, { isPersistent: true });
     const { cluster, web } = pod;
-    const ticket = await pod.add();
-    const waiting = web.node.demands.waitForJob(ticket, 60_000);
+    const id = await pod.add();
+    const waiting = web.node.demands.waitForJob(id, 60_000);
     await cluster.after(web.node.drain(), 100);
     web.node.close("the sidecar ends");
     expect(await cluster.after(waiting, 100)).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     await pod.restart();
-    expect(pod.lookUp(ticket)).toBe("ready");
+    expect(pod.lookUp(id)).toBe("ready");
   });
 
   test("an add that waits for the disk learns that its job may exist", async () => {
@@ -253,7 +253,7 @@ test("aborted adds do not use up the disk quota", async () => {
   expect(await add("another")).toMatchObject({ ok: true });
 });
 
-test("a retry in another encoding gets the same ticket, and another message does not", async () => {
+test("a retry in another encoding gets the same job id, and another message does not", async () => {
   const add = await onSmallVolume();
   const first = await add("東京", undefined, Uint8Array.of(0x0a, 1, 7));
   expect(first).toMatchObject({ ok: true });
@@ -271,10 +271,10 @@ test("concurrent adds cannot exceed the disk quota", async () => {
 
 test("a Demand that comes back with other message types inherits no jobs from the disk", async () => {
   const pod = await podWith();
-  const ticket = await pod.add();
+  const id = await pod.add();
   pod.web.configure({});
   pod.web.configure({ demands: [{ name: "echo", durability: "disk", request: "echo.v1.Answer" }] });
-  expect(pod.lookUp(ticket)).not.toBe("ready");
+  expect(pod.lookUp(id)).not.toBe("ready");
   await pod.cluster.time.elapse(10);
   expect([...pod.disk.list("echo/0"), ...pod.disk.list("echo/1")].map((it) => it.key)).toEqual([
     "header",

@@ -9,7 +9,7 @@ const noBytes = new Uint8Array();
 describe("a worker", () => {
   test("is offered only the primary, and keeps its lease when that changes", async () => {
     const pods = await ReplicatedPods.start();
-    const ticket = await pods.add(pods.role("forwarder"));
+    const id = await pods.add(pods.role("forwarder"));
     const worker = await pods.worker();
     const { capabilities } = worker.node;
     const offered = () => capabilities.capabilities()[0]?.demands.map(({ node }) => node);
@@ -19,7 +19,7 @@ describe("a worker", () => {
     const settled = capabilities.settle(lease, { kind: "complete", result: echoResult });
     expect(await pods.cluster.after(settled, 1_000)).toMatchObject({ ok: true });
     expect(offered()).toEqual([pods.role("primary").nodeId]);
-    const job = await pods.value(pods.role("primary").work.job(ticket));
+    const job = await pods.value(pods.role("primary").work.job(id));
     expect(job).toMatchObject({ state: "done", acquired: 1, failed: 0 });
   });
 
@@ -40,17 +40,17 @@ describe("a worker", () => {
 
   test("that has only the operator's list connects to the primary alone, and follows it", async () => {
     const pods = await ReplicatedPods.start();
-    const tickets = [await pods.add(pods.role("backup")), await pods.add(pods.role("backup"))];
+    const ids = [await pods.add(pods.role("backup")), await pods.add(pods.role("backup"))];
     const worker = await pods.worker({ peers: [], isControlled: true });
     introducePeers(worker, ...pods.all);
-    expect(await pods.work()).toBe(tickets[0]);
+    expect(await pods.work()).toBe(ids[0]);
     const connected = worker.node.neighbourhood.connections().map(({ peer }) => peer.nodeId);
     expect(connected).toEqual([pods.role("primary").nodeId]);
     await pods.kill(pods.role("primary"));
     await pods.cluster.time.elapse(100);
     introducePeers(worker, ...pods.all);
     const startedMs = pods.cluster.time.nowMs();
-    expect(await pods.work()).toBe(tickets[1]);
+    expect(await pods.work()).toBe(ids[1]);
     expect(pods.cluster.time.nowMs() - startedMs).toBeLessThan(500);
   });
 });
@@ -60,8 +60,8 @@ test("the primary judges the runAt of a forwarded add", async () => {
   const { work } = pods.role("forwarder");
   const added = pods.add(pods.role("forwarder"), { runAtEpochMs: 9e12 });
   await expect(added).rejects.toThrow(/INVALID_ARGUMENT/);
-  const ticket = await pods.add(pods.role("forwarder"), { runAtEpochMs: 5 });
-  expect(await pods.value(work.job(ticket))).toMatchObject({ state: "ready" });
+  const id = await pods.add(pods.role("forwarder"), { runAtEpochMs: 5 });
+  expect(await pods.value(work.job(id))).toMatchObject({ state: "ready" });
 });
 
 describe("an outcome", () => {
@@ -69,16 +69,16 @@ describe("an outcome", () => {
     const pods = await ReplicatedPods.start();
     const [adder, backup] = [pods.role("forwarder"), pods.role("backup")];
     const [feed, otherFeed] = [pods.feed(adder), pods.feed(backup)];
-    const tickets = [await pods.add(adder, { priority: 7 }), await pods.add(adder)];
+    const ids = [await pods.add(adder, { priority: 7 }), await pods.add(adder)];
     await pods.work();
     await pods.kill(pods.role("primary"));
     await pods.work();
-    expect(feed.map(({ job }) => job.ticket)).toEqual(tickets);
+    expect(feed.map(({ job }) => job.id)).toEqual(ids);
     const {
       lastAttempts: _,
       batches: _batches,
       ...looked
-    } = await pods.value(adder.work.job(tickets[0] ?? ""));
+    } = await pods.value(adder.work.job(ids[0] ?? ""));
     expect(feed[0]?.job).toEqual({
       ...looked,
       createdAtMs: expect.closeTo(looked.createdAtMs, -2),
@@ -94,7 +94,7 @@ describe("an outcome", () => {
     const [_unwanted, wanted] = [await add(), await add()];
     adder.work.watch(wanted, {});
     for (let count = 0; count < 2; count++) await pods.work();
-    expect(feed.map(({ job }) => job.ticket)).toEqual([wanted]);
+    expect(feed.map(({ job }) => job.id)).toEqual([wanted]);
   });
 
   test("whose caller has left comes only for a wait that still runs", async () => {
@@ -105,9 +105,9 @@ describe("an outcome", () => {
     const [timedOut, awaited] = [await add(), await add()];
     void adder.work.waitForJob(awaited, 300_000);
     await pods.value(adder.work.waitForJob(timedOut, 100));
-    for (const ticket of [timedOut, awaited]) adder.work.unwatch(ticket, waiter);
+    for (const id of [timedOut, awaited]) adder.work.unwatch(id, waiter);
     for (let count = 0; count < 2; count++) await pods.work();
-    expect(feed.map(({ job }) => job.ticket)).toEqual([awaited]);
+    expect(feed.map(({ job }) => job.id)).toEqual([awaited]);
   });
 });
 
@@ -124,7 +124,7 @@ describe("an add", () => {
     gone.abort();
     await pods.work();
     expect(await pods.code(withdrawn)).toBe("QUEUE_AWAY");
-    expect((await pods.value(waiting)).ticket).toBe(await pods.work());
+    expect((await pods.value(waiting)).id).toBe(await pods.work());
   });
 
   test("is refused with the reason after 20 s without a primary", async () => {
@@ -175,12 +175,12 @@ describe("a pod that stops", () => {
   test("as the primary, leaves a redundant queue behind, and delays adds for under 2 s", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, adder] = [pods.role("primary"), pods.role("forwarder")];
-    const ticket = await pods.add(primary);
+    const id = await pods.add(primary);
     const added = adder.work.add("echo", noBytes, {});
     expect(await pods.stop(primary)).toBeLessThan(2_000);
     expect(await pods.cluster.after(added, 0)).toMatchObject({ ok: true });
     await pods.kill(pods.role("primary"));
-    expect(await pods.value(adder.work.job(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(adder.work.job(id))).toMatchObject({ state: "ready" });
   });
 
   test("as a Kubernetes Job, exits as soon as its adds are acknowledged", async () => {
@@ -188,7 +188,7 @@ describe("a pod that stops", () => {
     const job = await pods.startPod("web-2", { isOfKubernetesJob: true });
     const added = job.work.add("echo", noBytes, {});
     expect(await pods.stop(job)).toBeLessThan(1_000);
-    expect((await pods.value(added)).ticket).toBe(await pods.work());
+    expect((await pods.value(added)).id).toBe(await pods.work());
     expect(pods.warnings).toEqual([]);
   });
 
@@ -220,16 +220,16 @@ describe("a pod that stops", () => {
   test.for([
     { end: "finished", code: "OUTCOME_DROPPED" },
     { end: "crashed", code: "QUEUE_LOST" },
-  ])("as the last one, leaves tickets that get $code if it has $end", async ({ end, code }) => {
+  ])("as the last one, leaves ids that get $code if it has $end", async ({ end, code }) => {
     const pods = await ReplicatedPods.start(1);
-    const ticket = await pods.add(pods.role("primary"));
+    const id = await pods.add(pods.role("primary"));
     await pods.work();
     await (end === "finished" ? pods.stop(pods.role("primary")) : pods.kill(pods.role("primary")));
     // The answer outlasts further queues that end cleanly.
     for (const name of ["web-1", "web-2"]) {
       const next = await pods.startPod(name);
       await pods.cluster.time.elapse(6_000);
-      expect(await pods.code(next.work.job(ticket))).toBe(code);
+      expect(await pods.code(next.work.job(id))).toBe(code);
       await pods.stop(next);
     }
   });
@@ -300,16 +300,16 @@ describe("a removed Demand", () => {
     const pods = await ReplicatedPods.start();
     const adder = pods.role("forwarder");
     const feed = pods.feed(adder);
-    const ticket = await pods.add(adder);
+    const id = await pods.add(adder);
     for (const pod of pods.all) pod.configure({ peers: pods.spec.peers ?? [] });
     expect(await pods.code(adder.work.add("echo", noBytes, {}))).toBe("UNKNOWN_DEMAND");
     await pods.cluster.time.elapse(60_000);
     expect(pods.role("primary").work.demands()[0]?.replication?.isRedundant).toBe(true);
-    expect(await pods.value(adder.work.job(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(adder.work.job(id))).toMatchObject({ state: "ready" });
     for (const pod of pods.all) pod.configure(pods.spec);
     await pods.cluster.time.elapse(12_000);
     await pods.kill(pods.role("primary"));
-    expect(await pods.work()).toBe(ticket);
+    expect(await pods.work()).toBe(id);
     expect(feed).toHaveLength(1);
   });
 
@@ -327,7 +327,7 @@ describe("a removed Demand", () => {
 test("a deposed pod stays while no member does and a pod can come, and hands its replica on", async () => {
   const pods = await ReplicatedPods.start(2);
   const [deposed, survivor] = [pods.role("primary"), pods.role("backup")];
-  const ticket = await pods.add(deposed);
+  const id = await pods.add(deposed);
   const { authority, time } = pods.cluster;
   authority.isPodPending = true;
   pods.cutOff(deposed);
@@ -344,13 +344,13 @@ test("a deposed pod stays while no member does and a pod can come, and hands its
   const started = await pods.startPod("web-2");
   authority.isPodPending = false;
   await time.elapse(20_000);
-  expect(await pods.value(started.work.job(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(started.work.job(id))).toMatchObject({ state: "ready" });
 });
 
 test("a pod that has left, but still runs, saves the queue and stays to hand it on", async () => {
   const pods = await ReplicatedPods.start(2);
   const [primary, backup] = [pods.role("primary"), pods.role("backup")];
-  const ticket = await pods.add(primary);
+  const id = await pods.add(primary);
   const { authority, time } = pods.cluster;
   const { queueId = 0 } = authority.termOf("echo") ?? {};
   const otherWork = Promise.withResolvers<void>();
@@ -369,5 +369,5 @@ test("a pod that has left, but still runs, saves the queue and stays to hand it 
   await time.elapse(10_000);
   expect(hasEnded).toBe(true);
   expect(authority.termOf("echo")?.queueId).toBeGreaterThan(queueId);
-  expect(await pods.value(started.work.job(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(started.work.job(id))).toMatchObject({ state: "ready" });
 });

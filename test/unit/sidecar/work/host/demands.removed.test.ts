@@ -26,12 +26,12 @@ async function pair(more: ClusterNodeSpec = {}) {
 
 /** A job that the worker works on. */
 async function working(cluster: NodeCluster, producer: ClusterNode, worker: ClusterNode) {
-  const ticket = await cluster.add(producer, "echo");
+  const id = await cluster.add(producer, "echo");
   const presence = worker.node.capabilities.openPresence("echo");
   if (!presence.ok) throw new Error("no presence");
   const { lease } = await cluster.pull(worker, "echo", presence.value.id);
   await cluster.time.elapse(100);
-  return { ticket, lease };
+  return { id, lease };
 }
 
 /** By demand. */
@@ -44,11 +44,11 @@ describe("a removed demand", () => {
   it("retains waiting jobs, and grants them only once its manifest is back", async () => {
     const { cluster, producer, worker } = await pair();
     await cluster.time.elapse(1_000);
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     producer.configure(absent);
     await expect(cluster.pull(worker, "echo")).rejects.toThrow("nothing was pulled");
     producer.configure(present);
-    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).id).toBe(id);
   });
 
   it("releases a worker that holds none of its jobs, so that it can serve others", async () => {
@@ -59,43 +59,43 @@ describe("a removed demand", () => {
     const { lease } = await working(cluster, producer, worker);
     await cluster.add(producer, "echo");
     producer.configure({ demands: [{ name: "renamed" }] });
-    const ticket = await cluster.add(producer, "renamed");
+    const id = await cluster.add(producer, "renamed");
     await cluster.time.elapse(5_000);
     expect(workersOf(producer)).toEqual({ echo: ["worker"], renamed: [] });
     void worker.node.capabilities.settle(lease, { kind: "complete", result });
-    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).id).toBe(id);
     expect(workersOf(producer)).toEqual({ echo: [], renamed: ["worker"] });
   });
 
   it("resumes at once with its busy workers when it is added again", async () => {
     const { cluster, producer, worker } = await pair();
     await working(cluster, producer, worker);
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     producer.configure(absent);
     await cluster.time.elapse(3_000);
     producer.configure(present);
-    expect((await cluster.pull(worker, "echo")).ticket).toBe(ticket);
+    expect((await cluster.pull(worker, "echo")).id).toBe(id);
   });
 
   it("records the results of running jobs", async () => {
     const { cluster, producer, worker } = await pair();
-    const { ticket, lease } = await working(cluster, producer, worker);
+    const { id, lease } = await working(cluster, producer, worker);
     producer.configure(absent);
     await cluster.time.elapse(60_000);
     const settled = worker.node.capabilities.settle(lease, { kind: "complete", result });
     expect(await cluster.after(settled, 1_000)).toMatchObject({ value: { state: "done" } });
-    expect(producer.node.demands.job(ticket)).toMatchObject({ value: { outcome: { result } } });
+    expect(producer.node.demands.job(id)).toMatchObject({ value: { outcome: { result } } });
   });
 
   it("refuses adds with the reason, but allows cancelling a retained job", async () => {
     const { cluster, producer } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     producer.configure(absent);
     const refused = await producer.work.add("echo", new Uint8Array(), {});
     expect(refused).toMatchObject({
       refusal: { code: "UNKNOWN_DEMAND", detail: expect.stringContaining("was removed") },
     });
-    const cancelled = await producer.work.cancel(ticket);
+    const cancelled = await producer.work.cancel(id);
     expect(cancelled).toMatchObject({ value: { state: "cancelled" } });
   });
 
@@ -111,9 +111,9 @@ describe("a removed demand", () => {
 
   it("drops its jobs after 10 minutes, and gives waiting callers the reason", async () => {
     const { cluster, producer } = await pair();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     producer.configure(absent);
-    const ended = producer.node.demands.waitForJob(ticket, 2 * keptMs);
+    const ended = producer.node.demands.waitForJob(id, 2 * keptMs);
     await cluster.time.elapse(keptMs - 1_000);
     // The same configuration again does not prolong it.
     producer.configure(absent);
@@ -126,7 +126,7 @@ describe("a removed demand", () => {
     const logged: unknown[] = [];
     const logger = { ...silentLogger, warn: (facts: unknown) => void logged.push(facts) };
     const { cluster, producer } = await pair({ logger });
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     for (let round = 0; round < 3; round++) {
       producer.configure(absent);
       producer.configure(absent);
@@ -134,7 +134,7 @@ describe("a removed demand", () => {
       producer.configure(present);
       await cluster.time.elapse(1_000);
     }
-    expect(producer.node.demands.job(ticket)).toMatchObject({ value: { state: "ready" } });
+    expect(producer.node.demands.job(id)).toMatchObject({ value: { state: "ready" } });
     const until = new Date(cluster.nowEpochMs()).toISOString();
     expect(logged).toHaveLength(3);
     expect(logged[2]).toEqual({ demand: "echo", jobs: 1, until });
@@ -155,10 +155,10 @@ describe("a removed demand", () => {
 
   it("closes if it is added again with another contract, and gives the worker the reason", async () => {
     const { cluster, producer, worker } = await pair();
-    const { ticket, lease } = await working(cluster, producer, worker);
+    const { id, lease } = await working(cluster, producer, worker);
     const reasons: string[] = [];
     worker.node.capabilities.onLeaseEnded(lease, (reason) => reasons.push(reason));
-    const ended = producer.node.demands.waitForJob(ticket, 60_000);
+    const ended = producer.node.demands.waitForJob(id, 60_000);
     producer.configure(absent);
     producer.configure({ demands: [{ ...demand, response: "echo.v1.Ask" }] });
     expect(await ended).toMatchObject(removedOutcome);

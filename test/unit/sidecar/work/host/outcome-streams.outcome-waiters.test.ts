@@ -17,13 +17,11 @@ function waiters(): { waiters: OutcomeWaiters<string>; armed: Set<FakeTimer> } {
 }
 
 describe("OutcomeWaiters", () => {
-  it("wakes every waiter of a ticket, and no other, and leaves no timer", async () => {
+  it("wakes every waiter of a job id, and no other, and leaves no timer", async () => {
     const { waiters: all, armed } = waiters();
     const woken: string[] = [];
-    const waits = ["a", "a", "b"].map((ticket, index) =>
-      all
-        .wait(ticket, 1_000)
-        .then((view) => woken.push(`${ticket}${String(index)}: ${view ?? "nothing"}`)),
+    const waits = ["a", "a", "b"].map((id, index) =>
+      all.wait(id, 1_000).then((view) => woken.push(`${id}${String(index)}: ${view ?? "nothing"}`)),
     );
     all.wake("a", () => "outcome of a");
     await Promise.all(waits.slice(0, 2));

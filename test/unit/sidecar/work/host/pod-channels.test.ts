@@ -35,18 +35,18 @@ test("adds and outcomes survive lost connections, and each add makes one job", a
   const pods = await ReplicatedPods.start();
   const [primary, forwarder] = [pods.role("primary"), pods.role("forwarder")];
   const feed = pods.feed(forwarder);
-  const tickets = [];
+  const ids = [];
   for (const [index, other] of [forwarder, pods.role("backup"), forwarder].entries()) {
     const added = pods.add(forwarder);
     pods.cluster.time.after(2 + index, () =>
       pods.cluster.network.cut(primary.nodeId, other.nodeId),
     );
-    tickets.push(await added);
+    ids.push(await added);
   }
   expect(primary.work.demands()[0]?.counts.ready).toBe(3);
-  for (const _ of tickets) await pods.work();
+  for (const _ of ids) await pods.work();
   await pods.cluster.time.elapse(2_000);
-  expect(feed.map(({ job }) => job.ticket)).toEqual(tickets);
+  expect(feed.map(({ job }) => job.id)).toEqual(ids);
   expect(pods.role("primary")).toBe(primary);
 });
 

@@ -22,7 +22,7 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
     clock: time,
     timers: time,
     random: { next: () => 0.5 },
-    tickets: { of: () => undefined },
+    ids: { of: () => undefined },
   };
   const prepared = { name: "thumbs", options: queueOptions(options) };
   const host = new TableStore(components as never, { prepared: () => prepared } as never);

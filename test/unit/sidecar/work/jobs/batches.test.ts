@@ -53,11 +53,11 @@ describe("a page", () => {
 
   test("may not have the ordering key of its parent or grandparent", () => {
     const rig = new DemandRig();
-    const outer = `1.${rig.job(rig.add({ orderingKey: "a" })).ticket}.0.outer`;
+    const outer = `1.${rig.job(rig.add({ orderingKey: "a" })).id}.0.outer`;
     const refused = { code: "INVALID_ARGUMENT", value: "a" };
     expect(addPage(rig, outer, [{ orderingKey: "a" }])).toMatchObject(refused);
     addPage(rig, outer, [{ orderingKey: "b" }]);
-    const inner = `2.${rig.list({ batch: outer })[0]?.ticket}.0.inner`;
+    const inner = `2.${rig.list({ batch: outer })[0]?.id}.0.inner`;
     expect(addPage(rig, inner, [{ orderingKey: "a" }])).toMatchObject(refused);
     expect(addPage(rig, inner, [{ orderingKey: "c" }])).toMatchObject({ added: 1 });
   });
@@ -175,7 +175,7 @@ describe("the cancellation of a batch", () => {
   test("does not follow from a narrower filter, nor from the parent's", () => {
     const rig = new DemandRig();
     const parent = rig.add();
-    const own = `1.${rig.job(parent).ticket}.0.mails`;
+    const own = `1.${rig.job(parent).id}.0.mails`;
     addPage(rig, own, [{ kind: "a" }, {}], { next: "a" });
     rig.cancel(parent);
     rig.bulk("cancel", { batch: own, kind: "a" });

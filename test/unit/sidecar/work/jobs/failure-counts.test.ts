@@ -26,11 +26,11 @@ class Failing {
     this.#worker.credit(1);
     this.#worker.started();
     const lease = this.#worker.lease();
-    const { ticket } = this.rig.job(Number(lease.sequence));
+    const { id } = this.rig.job(Number(lease.sequence));
     this.rig.elapse(code === "ATTEMPTS_EXHAUSTED" ? 1_000 : 10);
     const error = { code, message, retryable: true };
     this.#worker.send({ case: "fail", value: { lease, error } });
-    this.#deaths.set(ticket, { code: code || "UNKNOWN", atMs: this.rig.nowMs });
+    this.#deaths.set(id, { code: code || "UNKNOWN", atMs: this.rig.nowMs });
   }
 
   /** Goes on in a new queue with the encoded records, as after a restart or a failover. */
@@ -48,7 +48,7 @@ class Failing {
 
   recount() {
     const jobs = this.rig.list({ state: "dead" });
-    const deaths = jobs.flatMap(({ ticket }) => this.#deaths.get(ticket) ?? []);
+    const deaths = jobs.flatMap(({ id }) => this.#deaths.get(id) ?? []);
     return [...Map.groupBy(deaths, ({ code }) => code)].map(([code, group]) => {
       return { code, count: group.length, lastAtMs: Math.max(...group.map(({ atMs }) => atMs)) };
     });

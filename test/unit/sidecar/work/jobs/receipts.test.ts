@@ -10,29 +10,29 @@ function first(number: number, fields: Partial<AddOrigin> = {}): { origin: AddOr
 
 const repeat = (number: number) => first(number, { isRepeat: true });
 
-function ticketOf(reply: ReturnType<DemandRig["tryAdd"]>): string {
+function idOf(reply: ReturnType<DemandRig["tryAdd"]>): string {
   if (reply?.kind !== "added") throw new Error(`not added: ${JSON.stringify(reply)}`);
-  return reply.ticket;
+  return reply.id;
 }
 
-test("a repeat gets the first ticket, also from a queue that is full or draining", () => {
+test("a repeat gets the first id, also from a queue that is full or draining", () => {
   const rig = new DemandRig({ queue: { maxJobs: 1 } });
-  const ticket = ticketOf(rig.tryAdd(first(1)));
-  expect(rig.tryAdd(repeat(1))).toMatchObject({ ticket, created: false });
+  const id = idOf(rig.tryAdd(first(1)));
+  expect(rig.tryAdd(repeat(1))).toMatchObject({ id, created: false });
   expect(rig.tryAdd(first(1, { producerId: "other" }))?.kind).toBe("refused");
   rig.handle({ type: "drain" });
-  expect(rig.tryAdd(repeat(1))).toMatchObject({ ticket });
+  expect(rig.tryAdd(repeat(1))).toMatchObject({ id });
   expect(rig.tryAdd(repeat(2))).toMatchObject({ refusal: { code: "DRAINING" } });
 });
 
 test("a receipt outlives its job's outcome, until it is confirmed or 10 minutes have passed", () => {
   const rig = new DemandRig({ retention: { maxAgeMs: 1_000 } });
   const sequences = [rig.add(first(1)), rig.add(first(2))];
-  const tickets = sequences.map((it) => rig.job(it).ticket);
+  const ids = sequences.map((it) => rig.job(it).id);
   for (const sequence of sequences) rig.cancel(sequence);
   rig.elapse(599_000);
   expect(rig.queue.job(1)).toBeUndefined();
-  expect([1, 2].map((number) => ticketOf(rig.tryAdd(repeat(number))))).toEqual(tickets);
+  expect([1, 2].map((number) => idOf(rig.tryAdd(repeat(number))))).toEqual(ids);
   rig.tryAdd(first(2, { isRepeat: true, confirmedThrough: 1 }));
   expect(rig.queue.sequences()).toEqual([2]);
   rig.elapse(1_000);
@@ -40,15 +40,15 @@ test("a receipt outlives its job's outcome, until it is confirmed or 10 minutes 
   expect(rig.queue.nextDeadlineMs()).toBe(Infinity);
 });
 
-test("a repeat of a deduplicated add gets the same ticket after its idempotency key expires", () => {
+test("a repeat of a deduplicated add gets the same job id after its idempotency key expires", () => {
   const rig = new DemandRig({ retention: { maxAgeMs: 1_000 } });
   const keyed = { idempotencyKey: "order-1" };
-  const ticket = ticketOf(rig.tryAdd(keyed));
-  expect(rig.tryAdd({ ...keyed, ...first(1) })).toMatchObject({ ticket });
+  const id = idOf(rig.tryAdd(keyed));
+  expect(rig.tryAdd({ ...keyed, ...first(1) })).toMatchObject({ id });
   rig.cancel(1);
   rig.elapse(2_000);
   for (const it of [rig, restoreQueue(rig, new DemandRig())]) {
-    expect(it.tryAdd({ ...keyed, ...repeat(1) })).toMatchObject({ ticket, created: false });
+    expect(it.tryAdd({ ...keyed, ...repeat(1) })).toMatchObject({ id, created: false });
   }
 });
 
@@ -80,7 +80,7 @@ test("receipts stay bounded if a producer never confirms, or if many producers l
   let sequence = 0;
   const add = (producerId: string, number: number): void => {
     sequence += 1;
-    receipts.add({ producerId, number }, "ticket", { sequence, isDetached: true }, 0);
+    receipts.add({ producerId, number }, "id", { sequence, isDetached: true }, 0);
   };
   const { perProducer, perQueue } = receiptLimits;
   add("quiet", 1);

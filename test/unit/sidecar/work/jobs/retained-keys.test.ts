@@ -6,14 +6,14 @@ import { QueuePlayer, restoreQueue, stepsOf } from "../../../../support/queue-st
 const keys = { maxJobs: 100_000, maxAgeMs: 86_400_000 };
 const options = { retention: { maxJobs: 0, keys }, deadLetter: { maxJobs: 0 } };
 
-function ticketOf(rig: DemandRig, idempotencyKey: string): string | undefined {
+function idOf(rig: DemandRig, idempotencyKey: string): string | undefined {
   const reply = rig.tryAdd({ idempotencyKey });
   if (reply?.kind !== "added") return undefined;
   if (reply.created) rig.cancel(reply.sequence);
-  return reply.ticket;
+  return reply.id;
 }
 
-test("a key gives one ticket in each kind, through evictions, replacements and failovers", () => {
+test("a key gives one job id in each kind, through evictions, replacements and failovers", () => {
   const adds = fc.record(
     {
       idempotencyKey: fc.nat(5).map(String),
@@ -26,14 +26,14 @@ test("a key gives one ticket in each kind, through evictions, replacements and f
     const player = new QueuePlayer(options);
     for (const step of steps) player.play(step);
     const firsts = new Set<string>();
-    for (const [index, { options: add, ticket }] of player.adds.entries()) {
+    for (const [index, { options: add, id }] of player.adds.entries()) {
       const key = [add.kind, add.idempotencyKey].join();
       // Each add has a request of its own, so all but the first of a key are conflicts.
-      expect(ticket === undefined).toBe(firsts.has(key));
+      expect(id === undefined).toBe(firsts.has(key));
       firsts.add(key);
-      if (ticket === undefined) continue;
+      if (id === undefined) continue;
       const repeat = player.rig.tryAdd(add, Uint8Array.of(index));
-      expect(repeat).toMatchObject({ ticket, created: false });
+      expect(repeat).toMatchObject({ id, created: false });
     }
   });
   fc.assert(property);
@@ -41,34 +41,30 @@ test("a key gives one ticket in each kind, through evictions, replacements and f
 
 test("a key lasts for maxAge from its add, also after a failover", () => {
   const rig = new DemandRig(options);
-  const ticket = ticketOf(rig, "k");
+  const id = idOf(rig, "k");
   rig.elapse(keys.maxAgeMs - 1);
   const next = restoreQueue(rig, new DemandRig(options, { self: { nodeId: "b", incarnation: 1 } }));
-  expect(ticketOf(next, "k")).toBe(ticket);
+  expect(idOf(next, "k")).toBe(id);
   next.elapse(1_001);
   expect(next.queue.sequences()).toEqual([]);
-  expect(ticketOf(next, "k")).not.toBe(ticket);
+  expect(idOf(next, "k")).not.toBe(id);
 });
 
 test("the oldest keys are evicted beyond maxJobs", () => {
   const rig = new DemandRig({ retention: { maxJobs: 0, keys: { ...keys, maxJobs: 2 } } });
-  const tickets = ["a", "b", "c"].map((key) => (rig.elapse(1), ticketOf(rig, key)));
-  expect(["c", "b", "a"].map((key) => tickets.includes(ticketOf(rig, key)))).toEqual([
-    true,
-    true,
-    false,
-  ]);
+  const ids = ["a", "b", "c"].map((key) => (rig.elapse(1), idOf(rig, key)));
+  expect(["c", "b", "a"].map((key) => ids.includes(idOf(rig, key)))).toEqual([true, true, false]);
 });
 
 test("with keys.maxJobs of 0, a key is dropped with its outcome", () => {
   const rig = new DemandRig({ retention: { maxJobs: 0, keys: { maxJobs: 0 } } });
-  expect(ticketOf(rig, "k")).not.toBe(ticketOf(rig, "k"));
+  expect(idOf(rig, "k")).not.toBe(idOf(rig, "k"));
 });
 
 test("the record of a key is written, and is deleted by the next primary when it expires", () => {
   const rig = new DemandRig(options);
   rig.queue.trackChanges(true);
-  ticketOf(rig, "k");
+  idOf(rig, "k");
   rig.elapse(1);
   const sequences = rig.queue.sequences();
   expect([...rig.queue.takeChanges()]).toEqual(expect.arrayContaining(sequences));

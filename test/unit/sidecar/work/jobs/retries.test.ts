@@ -96,13 +96,13 @@ describe("jobs that wait for a retry", () => {
     expect(run({ state: "dead" })).toEqual([]);
     expect(run({ olderThanMs: 10 })).toEqual([]);
     expect(run({ code: "A" }, 1)).toEqual([first]);
-    expect(run({ tickets: [rig.job(planned).ticket] })).toEqual([]);
+    expect(run({ ids: [rig.job(planned).id] })).toEqual([]);
     expect(run()).toEqual([other, second]);
     expect(rig.queue.tally()).toMatchObject({ waiting: 3, delayed: 1 });
   });
 });
 
-test("a redrive by ticket ends any delay, and the job keeps its run and its attempts", () => {
+test("a redrive by id ends any delay, and the job keeps its run and its attempts", () => {
   const { rig, fail } = queue();
   const [planned, failed] = [rig.add({ delayMs: hourMs }), fail("A")];
   for (const sequence of [planned, failed]) rig.redrive(sequence);

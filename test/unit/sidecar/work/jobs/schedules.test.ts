@@ -75,7 +75,7 @@ test("the last run time is updated in the tick that adds the job, even to a full
   const records = [...rig.queue.takeChanges()].map((it) => rig.queue.record(it, rig.nowMs));
   expect(records).toMatchObject([
     { state: "ready", request: schedule.request },
-    { state: "schedule", scheduleEpochMs: minuteMs, receiptFor: records[0]?.ticket },
+    { state: "schedule", scheduleEpochMs: minuteMs, receiptFor: records[0]?.id },
   ]);
   rig.elapse(minuteMs);
   expect(rig.queue.explain(3, rig.nowMs)?.reasons.slice(-1)).toEqual([

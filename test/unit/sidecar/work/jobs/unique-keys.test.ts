@@ -29,7 +29,7 @@ const histories = fc.array(stepsOf(adds), { minLength: 8, maxLength: 8 }).map((i
 interface KeyModel {
   lastGranted: number;
   /** The newest request, unless its job was cancelled. */
-  newest: { readonly request: number; readonly ticket: string } | undefined;
+  newest: { readonly request: number; readonly id: string } | undefined;
 }
 
 function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
@@ -39,21 +39,21 @@ function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
   const ofKey = (key: string | undefined, ...states: JobState[]) =>
     player.inState(...states).filter((it) => nameOf(it.options) === key);
   const play = (step: Step): void => {
-    const open = player.inState("ready", "delayed", "running").map((it) => it.ticket);
+    const open = player.inState("ready", "delayed", "running").map((it) => it.id);
     const job = player.play(step);
     const model = models.get(nameOf(step.is === "add" ? step.options : job?.options));
-    const ticket = player.adds.at(-1)?.ticket ?? "";
-    if (model && step.is === "add") model.newest = { request: player.adds.length - 1, ticket };
+    const id = player.adds.at(-1)?.id ?? "";
+    if (model && step.is === "add") model.newest = { request: player.adds.length - 1, id };
     if (model && job) {
       const request = job.granted.at(-1) ?? -1;
-      expect(request).toBe(player.adds.findLastIndex((it) => it.ticket === job.ticket));
+      expect(request).toBe(player.adds.findLastIndex((it) => it.id === job.id));
       expect(request).toBeGreaterThanOrEqual(model.lastGranted);
       model.lastGranted = request;
     }
     for (const [key, it] of models) {
       const line = ofKey(key, "ready", "delayed", "running");
-      const isGone = !line.some(({ ticket }) => ticket === it.newest?.ticket);
-      if (step.is === "cancel" && isGone && open.includes(it.newest?.ticket ?? ""))
+      const isGone = !line.some(({ id }) => id === it.newest?.id);
+      if (step.is === "cancel" && isGone && open.includes(it.newest?.id ?? ""))
         it.newest = undefined;
       expect(line.length).toBeLessThanOrEqual(2);
       expect(ofKey(key, "running").length).toBeLessThanOrEqual(1);
@@ -150,9 +150,9 @@ test("a job behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is refu
   const worker = rig.worker("worker-0", 9);
   const dead = rig.add({ uniqueKey: "x" });
   worker.reject();
-  const { ticket } = rig.job(rig.add({ uniqueKey: "x" }));
+  const { id } = rig.job(rig.add({ uniqueKey: "x" }));
   expect(rig.queue.explain(rig.add({ uniqueKey: "x" }), rig.nowMs)?.reasons.slice(0, 1)).toEqual([
-    { code: "UNIQUE_KEY_BLOCKED", jobId: ticket },
+    { code: "UNIQUE_KEY_BLOCKED", jobId: id },
   ]);
   expect(rig.redrive(dead)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: "x" } });
 });
@@ -294,13 +294,13 @@ test("a dead job can be redriven if the newer request was cancelled before it st
 describe("an add that keeps an existing job", () => {
   const keep = { uniqueKey: "k", keepExisting: true };
 
-  test("gets the ticket of one that waits or runs, and changes nothing, even in a full queue", () => {
+  test("gets the job id of one that waits or runs, and changes nothing, even in a full queue", () => {
     const rig = new DemandRig({ queue: { maxJobs: 1 } });
-    const { ticket } = rig.job(rig.add(keep));
+    const { id } = rig.job(rig.add(keep));
     const again = () => rig.tryAdd({ ...keep, delayMs: 9 }, Uint8Array.of(2));
-    expect(again()).toMatchObject({ ticket, created: false, state: "ready" });
+    expect(again()).toMatchObject({ id, created: false, state: "ready" });
     const worker = rig.worker("worker-0", 1);
-    expect(again()).toMatchObject({ ticket, created: false, state: "running" });
+    expect(again()).toMatchObject({ id, created: false, state: "running" });
     expect(worker.deliveries()).toMatchObject([{ request: Uint8Array.of(1) }]);
     worker.complete();
     expect(again()).toMatchObject({ created: true });
@@ -315,8 +315,8 @@ describe("an add that keeps an existing job", () => {
     rig.add({ ...keep, ...repeatable });
     rig.cancel(first);
     const next = restoreQueue(rig, new DemandRig());
-    const { ticket } = rig.job(first);
-    expect(next.tryAdd({ ...keep, ...repeatable })).toMatchObject({ ticket, created: false });
+    const { id } = rig.job(first);
+    expect(next.tryAdd({ ...keep, ...repeatable })).toMatchObject({ id, created: false });
   });
 
   test("is refused without a unique key", () => {

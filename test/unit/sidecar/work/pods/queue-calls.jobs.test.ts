@@ -7,12 +7,12 @@ import { MemoryDisk } from "../../../../support/memory-disk.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
 
-const id = "1.parent.0.mails";
+const batchId = "1.parent.0.mails";
 const page = create(BatchCallSchema, {
-  id,
+  id: batchId,
   page: { jobs: [{ options: { kind: "mail" } }, {}], next: "a" },
 });
-const look = create(BatchCallSchema, { id });
+const look = create(BatchCallSchema, { id: batchId });
 const checkpoint = Uint8Array.of(7);
 
 describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
@@ -22,16 +22,16 @@ describe.each(["backup", "forwarder"] as const)("at the %s", (role) => {
     await pods.value(pod.work.batch("echo", page));
     await pods.work();
     const options = { kind: "own", uniqueKey: "u", keepExisting: true };
-    const ticket = await pods.add(pod, options);
+    const id = await pods.add(pod, options);
     const paused = await pods.value(pod.work.setPaused("echo", true));
     await pods.kill(pods.role("primary"));
     const counts = { pages: 1, cursor: "a", open: 1, done: 1 };
     expect(await pods.value(pod.work.batch("echo", page))).toMatchObject(counts);
-    expect(await pods.add(pod, { ...options, delayMs: 600_000 })).toBe(ticket);
+    expect(await pods.add(pod, { ...options, delayMs: 600_000 })).toBe(id);
     const { jobs } = await pods.value(pod.work.jobs("echo", { filter: {}, limit: 9 }));
     expect(jobs).toMatchObject([
-      { kind: "mail", batch: id },
-      { batch: id },
+      { kind: "mail", batch: batchId },
+      { batch: batchId },
       { kind: "own", state: "ready" },
     ]);
     const resumed = await pods.value(pod.work.setPaused("echo", false));
@@ -46,14 +46,17 @@ test.each<[string, Settlement]>([
 ])("any pod finds the batches of a parent that is %s, after a failover", async (state, end) => {
   const pods = await ReplicatedPods.start();
   const [pod, worker] = [pods.role("forwarder"), await pods.worker()];
-  const ticket = await pods.add(pod);
+  const id = await pods.add(pod);
   const { lease } = await pods.cluster.pull(worker, "echo");
-  const steps = [{ name: "send", batch: { demand: "mails", id, pages: 1 } }];
+  const steps = [{ name: "send", batch: { demand: "mails", id: batchId, pages: 1 } }];
   const save = { kind: "save", checkpoint: Buffer.from(JSON.stringify({ steps })) } as const;
   for (const it of [save, end]) await pods.value(worker.node.capabilities.settle(lease, it));
   await pods.kill(pods.role("primary"));
-  const job = await pods.value(pod.work.job(ticket));
-  expect([job.state, job.batches]).toEqual([state, [{ name: "send", demand: "mails", id }]]);
+  const job = await pods.value(pod.work.job(id));
+  expect([job.state, job.batches]).toEqual([
+    state,
+    [{ name: "send", demand: "mails", id: batchId }],
+  ]);
 });
 
 test("neither a save nor a look is answered before the backup has confirmed it", async () => {

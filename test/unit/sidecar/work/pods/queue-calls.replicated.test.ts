@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { cursorAfter } from "../../../../../sidecar/work/service/job-pages.ts";
 import type { JobsPage } from "../../../../../sidecar/work/service/work-service.ts";
 import { echoResult, ReplicatedPods } from "../../../../support/replicated-pods.ts";
@@ -10,16 +10,16 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
   test("every call works with the jobs that other pods added", async () => {
     const pods = await ReplicatedPods.start();
     const { work } = pods.role(role);
-    const tickets = [];
-    for (const pod of pods.all) tickets.push(await pods.add(pod));
-    const [done = "", dead = "", cancelled = ""] = tickets;
+    const ids = [];
+    for (const pod of pods.all) ids.push(await pods.add(pod));
+    const [done = "", dead = "", cancelled = ""] = ids;
     const listed = await pods.value(work.jobs("echo", { filter: {}, limit: 10 }));
-    expect(listed.jobs.map(({ ticket }) => ticket).sort()).toEqual(tickets.toSorted());
+    expect(listed.jobs.map(({ id }) => id).sort()).toEqual(ids.toSorted());
     const nodeId = pods.role("primary").nodeId;
     expect(await pods.value(work.explain(done))).toMatchObject({ state: "ready", nodeId });
     expect(await pods.value(work.cancel(cancelled))).toMatchObject({ state: "cancelled" });
 
-    const waits = [done, dead].map((ticket) => work.waitForJob(ticket, 30_000));
+    const waits = [done, dead].map((id) => work.waitForJob(id, 30_000));
     await pods.work();
     await pods.work({ kind: "reject", error });
     expect(await pods.response(Promise.all(waits))).toMatchObject([
@@ -59,18 +59,18 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     const pods = await ReplicatedPods.start();
     const pod = pods.role(role);
     const failure = { kind: "fail", error: { ...error, retryable: true } } as const;
-    const tickets = [];
+    const ids = [];
     for (const how of [{ delayMs: 3_600_000 }, { delayMs: 3_600_000 }, { holdKeyMs: 3_600_000 }]) {
-      tickets.push(await pods.add(pod));
+      ids.push(await pods.add(pod));
       await pods.work({ ...failure, ...how });
     }
-    expect(await pods.value(pod.work.redrive(tickets[0] ?? ""))).toMatchObject({ state: "ready" });
+    expect(await pods.value(pod.work.redrive(ids[0] ?? ""))).toMatchObject({ state: "ready" });
     const all = pod.work.bulk("echo", { action: "redrive", filter: { state: "delayed" } });
     expect(await pods.value(all)).toMatchObject({ counts: { delayed: 1 } });
     expect(await pods.value(pod.work.liftHolds("echo", ""))).toBe(1);
     await pods.kill(pods.role("primary"));
     const done = [await pods.work(), await pods.work(), await pods.work()];
-    expect(done.sort()).toEqual(tickets.sort());
+    expect(done.sort()).toEqual(ids.sort());
   });
 });
 
@@ -78,10 +78,10 @@ describe("while the primary is cut off", () => {
   test("a lookup and a wait at another pod get their response from the next primary", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
-    const ticket = await pods.add(primary);
-    const waiting = work.waitForJob(ticket, 60_000);
+    const id = await pods.add(primary);
+    const waiting = work.waitForJob(id, 60_000);
     pods.cutOff(primary);
-    expect(await pods.value(work.job(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(work.job(id))).toMatchObject({ state: "ready" });
     await pods.work();
     expect(await pods.cluster.after(waiting, 100)).toMatchObject({ value: { state: "done" } });
   });
@@ -89,10 +89,10 @@ describe("while the primary is cut off", () => {
   test("it returns QUEUE_AWAY both for its own jobs and for jobs added later", async () => {
     const pods = await ReplicatedPods.start();
     const [primary, other] = [pods.role("primary"), pods.role("forwarder")];
-    const ticket = await pods.add(primary);
+    const id = await pods.add(primary);
     pods.cluster.authority.isUnavailable = true;
     pods.cutOff(primary);
-    const calls = [primary.work.cancel(ticket), primary.work.job(ticket)];
+    const calls = [primary.work.cancel(id), primary.work.job(id)];
     for (const call of calls) expect(await pods.code(call)).toBe("QUEUE_AWAY");
     expect(primary.work.demands()[0]?.replication).toMatchObject({ isStalled: true });
     pods.cluster.authority.isUnavailable = false;
@@ -100,7 +100,7 @@ describe("while the primary is cut off", () => {
     expect(await pods.code(primary.work.job(later))).toBe("QUEUE_AWAY");
     pods.cutOff(primary, "heal");
     // The cancel never reached the backup.
-    expect(await pods.value(primary.work.job(ticket))).toMatchObject({ state: "ready" });
+    expect(await pods.value(primary.work.job(id))).toMatchObject({ state: "ready" });
   });
 
   test("a view at another pod reports that it has no counts", async () => {
@@ -114,30 +114,30 @@ describe("while the primary is cut off", () => {
 
 test("pages list each job once, whichever pod serves each page", async () => {
   const pods = await ReplicatedPods.start();
-  const tickets = [];
-  for (const pod of [...pods.all, ...pods.all]) tickets.push(await pods.add(pod));
+  const ids = [];
+  for (const pod of [...pods.all, ...pods.all]) ids.push(await pods.add(pod));
   const listed: string[] = [];
   let cursor: string | undefined;
   for (const { work } of pods.all) {
     const page: JobsPage = await pods.value(work.jobs("echo", { filter: {}, limit: 2, cursor }));
     cursor = page.jobs.map(cursorAfter).at(-1);
-    listed.push(...page.jobs.map(({ ticket }) => ticket));
+    listed.push(...page.jobs.map(({ id }) => id));
     expect(page.more).toBe(listed.length < 6);
   }
-  expect(listed.toSorted()).toEqual(tickets.toSorted());
+  expect(listed.toSorted()).toEqual(ids.toSorted());
 });
 
 test("a missing job is correctly reported as unknown, dropped or lost", async () => {
   const pods = await ReplicatedPods.start(3, { retention: { maxJobs: 1 } });
   const pod = pods.role("forwarder");
   const queueId = pods.cluster.authority.termOf("echo")?.queueId;
-  const invented = new Tickets(pod, new Uint8Array(16)).of("echo", queueId).write(1);
-  const tickets = [await pods.add(pod), await pods.add(pod), await pods.add(pod)];
-  expect(await pods.code(pod.work.job(invented))).toBe("UNKNOWN_TICKET");
+  const invented = new JobIdIssuer(pod, new Uint8Array(16)).of("echo", queueId).write(1);
+  const ids = [await pods.add(pod), await pods.add(pod), await pods.add(pod)];
+  expect(await pods.code(pod.work.job(invented))).toBe("UNKNOWN_JOB");
   await pods.work();
   await pods.work();
-  expect(await pods.code(pod.work.job(tickets[0] ?? ""))).toBe("OUTCOME_DROPPED");
-  const waiting = pod.work.waitForJob(tickets[2] ?? "", 30_000);
+  expect(await pods.code(pod.work.job(ids[0] ?? ""))).toBe("OUTCOME_DROPPED");
+  const waiting = pod.work.waitForJob(ids[2] ?? "", 30_000);
   await pods.kill(pods.role("primary"), pods.role("backup"));
   expect(await pods.cluster.after(waiting, 1_000)).toMatchObject({
     refusal: { code: "QUEUE_LOST" },

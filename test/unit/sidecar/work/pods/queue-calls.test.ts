@@ -1,10 +1,10 @@
-/** Calls with the ticket of a group of one. */
+/** Calls with the job id of a group of one. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
 import { JobInfoSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import type { Result } from "../../../../../sidecar/refusals/refusal.ts";
-import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { encodeResponse, decodeRequest } from "../../../../../sidecar/work/wire/queue-messages.ts";
 import { QueueClient, queuesService } from "../../../../../sidecar/work/pods/queue-client.ts";
 import { MemoryDisk } from "../../../../support/memory-disk.ts";
@@ -23,47 +23,47 @@ async function twoPods() {
   await cluster.time.elapse(10_000);
   introducePeers(first, second);
   await cluster.time.elapse(1_000);
-  const ticket = await cluster.add(first, "echo");
+  const id = await cluster.add(first, "echo");
   const at = <T>(call: Promise<Result<T>>) => cluster.after(call, 20_000);
-  return { cluster, first, second, worker, ticket, at };
+  return { cluster, first, second, worker, id, at };
 }
 
 describe("a job of another pod of the Demand", () => {
-  test("is found by its ticket, waited for, and its result read", async () => {
-    const { cluster, second, worker, ticket, at } = await twoPods();
+  test("is found by its id, waited for, and its result read", async () => {
+    const { cluster, second, worker, id, at } = await twoPods();
     const work = second.work;
-    const shown = { ticket, demand: "echo", state: "ready", acquired: 0, failed: 0 };
-    expect(await at(work.job(ticket))).toMatchObject({ ok: true, value: shown });
-    const waiting = work.waitForJob(ticket, 60_000);
+    const shown = { id, demand: "echo", state: "ready", acquired: 0, failed: 0 };
+    expect(await at(work.job(id))).toMatchObject({ ok: true, value: shown });
+    const waiting = work.waitForJob(id, 60_000);
     await cluster.time.elapse(25_000);
     const job = await cluster.pull(worker, "echo");
     await at(worker.node.capabilities.settle(job.lease, { kind: "complete", result }));
     const outcome = { run: 1, kind: "result", result };
     expect(await at(waiting)).toMatchObject({ value: { state: "done", outcome } });
-    expect(await at(work.cancel(ticket))).toMatchObject({ refusal: { code: "ALREADY_ENDED" } });
+    expect(await at(work.cancel(id))).toMatchObject({ refusal: { code: "ALREADY_ENDED" } });
   });
 
   test("is explained, cancelled, and redriven when it is dead", async () => {
-    const { cluster, first, second, worker, ticket, at } = await twoPods();
+    const { cluster, first, second, worker, id, at } = await twoPods();
     const work = second.work;
-    const explained = await at(work.explain(ticket));
-    expect(explained).toEqual(await first.work.explain(ticket));
+    const explained = await at(work.explain(id));
+    expect(explained).toEqual(await first.work.explain(id));
     const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
     const job = await cluster.pull(worker, "echo");
     await at(worker.node.capabilities.settle(job.lease, { kind: "reject", error }));
     const dead = { state: "dead", request: new Uint8Array(), lastAttempts: [{ code: "BAD" }] };
-    expect(await at(work.job(ticket))).toMatchObject({ value: dead });
-    expect(await at(work.redrive(ticket))).toMatchObject({ value: { state: "ready" } });
-    expect(await at(work.cancel(ticket))).toMatchObject({ value: { state: "cancelled" } });
+    expect(await at(work.job(id))).toMatchObject({ value: dead });
+    expect(await at(work.redrive(id))).toMatchObject({ value: { state: "ready" } });
+    expect(await at(work.cancel(id))).toMatchObject({ value: { state: "cancelled" } });
   });
 
   test("can be looked up while over a thousand waits for another job are open", {
     tags: "slow",
   }, async () => {
-    const { cluster, first, second, ticket, at } = await twoPods();
+    const { cluster, first, second, id, at } = await twoPods();
     const work = second.work;
     const others = await cluster.add(first, "echo");
-    const waits = Array.from({ length: 1_100 }, () => work.waitForJob(ticket, 30_000));
+    const waits = Array.from({ length: 1_100 }, () => work.waitForJob(id, 30_000));
     await cluster.time.elapse(5_000);
     expect(await at(work.job(others))).toMatchObject({ value: { state: "ready" } });
     await cluster.time.elapse(30_000);
@@ -72,10 +72,10 @@ describe("a job of another pod of the Demand", () => {
   });
 
   test("can be looked up during a wait for another job, also after a reconnect", async () => {
-    const { cluster, first, second, ticket, at } = await twoPods();
+    const { cluster, first, second, id, at } = await twoPods();
     const work = second.work;
     const others = await cluster.add(first, "echo");
-    const waiting = work.waitForJob(ticket, 60_000);
+    const waiting = work.waitForJob(id, 60_000);
     await cluster.time.elapse(1_000);
     cluster.network.cut("web-0", "web-1");
     await cluster.time.elapse(4_000);
@@ -85,25 +85,25 @@ describe("a job of another pod of the Demand", () => {
   });
 
   test("is reported lost only if its issuer says so", async () => {
-    const { cluster, first, second, ticket, at } = await twoPods();
+    const { cluster, first, second, id, at } = await twoPods();
     const work = second.work;
     await first.kill();
     // It is known still, and does not answer.
-    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    expect(await at(work.job(id))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     const again = await cluster.start("web-0", { demands });
     await cluster.time.elapse(10_000);
     introducePeers(again, second);
-    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
+    expect(await at(work.job(id))).toMatchObject({ refusal: { code: "QUEUE_LOST" } });
   });
 
   test("gets QUEUE_AWAY at a new pod that does not know the other pods yet", async () => {
-    const { cluster, ticket, at } = await twoPods();
+    const { cluster, id, at } = await twoPods();
     const { work } = await cluster.start("web-2", { demands });
-    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    expect(await at(work.job(id))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
   test("is not disclosed to a pod that merely claims to have the Demand", async () => {
-    const { cluster, first, ticket, at } = await twoPods();
+    const { cluster, first, id, at } = await twoPods();
     const stranger = await cluster.start("stranger", {
       demands,
       capabilities,
@@ -111,9 +111,9 @@ describe("a job of another pod of the Demand", () => {
     });
     await cluster.time.elapse(10_000);
     const work = stranger.work;
-    expect(await at(work.job(ticket))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
+    expect(await at(work.job(id))).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
     introducePeers(first, stranger);
-    expect(await at(work.job(ticket))).toMatchObject({ value: { state: "ready" } });
+    expect(await at(work.job(id))).toMatchObject({ value: { state: "ready" } });
   });
 
   test("is not disclosed to an unverified pod before the operator lists the Demand's pods", async () => {
@@ -125,8 +125,8 @@ describe("a job of another pod of the Demand", () => {
       peers: ["web-0"],
     });
     await cluster.time.elapse(10_000);
-    const ticket = await cluster.add(first, "echo");
-    const asked = cluster.after(stranger.work.job(ticket), 20_000);
+    const id = await cluster.add(first, "echo");
+    const asked = cluster.after(stranger.work.job(id), 20_000);
     expect(await asked).toMatchObject({ refusal: { code: "QUEUE_AWAY" } });
   });
 
@@ -139,13 +139,13 @@ describe("a job of another pod of the Demand", () => {
     introducePeers(first, second);
     await cluster.time.elapse(1_000);
     const work = second.work;
-    const tickets = [await cluster.add(first, "echo"), await cluster.add(first, "secret")];
-    const found = tickets.map((ticket) => cluster.after(work.job(ticket), 20_000));
+    const ids = [await cluster.add(first, "echo"), await cluster.add(first, "secret")];
+    const found = ids.map((id) => cluster.after(work.job(id), 20_000));
     expect(await Promise.all(found)).toMatchObject([{ ok: true }, { ok: false }]);
   });
 
   test("is polled at a limited rate if its pod responds at once instead of waiting", async () => {
-    const { cluster, first, second, ticket } = await twoPods();
+    const { cluster, first, second, id } = await twoPods();
     const { channels } = first.node.neighbourhood;
     let asked = 0;
     channels.serve(queuesService, () => ({
@@ -153,26 +153,26 @@ describe("a job of another pod of the Demand", () => {
         const message = decodeRequest(bytes);
         if (message === undefined) return;
         asked += 1;
-        const job = create(JobInfoSchema, { ticket, state: "ready" });
+        const job = create(JobInfoSchema, { id, state: "ready" });
         channels.send(link, encodeResponse(message.call, { case: "job", value: job }));
       },
       onLost: () => undefined,
     }));
-    const waiting = second.work.waitForJob(ticket, 5_000);
+    const waiting = second.work.waitForJob(id, 5_000);
     expect(await cluster.after(waiting, 6_000)).toMatchObject({ value: { state: "ready" } });
     expect(asked).toBeGreaterThan(1);
     expect(asked).toBeLessThan(55);
   });
 
   test("is found by every call of a burst", async () => {
-    const { cluster, second, ticket } = await twoPods();
-    const burst = Array.from({ length: 2_500 }, () => second.work.job(ticket));
+    const { cluster, second, id } = await twoPods();
+    const burst = Array.from({ length: 2_500 }, () => second.work.job(id));
     const found = await cluster.after(Promise.all(burst), 20_000);
     expect(found.filter(({ ok }) => !ok)).toEqual([]);
   });
 
-  test("is found during thousands of lookups of forged tickets while a pod is down", async () => {
-    const { cluster, first, second, ticket, at } = await twoPods();
+  test("is found during thousands of lookups of forged ids while a pod is down", async () => {
+    const { cluster, first, second, id, at } = await twoPods();
     const away = await cluster.start("web-2", { demands });
     await cluster.time.elapse(1_000);
     introducePeers(first, second, away);
@@ -180,17 +180,17 @@ describe("a job of another pod of the Demand", () => {
     await cluster.time.elapse(10_000);
     const work = second.work;
     const givers = ["nobody", "web-2"].map(
-      (nodeId) => new Tickets({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo"),
+      (nodeId) => new JobIdIssuer({ nodeId, incarnation: 1 }, new Uint8Array(16), "echo"),
     );
     for (let sequence = 1; sequence <= 1_100; sequence += 1) {
-      for (const tickets of givers) void work.job(tickets.write(sequence));
+      for (const idIssuer of givers) void work.job(idIssuer.write(sequence));
     }
     await cluster.time.elapse(1_000);
-    expect(await at(work.job(ticket))).toMatchObject({ value: { ticket } });
+    expect(await at(work.job(id))).toMatchObject({ value: { id } });
   });
 
   test("is not disclosed to a pod without the Demand", async () => {
-    const { cluster, worker, ticket } = await twoPods();
+    const { cluster, worker, id } = await twoPods();
     const calls = new QueueClient(
       { nodeId: "web-0", demand: "echo" },
       {
@@ -200,40 +200,44 @@ describe("a job of another pod of the Demand", () => {
         channels: worker.node.neighbourhood.channels,
       },
     );
-    const call = { case: "lookup", value: ticket } as const;
+    const call = { case: "lookup", value: id } as const;
     expect(await cluster.after(calls.request(call), 5_000)).toBeUndefined();
     calls.close();
   });
 });
 
 /** The state of a job, or the code of the refusal. */
-async function lookUp(cluster: NodeCluster, pod: ClusterNode, ticket: string): Promise<string> {
-  const found = await cluster.after(pod.work.job(ticket), 20_000);
+async function lookUp(cluster: NodeCluster, pod: ClusterNode, id: string): Promise<string> {
+  const found = await cluster.after(pod.work.job(id), 20_000);
   return found.ok ? found.value.state : found.refusal.code;
 }
 
 test("a pod without the Demand does not report its jobs as lost", async () => {
-  const { cluster, worker, ticket } = await twoPods();
+  const { cluster, worker, id } = await twoPods();
   const other = await cluster.start("other", { demands: [{ name: "mails" }] });
   for (const pod of [worker, other]) {
-    expect(await lookUp(cluster, pod, ticket)).toBe("UNKNOWN_DEMAND");
+    expect(await lookUp(cluster, pod, id)).toBe("UNKNOWN_DEMAND");
   }
 });
 
-test("a ticket with an invalid node id is unknown", async () => {
+test("a job id with an invalid node id is unknown", async () => {
   const { cluster, first } = await twoPods();
-  const invented = new Tickets({ nodeId: "no id!", incarnation: 1 }, new Uint8Array(16), "echo");
-  expect(await lookUp(cluster, first, invented.write(1))).toBe("UNKNOWN_TICKET");
+  const invented = new JobIdIssuer(
+    { nodeId: "no id!", incarnation: 1 },
+    new Uint8Array(16),
+    "echo",
+  );
+  expect(await lookUp(cluster, first, invented.write(1))).toBe("UNKNOWN_JOB");
 });
 
 describe.each(["is still listed", "is no longer listed"])(
   "if the issuer has ended and %s",
   (how) => {
     test("waits end after a minute with QUEUE_AWAY, and without a time for a retry", async () => {
-      const { cluster, first, second, ticket, at } = await twoPods();
+      const { cluster, first, second, id, at } = await twoPods();
       await first.kill();
       if (how === "is no longer listed") introducePeers(second);
-      const wait = (waitMs: number) => second.work.waitForJob(ticket, waitMs);
+      const wait = (waitMs: number) => second.work.waitForJob(id, waitMs);
       const away = { code: "QUEUE_AWAY", detail: expect.stringContaining("web-0") };
       const retry = { ...away, retryAfterMs: expect.any(Number) };
       expect(await cluster.after(wait(45_000), 55_000)).toEqual({ ok: false, refusal: retry });
@@ -243,8 +247,8 @@ describe.each(["is still listed", "is no longer listed"])(
 );
 
 test("the minute begins again when the issuer has responded", async () => {
-  const { cluster, second, ticket } = await twoPods();
-  const waiting = second.work.waitForJob(ticket, 200_000);
+  const { cluster, second, id } = await twoPods();
+  const waiting = second.work.waitForJob(id, 200_000);
   for (let outages = 0; outages < 2; outages++) {
     cluster.network.halfOpen("web-0", "web-1");
     await cluster.time.elapse(40_000);
@@ -254,7 +258,7 @@ test("the minute begins again when the issuer has responded", async () => {
   expect(await cluster.after(waiting, 30_000)).toMatchObject({ value: { state: "ready" } });
 });
 
-test("with Disk, a ticket reaches the pod that has its issuer's disk, and no other calls it lost", async () => {
+test("with Disk, a job id reaches the pod that has its issuer's disk, and no other calls it lost", async () => {
   const onDisk = (disk = new MemoryDisk()) => ({
     demands: [{ name: "echo", durability: "disk" as const, retainedJobs: 0 }],
     openStore: () => disk,
@@ -266,11 +270,10 @@ test("with Disk, a ticket reaches the pod that has its issuer's disk, and no oth
     await cluster.start("other", onDisk()),
   ];
   const add = () => cluster.after(cluster.add(issuer, "echo"), 100);
-  const tickets = [await add(), await add()];
-  await cluster.after(issuer.work.cancel(tickets[1] ?? ""), 100);
+  const ids = [await add(), await add()];
+  await cluster.after(issuer.work.cancel(ids[1] ?? ""), 100);
   await issuer.kill();
-  const lookUpAll = (pod: ClusterNode) =>
-    Promise.all(tickets.map((it) => lookUp(cluster, pod, it)));
+  const lookUpAll = (pod: ClusterNode) => Promise.all(ids.map((it) => lookUp(cluster, pod, it)));
   const meet = async (...pods: ClusterNode[]): Promise<void> => {
     await cluster.time.elapse(1_000);
     introducePeers(...pods);
@@ -286,7 +289,7 @@ test("with Disk, a ticket reaches the pod that has its issuer's disk, and no oth
 });
 
 test("lists, redrives and discards cover one pod, and name it", async () => {
-  const { cluster, first, second, worker, ticket, at } = await twoPods();
+  const { cluster, first, second, worker, id, at } = await twoPods();
   const error = { code: "BAD", message: "not a question", retryable: false, details: "" };
   const { lease } = await cluster.pull(worker, "echo");
   await at(worker.node.capabilities.settle(lease, { kind: "reject", error }));
@@ -298,7 +301,7 @@ test("lists, redrives and discards cover one pod, and name it", async () => {
     value: { counts: { dead: 0 } },
     pod: "web-1",
   });
-  expect(await list(first)).toMatchObject({ value: { jobs: [{ ticket }] }, pod: "web-0" });
+  expect(await list(first)).toMatchObject({ value: { jobs: [{ id }] }, pod: "web-0" });
   expect(await change(first, "redrive")).toMatchObject({
     value: { counts: { dead: 1 } },
     pod: "web-0",
@@ -326,15 +329,15 @@ describe("large results", () => {
   });
 
   test("reach every call of a burst from another pod", { tags: "slow" }, async () => {
-    const { second, ticket, at } = await withResults(1);
-    const burst = Array.from({ length: 30 }, () => second.work.job(ticket));
+    const { second, id, at } = await withResults(1);
+    const burst = Array.from({ length: 30 }, () => second.work.job(id));
     for (const call of burst) expect((await at(call)).ok).toBe(true);
   });
 });
 
 test("an error in the issuer becomes INTERNAL, and does not end it", async () => {
-  const { cluster, first, second, ticket } = await twoPods();
+  const { cluster, first, second, id } = await twoPods();
   vi.spyOn(first.node.demands, "waitForJob").mockRejectedValueOnce(new Error("a bug"));
-  expect(await lookUp(cluster, second, ticket)).toBe("INTERNAL");
-  expect(await lookUp(cluster, second, ticket)).toBe("ready");
+  expect(await lookUp(cluster, second, id)).toBe("INTERNAL");
+  expect(await lookUp(cluster, second, id)).toBe("ready");
 });

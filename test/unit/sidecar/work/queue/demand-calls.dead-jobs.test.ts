@@ -22,8 +22,8 @@ describe("the last dead job", () => {
 
   test("is shown for 5 minutes", () => {
     const rig = rigOfDead();
-    const { ticket } = rig.job(5);
-    expect(lastDead(rig)).toMatchObject({ jobId: ticket, code: "BAD", ageSeconds: 1 });
+    const { id } = rig.job(5);
+    expect(lastDead(rig)).toMatchObject({ jobId: id, code: "BAD", ageSeconds: 1 });
     rig.elapse(299_000);
     expect(lastDead(rig)).toBeUndefined();
   });
@@ -31,7 +31,7 @@ describe("the last dead job", () => {
   test("falls back to the previous one after a redrive, and to none when all are redriven", () => {
     const rig = rigOfDead();
     rig.redrive(5);
-    expect(lastDead(rig)?.jobId).toBe(rig.job(4).ticket);
+    expect(lastDead(rig)?.jobId).toBe(rig.job(4).id);
     rig.bulk("redrive");
     expect(lastDead(rig)).toBeUndefined();
   });
@@ -122,12 +122,12 @@ describe("many dead jobs", () => {
     expect(rig.sequences({ state: "dead" })).toEqual([3, 4, 5]);
   });
 
-  test("are selected by ticket, code and age", () => {
+  test("are selected by job id, code and age", () => {
     const rig = rigOfDead();
     rig.bulk("redrive", { code: "OTHER" });
     rig.bulk("redrive", { olderThanMs: 4_500 });
     expect(rig.sequences({ state: "ready" })).toEqual([1]);
-    rig.bulk("discard", { tickets: [1, 2, 4].map((it) => rig.job(it).ticket) });
+    rig.bulk("discard", { ids: [1, 2, 4].map((it) => rig.job(it).id) });
     expect(rig.sequences()).toEqual([1, 3, 5]);
   });
 

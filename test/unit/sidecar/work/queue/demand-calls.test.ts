@@ -1,6 +1,6 @@
 /** "Backpressure to the producer", "Idempotency key"; bounds of what is added. */
 import { describe, expect, test } from "vitest";
-import { DemandRig, rigTickets } from "../../../../support/demand-rig.ts";
+import { DemandRig, rigIdIssuer } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../../../../support/queue-steps.ts";
 
 test("a queue reports the program's keys for 5 minutes", () => {
@@ -124,7 +124,7 @@ describe("a full queue", () => {
 });
 
 describe("an idempotency key", () => {
-  test("returns the same ticket on a repeat, and later the same outcome", () => {
+  test("returns the same job id on a repeat, and later the same outcome", () => {
     const rig = new DemandRig();
     const worker = rig.worker("worker-0", 1);
     const first = rig.tryAdd({ idempotencyKey: "k" });
@@ -148,7 +148,7 @@ describe("an idempotency key", () => {
     expect(totals).toMatchObject({ refused: 1, refusedFull: 0 });
   });
 
-  test("returns the ticket of a duplicate add even if the queue is full", () => {
+  test("returns the job id of a duplicate add even if the queue is full", () => {
     const rig = new DemandRig({ queue: { maxJobs: 1 } });
     rig.add({ idempotencyKey: "k" });
     expect(rig.tryAdd({ idempotencyKey: "k" })).toMatchObject({ kind: "added", created: false });
@@ -187,11 +187,11 @@ describe("an invalid add", () => {
   });
 });
 
-test("a ticket names node, incarnation and sequence", () => {
+test("a job id names node, incarnation and sequence", () => {
   const rig = new DemandRig();
   const reply = rig.tryAdd();
   if (reply?.kind !== "added") throw new Error("not added");
-  expect(rigTickets("web-0", 7).resolve(reply.ticket)).toEqual({ ok: true, value: 1 });
+  expect(rigIdIssuer("web-0", 7).resolve(reply.id)).toEqual({ ok: true, value: 1 });
 });
 
 describe("a long wait", () => {

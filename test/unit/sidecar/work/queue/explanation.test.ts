@@ -45,10 +45,8 @@ describe("the explanation of a job blocked by its ordering key", () => {
   test("names the blocking job, and omits workers", () => {
     const rig = new DemandRig();
     const [first, second] = [rig.add({ orderingKey: "a" }), rig.add({ orderingKey: "a" })];
-    const { ticket } = rig.job(first);
-    expect(why(rig, second)).toEqual([
-      { code: "ORDERING_KEY_BLOCKED", jobId: ticket, state: "ready" },
-    ]);
+    const { id } = rig.job(first);
+    expect(why(rig, second)).toEqual([{ code: "ORDERING_KEY_BLOCKED", jobId: id, state: "ready" }]);
     expect(codes(rig, first)).toEqual(["NO_WORKER"]);
   });
 });

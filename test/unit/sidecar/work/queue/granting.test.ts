@@ -170,13 +170,13 @@ describe("the backlog", () => {
   });
 });
 
-test("a delivery carries ticket, attempt, request and trace context", () => {
+test("a delivery carries id, attempt, request and trace context", () => {
   const rig = new DemandRig();
   const worker = rig.worker("worker-0", 2);
   const sequence = rig.add({ traceparent: "00-ab-cd-01" }, new Uint8Array([4, 2]));
   expect(worker.deliveries()[0]).toMatchObject({
     lease: { sequence: BigInt(sequence), delivery: 1 },
-    ticket: rig.job(sequence).ticket,
+    id: rig.job(sequence).id,
     request: new Uint8Array([4, 2]),
     attempt: 1,
     traceparent: "00-ab-cd-01",

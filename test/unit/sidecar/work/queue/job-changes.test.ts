@@ -65,10 +65,10 @@ describe("the filter", () => {
     expect(rig.sequences({ state: "ready" })).toEqual([other]);
   });
 
-  test("names each ticket once, in the order of the queue", () => {
+  test("names each job id once, in the order of the queue", () => {
     const rig = mixed();
-    const tickets = [3, 1, 3].map((it) => rig.job(it).ticket);
-    expect(rig.list({ tickets })).toMatchObject([
+    const ids = [3, 1, 3].map((it) => rig.job(it).id);
+    expect(rig.list({ ids })).toMatchObject([
       { sequence: 1, request: Uint8Array.of(1), failure: { code: "BAD" } },
       { sequence: 3 },
     ]);
@@ -81,7 +81,7 @@ describe("the filter", () => {
     { action: "redrive", filter: { kind: "mail", fairnessKey: "" } },
     { action: "discard", filter: { code: "" } },
     { action: "cancel", filter: { batch: "" } },
-    { action: "cancel", filter: { tickets: [] } },
+    { action: "cancel", filter: { ids: [] } },
     { action: "cancel", filter: { state: "dead" } },
     { action: "discard", filter: { state: "ready" } },
     { action: "cancel", filter: {}, all: true, restart: true },

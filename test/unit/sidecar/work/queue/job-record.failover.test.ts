@@ -23,8 +23,8 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 
 /** These fields describe a job's place in one process, and are rebuilt by the next. */
 const localFields: readonly string[] = [
-  "hasForeignTicket",
-  "foreignTicket",
+  "hasForeignId",
+  "foreignJobId",
   "order",
   "lane",
   "readyIndex",
@@ -144,12 +144,12 @@ function comparable(value: unknown, nowMs: number, name = ""): unknown {
   return Object.fromEntries(entries.map(([field, it]) => [field, comparable(it, nowMs, field)]));
 }
 
-function fieldsOf(job: KnownJob, ticket: string): object {
+function fieldsOf(job: KnownJob, id: string): object {
   const fields = Object.entries(job).filter(([name]) => onlyIn[name]?.includes(job.state) ?? true);
   const { lease, worker } = job as Partial<Job> & Partial<Pick<EndedJob, "worker">>;
   return {
     ...Object.fromEntries(fields),
-    ticket,
+    id,
     worker: (lease?.worker ?? worker)?.nodeId,
     // A lease gets new time limits and a new channel from the next primary.
     lease: lease && { wire: lease.wire, end: lease.end ?? { startedAtMs: lease.startedAtMs } },
@@ -161,10 +161,10 @@ function jobsOf({ queue, nowMs }: DemandRig): object[] {
   return sequences.flatMap((sequence) => {
     // The queue does not expose its jobs, so they are taken from its call of the store.
     const get = vi.spyOn(JobStore.prototype, "get");
-    const ticket = queue.job(sequence)?.ticket;
+    const id = queue.job(sequence)?.id;
     const job = get.mock.results[0]?.value;
     get.mockRestore();
-    return ticket === undefined ? [] : (comparable(fieldsOf(job, ticket), nowMs) as object);
+    return id === undefined ? [] : (comparable(fieldsOf(job, id), nowMs) as object);
   });
 }
 

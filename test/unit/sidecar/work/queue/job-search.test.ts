@@ -38,14 +38,14 @@ test("each filter finds its jobs, including finished ones, newest first", () => 
   expect(found({ worker: "second", key: "order-1" })).toEqual([dead]);
 });
 
-test("a text finds a short ticket, a part of an error, a Demand, and a finished job's key", () => {
+test("a text finds a short id, a part of an error, a Demand, and a finished job's key", () => {
   const rig = new DemandRig();
   const worker = rig.worker("worker", 2);
   const done = rig.add({ fairnessKey: "customer-7" });
   worker.complete();
   const dead = rig.add();
   worker.reject();
-  const end = rig.job(done).ticket.slice(-10);
+  const end = rig.job(done).id.slice(-10);
   const texts = [end, `…${end}`, "customer-7", "Did Not", "thumbs", "nothing-at-all"];
   const found = texts.map((text) => search(rig, { search: text }).found);
   expect(found).toEqual([[done], [done], [done], [dead], [dead, done], []]);

@@ -8,16 +8,16 @@ function rigWithJob() {
   const rig = new PodsRig();
   const reply = rig.add("c", { idempotencyKey: "key", withoutOutcome: true })();
   if (reply?.kind !== "added") throw new Error("the add was refused");
-  const { ticket } = reply;
+  const { id } = reply;
   /** Ends the job. @returns whether the primary has sent its outcome to any pod. */
   const end = (): boolean => {
-    const sequence = rig.queue.sequenceOfForeign(ticket) ?? 0;
+    const sequence = rig.queue.sequenceOfForeign(id) ?? 0;
     rig.give("a", { type: "cancel", call: 1_000, sequence });
     return rig
       .all("sendToPod")
       .some(({ message: { kind } }) => kind.case === "results" && kind.value.ended.length > 0);
   };
-  return { rig, ticket, end };
+  return { rig, id, end };
 }
 
 const steps = fc.constantFrom("add", "watch", "leave", "tick", "deliver", "reconnect");
@@ -29,7 +29,7 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
     fc.array(steps, { maxLength: 16, size: "max" }),
     fc.constantFrom("a", "b"),
     (plan, slowPod) => {
-      const { rig, ticket, end } = rigWithJob();
+      const { rig, id, end } = rigWithJob();
       const waiters: { call?: number }[] = [];
       const inputs: QueuePodInput[] = [];
       for (const step of [...plan, "deliver"]) {
@@ -39,11 +39,11 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
           const add = rig.addInput({ idempotencyKey: "key", waiter });
           if (step === "add") waiter.call = add.call;
           waiters.push(waiter);
-          inputs.push(step === "add" ? add : { type: "watchTicket", ticket, waiter });
+          inputs.push(step === "add" ? add : { type: "watchJob", id, waiter });
         } else if (step === "leave") {
           const waiter = waiters.shift() ?? {};
           if (waiter.call !== undefined) inputs.push({ type: "addCancelled", call: waiter.call });
-          inputs.push({ type: "unwatchTicket", ticket, waiter });
+          inputs.push({ type: "unwatchJob", id, waiter });
         } else if (step === "reconnect") {
           rig.give("b", ...inputs.splice(0));
           rig.release();
@@ -53,7 +53,7 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
         if (step === "deliver") rig.release();
       }
       const isAwaited = waiters.length > 0;
-      expect([rig.pod("b").awaits(ticket), end()]).toEqual([isAwaited, isAwaited]);
+      expect([rig.pod("b").awaits(id), end()]).toEqual([isAwaited, isAwaited]);
       expect(rig.all("addedJobEnded")).toHaveLength(isAwaited ? 1 : 0);
     },
   );
@@ -62,10 +62,10 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
 });
 
 test("a new round ends a watch whose end was lost", () => {
-  const { rig, ticket, end } = rigWithJob();
-  const watch = { ticket, waiter: {} };
-  rig.give("b", { type: "watchTicket", ...watch });
-  rig.give("b", { type: "unwatchTicket", ...watch }, { type: "podConnected", nodeId: "a" });
+  const { rig, id, end } = rigWithJob();
+  const watch = { id, waiter: {} };
+  rig.give("b", { type: "watchJob", ...watch });
+  rig.give("b", { type: "unwatchJob", ...watch }, { type: "podConnected", nodeId: "a" });
   rig.add("b");
   expect(end()).toBe(false);
 });

@@ -11,7 +11,7 @@ import {
 import type { DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { DemandQueue } from "../../../../../sidecar/work/queue/demand-queue.ts";
 import { type Charge, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
-import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import {
   QueuePod,
   type QueuePodComponents,
@@ -59,7 +59,7 @@ export class PodsRig {
     const options = queueOptions(over);
     for (const [index, nodeId] of ["a", "b", "c", ...later].entries()) {
       const self = { nodeId, incarnation: 1 };
-      const shared = { self, tickets: new Tickets(self, new Uint8Array(16)).of("mails") };
+      const shared = { self, idIssuer: new JobIdIssuer(self, new Uint8Array(16)).of("mails") };
       const random = new SeededRandom(index + 1);
       const compareContracts = () => ({ difference: undefined, isVerified: true });
       const createQueue = (id: number): DemandQueue =>

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
-import { parseTicket } from "../../../../../sidecar/work/core/ticket.ts";
+import { parseJobId } from "../../../../../sidecar/work/core/job-id.ts";
 import { PodsRig } from "./pods-rig.ts";
 
 function toWorker(rig: PodsRig) {
@@ -25,9 +25,9 @@ function changesOf(rig: PodsRig) {
     .flatMap(({ message: { kind } }) => (kind.case === "changes" ? kind.value : []));
 }
 
-function ticketOf(reply: DemandReply | undefined): string {
+function idOf(reply: DemandReply | undefined): string {
   if (reply?.kind !== "added") throw new Error(`the add got ${JSON.stringify(reply)}`);
-  return reply.ticket;
+  return reply.id;
 }
 
 describe("the next primary", () => {
@@ -88,8 +88,8 @@ describe("the next primary", () => {
     rig.wait(700_000);
     expect(rig.queue.sequences()).toEqual([]);
     rig.set("ended", "a");
-    const ticket = ticketOf(rig.add("b")());
-    expect(rig.queue.sequenceOfForeign(ticket)).toBeGreaterThan(Number(leases[0]?.sequence));
+    const id = idOf(rig.add("b")());
+    expect(rig.queue.sequenceOfForeign(id)).toBeGreaterThan(Number(leases[0]?.sequence));
     expect(rig.queue.lastOutcome()).toBe(1);
   });
 
@@ -242,54 +242,54 @@ describe("backups", () => {
 
   test("an old replica continues as a new queue when the lone primary is lost", () => {
     const rig = new PodsRig();
-    const kept = ticketOf(rig.add("b")());
+    const kept = idOf(rig.add("b")());
     rig.isHeld = (from, to, { kind }) => from === "c" || (to !== "a" && kind.case === "changes");
     rig.wait(5_000);
     expect(rig.term).toMatchObject({ primary: { nodeId: "a" }, backup: undefined });
-    const lost = ticketOf(rig.add("b")());
+    const lost = idOf(rig.add("b")());
     rig.set("ended", "a");
     expect(rig.review()).toBe("oldReplica");
     expect(rig.term.queueId).not.toBe(77);
-    expect(rig.queue.list({}, { limit: 9, after: 0 }, 0).jobs).toMatchObject([{ ticket: kept }]);
+    expect(rig.queue.list({}, { limit: 9, after: 0 }, 0).jobs).toMatchObject([{ id: kept }]);
     rig.release();
-    expect(rig.all("addedJobEnded")).toMatchObject([{ at: "b", ticket: lost, job: undefined }]);
+    expect(rig.all("addedJobEnded")).toMatchObject([{ at: "b", id: lost, job: undefined }]);
   });
 });
 
 describe("an add", () => {
-  test("has a ticket of its own pod, and its outcome goes to each pod that added it", () => {
+  test("has a job id of its own pod, and its outcome goes to each pod that added it", () => {
     const rig = new PodsRig();
     const [first, second] = ["b", "c"].map((at) => rig.add(at, { idempotencyKey: "key" })());
-    const ticket = ticketOf(first);
-    expect(parseTicket(ticket)?.nodeId).toBe("b");
-    expect([first, second]).toMatchObject([{ created: true }, { ticket, created: false }]);
+    const id = idOf(first);
+    expect(parseJobId(id)?.nodeId).toBe("b");
+    expect([first, second]).toMatchObject([{ created: true }, { id, created: false }]);
     const { say, leases } = work(rig, 1);
     say({ case: "complete", value: { lease: leases[0], result: Uint8Array.of(9) } });
-    const ended = { ticket, job: { state: "done", outcome: { result: Uint8Array.of(9) } } };
+    const ended = { id, job: { state: "done", outcome: { result: Uint8Array.of(9) } } };
     expect(rig.all("addedJobEnded")).toMatchObject(["b", "c"].map((at) => ({ at, ...ended })));
   });
 
   test("without an outcome is remembered by no pod, until one watches it, also across a failover", () => {
     const rig = new PodsRig();
-    const [unwatched = "", ticket = ""] = [1, 2].map(() =>
-      ticketOf(rig.add("b", { withoutOutcome: true })()),
+    const [unwatched = "", id = ""] = [1, 2].map(() =>
+      idOf(rig.add("b", { withoutOutcome: true })()),
     );
     expect(rig.pod("b").awaits(unwatched)).toBe(false);
-    rig.give("c", { type: "watchTicket", ticket });
+    rig.give("c", { type: "watchJob", id });
     rig.set("ended", "a");
     const { say, leases } = work(rig, 2);
     for (const lease of leases) say({ case: "complete", value: { lease } });
-    expect(rig.all("addedJobEnded")).toMatchObject([{ at: "c", ticket, job: { state: "done" } }]);
+    expect(rig.all("addedJobEnded")).toMatchObject([{ at: "c", id, job: { state: "done" } }]);
   });
 
-  test("gets QUEUE_AWAY with its ticket after 20 s", () => {
+  test("gets QUEUE_AWAY with its id after 20 s", () => {
     const rig = new PodsRig();
     rig.isHeld = (_, to) => to === "b";
     const reply = rig.add("b");
     rig.wait(19_900);
     expect(reply()).toBeUndefined();
     rig.wait(600);
-    const [value] = rig.queue.list({}, { limit: 1, after: 0 }, 0).jobs.map(({ ticket }) => ticket);
+    const [value] = rig.queue.list({}, { limit: 1, after: 0 }, 0).jobs.map(({ id }) => id);
     expect(reply()).toMatchObject({ refusal: { code: "QUEUE_AWAY", value } });
   });
 
@@ -315,11 +315,11 @@ describe("an add", () => {
     expect(rig.add("c")()).toMatchObject({ refusal });
   });
 
-  test("that its pod refuses still gets its first ticket, if it is a repeat", () => {
+  test("that its pod refuses still gets its first id, if it is a repeat", () => {
     const rig = new PodsRig();
     const origin = { producerId: "program", number: 1, confirmedThrough: 0, isRepeat: true };
-    const ticket = ticketOf(rig.add("b", { origin })());
-    expect(rig.add("c", { origin, priority: 99 })()).toMatchObject({ ticket });
+    const id = idOf(rig.add("b", { origin })());
+    expect(rig.add("c", { origin, priority: 99 })()).toMatchObject({ id });
     const other = rig.add("c", { origin: { ...origin, number: 2 }, priority: 99 })();
     expect(other).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: 99 } });
   });
@@ -334,7 +334,7 @@ describe("an add", () => {
 
 test("a call that was not confirmed is refused when its pod loses the queue", () => {
   const rig = new PodsRig();
-  const sequence = rig.queue.sequenceOfForeign(ticketOf(rig.add("b")())) ?? 0;
+  const sequence = rig.queue.sequenceOfForeign(idOf(rig.add("b")())) ?? 0;
   rig.isHeld = (from, to) => from === "a" || to === "a";
   rig.give("a", { type: "cancel", call: 900, sequence });
   rig.wait(6_000);

@@ -13,15 +13,15 @@ const fields = [...CallSchema.fields, ...ToQueueSchema.fields].filter(
 );
 
 /** The calls that are invalid with an empty message. */
-const values: Record<string, (ticket: string) => Record<string, unknown>> = {
+const values: Record<string, (id: string) => Record<string, unknown>> = {
   list: () => ({ limit: 1 }),
   bulk: () => ({ action: "count" }),
-  batch: (ticket) => ({ id: `1.${ticket}.0.name` }),
+  batch: (id) => ({ id: `1.${id}.0.name` }),
 };
 
-function callOf({ localName, message, scalar }: DescField, ticket: string): Call {
-  const plain = scalar === ScalarType.BOOL ? true : ticket;
-  const value = message ? create(message, values[localName]?.(ticket)) : plain;
+function callOf({ localName, message, scalar }: DescField, id: string): Call {
+  const plain = scalar === ScalarType.BOOL ? true : id;
+  const value = message ? create(message, values[localName]?.(id)) : plain;
   return { demand: "echo", case: localName, value } as Call;
 }
 
@@ -37,13 +37,13 @@ async function start() {
   });
   const producer = await pods.startPod("web-1", { isOfKubernetesJob: true });
   await pods.cluster.time.elapse(2_000);
-  return { pods, standby, producer, ticket: await pods.add(producer) };
+  return { pods, standby, producer, id: await pods.add(producer) };
 }
 
 describe.for(fields)("the call $localName", (field) => {
   test("is refused to the program of a standby, which serves other pods and the console", async () => {
-    const { pods, standby, producer, ticket } = await start();
-    const call = callOf(field, ticket);
+    const { pods, standby, producer, id } = await start();
+    const call = callOf(field, id);
     expect(await pods.code(standby.work.call(call))).toBe("UNKNOWN_DEMAND");
     const needsDeadJob = call.case === "redrive" || call.case === "restart";
     for (const work of [producer.work, createWorkService(standby.node, "operations")]) {
@@ -53,28 +53,28 @@ describe.for(fields)("the call $localName", (field) => {
 });
 
 test("the program of a standby can neither see the Demand, add to it nor await its jobs", async () => {
-  const { pods, standby, ticket } = await start();
+  const { pods, standby, id } = await start();
   const { work } = standby;
   expect(work.demands().map(({ name }) => name)).toEqual(["secret"]);
   expect(work.contractOf("demand", "echo")).toBeUndefined();
   expect(work.demand("echo").ok).toBe(false);
-  expect(work.watch(ticket, {})).toBe(false);
-  expect(await pods.code(work.job(ticket))).toBe("UNKNOWN_DEMAND");
+  expect(work.watch(id, {})).toBe(false);
+  expect(await pods.code(work.job(id))).toBe("UNKNOWN_DEMAND");
   expect(await pods.code(work.add("echo", new Uint8Array(), {}))).toBe("UNKNOWN_DEMAND");
 });
 
 test("no call on the channel of one Demand reaches a job of another", async () => {
   const { pods, standby, producer } = await start();
   const { time } = pods.cluster;
-  const { ticket } = await pods.value(standby.work.add("secret", new Uint8Array(), {}));
+  const { id } = await pods.value(standby.work.add("secret", new Uint8Array(), {}));
   const { channels } = producer.node.neighbourhood;
   const client = new QueueClient(
     { nodeId: standby.nodeId, demand: "echo" },
     { clock: time, timers: time, logger: silentLogger, channels },
   );
   for (const field of fields.filter(({ scalar }) => scalar === ScalarType.STRING)) {
-    const response = await pods.response(client.request(callOf(field, ticket)));
+    const response = await pods.response(client.request(callOf(field, id)));
     expect(response, field.name).toMatchObject({ case: "refused", value: { code: "" } });
   }
-  expect(await pods.value(standby.work.job(ticket))).toMatchObject({ state: "ready" });
+  expect(await pods.value(standby.work.job(id))).toMatchObject({ state: "ready" });
 });

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { deliveryHeaders } from "../../../../../sidecar/work/service/delivery-fields.ts";
 
 test("the headers of a push have the last attempt, holds and dates, if any", () => {
-  const job = { ticket: "t", lease: "l", attempt: 1, request: new Uint8Array(0) };
-  const always = { "spillway-ticket": "t", "spillway-lease": "l", "spillway-attempt": "1" };
+  const job = { id: "t", lease: "l", attempt: 1, request: new Uint8Array(0) };
+  const always = { "spillway-job-id": "t", "spillway-lease": "l", "spillway-attempt": "1" };
   expect(deliveryHeaders(job)).toStrictEqual(always);
   const dates = { createdEpochMs: 1, scheduledEpochMs: 0 };
   expect(deliveryHeaders({ ...job, isLastAttempt: true, holds: 2, ...dates })).toEqual({

@@ -20,23 +20,23 @@ async function producing() {
   return { cluster, producer };
 }
 
-async function explain({ work }: ClusterNode, ticket: string): Promise<ExplanationView> {
-  const explained = await work.explain(ticket);
+async function explain({ work }: ClusterNode, id: string): Promise<ExplanationView> {
+  const explained = await work.explain(id);
   if (!explained.ok) throw new Error(explained.refusal.detail);
   return explained.value;
 }
 
-async function sentences(node: ClusterNode, ticket: string): Promise<string[]> {
-  return (await explain(node, ticket)).reasons.map(({ message }) => message);
+async function sentences(node: ClusterNode, id: string): Promise<string[]> {
+  return (await explain(node, id)).reasons.map(({ message }) => message);
 }
 
 describe("an explanation", () => {
   it("shows when a delay ends, with the date in its facts", async () => {
     const { cluster, producer } = await producing();
-    const ticket = await cluster.add(producer, "echo", { delayMs: 60_000 });
+    const id = await cluster.add(producer, "echo", { delayMs: 60_000 });
     await cluster.time.elapse(10_000);
     const until = new Date(cluster.nowEpochMs() + 50_000).toISOString();
-    expect(await explain(producer, ticket)).toEqual({
+    expect(await explain(producer, id)).toEqual({
       state: "delayed",
       nodeId: "producer",
       reasons: [
@@ -51,11 +51,11 @@ describe("an explanation", () => {
 
   it("shows that the demand was removed, and when the job will be dropped", async () => {
     const { cluster, producer } = await producing();
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     producer.configure({ demands: [] });
     const until = new Date(cluster.nowEpochMs() + 600_000).toISOString();
     const message = expect.stringContaining(until);
-    expect((await explain(producer, ticket)).reasons).toEqual([
+    expect((await explain(producer, id)).reasons).toEqual([
       { code: "DEMAND_REMOVED", message, facts: { until } },
     ]);
   });
@@ -63,7 +63,7 @@ describe("an explanation", () => {
   it("shows a delay after failed attempts", async () => {
     const { cluster, producer } = await producing();
     const worker = await cluster.start("worker", { capabilities: [capability], peers });
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const { lease } = await cluster.pull(worker, "echo");
     const error = { code: "BAD", message: "no", retryable: true, details: "" };
     const failing = worker.node.capabilities.settle(lease, {
@@ -72,7 +72,7 @@ describe("an explanation", () => {
       delayMs: 60_000,
     });
     await cluster.after(failing, 1_000);
-    expect(await sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, id)).toEqual([
       expect.stringMatching(/ 20\S+Z .*1 failed attempt$/),
     ]);
   });
@@ -83,13 +83,10 @@ describe("an explanation", () => {
       capabilities: [{ ...capability, concurrency: 1 }],
       peers,
     });
-    const [held, ticket] = [
-      await cluster.add(producer, "echo"),
-      await cluster.add(producer, "echo"),
-    ];
+    const [held, id] = [await cluster.add(producer, "echo"), await cluster.add(producer, "echo")];
     await cluster.pull(worker, "echo");
     await cluster.time.elapse(100);
-    expect(await sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, id)).toEqual([
       expect.stringMatching(/1 connected.*1 slot\b.*1 job\b/),
     ]);
     expect(await sentences(producer, held)).toEqual([expect.stringContaining("worker worker")]);
@@ -102,24 +99,22 @@ describe("an explanation", () => {
     // As push delivery tells it, also before the first link.
     const reason = { kind: "notListening", port: 8_080, detail } as const;
     worker.node.capabilities.reportNotReady("echo", reason);
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     await cluster.time.elapse(1_000);
-    expect(await sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, id)).toEqual([
       expect.stringMatching(/not listening.*8080.*worker worker/),
     ]);
     const notReady = { kind: "notReady", port: 8_080, detail: "/ready answers 503" } as const;
     worker.node.capabilities.reportNotReady("echo", notReady);
     await cluster.time.elapse(10);
-    expect(await sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, id)).toEqual([
       expect.stringMatching(/not ready.*worker worker.*\/ready answers 503/),
     ]);
     const view = worker.node.capabilities.capability("echo");
     expect(view.ok && view.value.notDelivering).toBe("/ready answers 503");
     worker.node.capabilities.reportNotReady("echo", undefined);
     await cluster.time.elapse(10);
-    expect(await sentences(producer, ticket)).toEqual([
-      expect.stringMatching(/^all workers are busy/),
-    ]);
+    expect(await sentences(producer, id)).toEqual([expect.stringMatching(/^all workers are busy/)]);
   });
 
   it("shows a type mismatch with the peer and the difference", async () => {
@@ -128,9 +123,9 @@ describe("an explanation", () => {
       capabilities: [{ ...capability, version: 2 }],
       peers,
     });
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     await cluster.time.elapse(5_000);
-    expect((await explain(producer, ticket)).reasons).toEqual([
+    expect((await explain(producer, id)).reasons).toEqual([
       expect.objectContaining({ code: "NO_WORKER" }),
       {
         code: "TYPE_MISMATCH",
@@ -152,28 +147,28 @@ describe("an explanation", () => {
   it("shows how long a lost worker retains the job, and how a job finished", async () => {
     const { cluster, producer } = await producing();
     const worker = await cluster.start("worker", { capabilities: [capability], peers });
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     await cluster.pull(worker, "echo");
     await worker.kill();
     await cluster.time.elapse(4_000);
-    expect(await sentences(producer, ticket)).toEqual([
+    expect(await sentences(producer, id)).toEqual([
       expect.stringMatching(/worker worker .* 20\S+Z$/),
     ]);
-    await cluster.after(producer.work.cancel(ticket), 1_000);
-    expect(await sentences(producer, ticket)).toEqual([
+    await cluster.after(producer.work.cancel(id), 1_000);
+    expect(await sentences(producer, id)).toEqual([
       expect.stringMatching(/^ended as cancelled: CANCELLED: ./),
     ]);
   });
 
-  it("is refused for a ticket of another node, like a lookup", async () => {
+  it("is refused for a job id of another node, like a lookup", async () => {
     const { cluster, producer } = await producing();
     const other = await cluster.start("other", { demands: [demand] });
-    const ticket = await cluster.add(other, "echo");
-    expect(await producer.work.explain(ticket)).toMatchObject({
+    const id = await cluster.add(other, "echo");
+    expect(await producer.work.explain(id)).toMatchObject({
       refusal: { code: "QUEUE_AWAY" },
     });
     expect(await producer.work.explain("nonsense")).toMatchObject({
-      refusal: { code: "UNKNOWN_TICKET" },
+      refusal: { code: "UNKNOWN_JOB" },
     });
   });
 });
@@ -194,13 +189,13 @@ it("shows that the worker has not started the job", () => {
 it("shows the same progress as the job and its demand", async () => {
   const { cluster, producer } = await producing();
   const worker = await cluster.start("worker", { capabilities: [capability], peers });
-  const ticket = await cluster.add(producer, "echo");
+  const id = await cluster.add(producer, "echo");
   const { lease } = await cluster.pull(worker, "echo");
   await cluster.time.elapse(5_000);
   const heartbeat = { kind: "heartbeat", progress: "120 of 500 pages" } as const;
   await cluster.after(worker.node.capabilities.settle(lease, heartbeat), 10);
   await cluster.time.elapse(3_000);
-  const { reasons } = await explain(producer, ticket);
+  const { reasons } = await explain(producer, id);
   expect(reasons).toEqual([
     {
       code: "RUNNING",
@@ -215,7 +210,7 @@ it("shows the same progress as the job and its demand", async () => {
     },
   ]);
   const progress = { text: "120 of 500 pages", ageSeconds: expect.closeTo(3, 0) };
-  expect(producer.node.demands.job(ticket)).toMatchObject({
+  expect(producer.node.demands.job(id)).toMatchObject({
     value: {
       progress: {
         text: progress.text,
@@ -226,7 +221,7 @@ it("shows the same progress as the job and its demand", async () => {
   const [view] = producer.node.demands.demands();
   expect(view?.progress).toEqual({
     ...progress,
-    jobId: ticket,
+    jobId: id,
     runningSeconds: expect.closeTo(8, 0),
   });
 });
@@ -235,12 +230,12 @@ describe("the explanation of a finished job", () => {
   it("includes the application's error and the number of attempts", async () => {
     const { cluster, producer } = await producing();
     const worker = await cluster.start("worker", { capabilities: [capability], peers });
-    const ticket = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     const { lease } = await cluster.pull(worker, "echo");
     const error = { code: "NOT_AN_IMAGE", message: "no picture", retryable: false, details: "" };
     const rejecting = worker.node.capabilities.settle(lease, { kind: "reject", error });
     await cluster.after(rejecting, 1_000);
-    expect((await explain(producer, ticket)).reasons).toEqual([
+    expect((await explain(producer, id)).reasons).toEqual([
       {
         code: "ENDED",
         message: expect.stringMatching(/dead.*NOT_AN_IMAGE.*1 attempt\b.*no picture/),
@@ -268,7 +263,7 @@ describe("the explanation of a finished job", () => {
   });
 });
 
-it("a redacted explanation has neither the ticket of another job nor an error's text", () => {
+it("a redacted explanation has neither the id of another job nor an error's text", () => {
   const reasons = [
     { code: "ORDERING_KEY_BLOCKED", jobId: "s3cret", state: "ready" },
     { code: "UNIQUE_KEY_BLOCKED", jobId: "s3cret" },

@@ -1,7 +1,7 @@
 /** The claims and the memory of a pod. test/sim/table.test.ts has several pods under faults. */
 import { expect, test } from "vitest";
 import { addCharges, chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
-import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { blankRecord } from "../../../../../sidecar/work/jobs/state-records.ts";
 import {
   type Statement,
@@ -26,7 +26,7 @@ function newPod(components: Partial<WindowPodComponents> = {}) {
   const pod = new WindowPod({
     self,
     random: { next: () => 0 },
-    tickets: new Tickets(self, new Uint8Array(16), "mails"),
+    idIssuer: new JobIdIssuer(self, new Uint8Array(16), "mails"),
     options: () => queueOptions({}),
     others: () => ({ demands: 0, terms: 0 }),
     memory: () => undefined,
@@ -250,12 +250,12 @@ function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): 
   for (let load = running.get("load"); load?.name === "load"; load = running.get("load")) {
     const fitting = Math.max(1, Math.floor(load.maxBytes / request.length));
     const rows = Array.from({ length: Math.min(fitting, load.lanes[0]?.count ?? 0) }, () => {
-      const ticket = `ticket-${++lastId}`;
-      const record = { ...blankRecord(ticket, "ready"), run: 1, priority: 4, request };
+      const id = `id-${++lastId}`;
+      const record = { ...blankRecord(id, "ready"), run: 1, priority: 4, request };
       return {
         ...lane,
         rowId: lastId,
-        jobId,
+        jobId: id,
         state: "ready",
         job: { record, ageMs: 0, sequence: 0 },
       };

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
-import { isTicket } from "../../../../../sidecar/work/core/ticket.ts";
+import { isJobId } from "../../../../../sidecar/work/core/job-id.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { PodsRig } from "../replication/pods-rig.ts";
 
@@ -102,7 +102,7 @@ function carried(message: PodMessage): PodMessage | undefined {
   }
 }
 
-/** A deadline that is no number makes a timer spin. Programs need tickets and valid dates. */
+/** A deadline that is no number makes a timer spin. Programs need job ids and valid dates. */
 function expectSane(rig: PodsRig): void {
   const pods = ["a", "b", "c"].map((it) => rig.pod(it));
   expect(pods.map((it) => it.nextDeadlineMs())).not.toContain(NaN);
@@ -112,7 +112,7 @@ function expectSane(rig: PodsRig): void {
     ...rig.all("addedJobEnded").flatMap(({ job }) => job ?? []),
   ];
   const replies = rig.all("reply").flatMap(({ reply }) => (reply.kind === "added" ? reply : []));
-  expect([...jobs, ...replies].filter(({ ticket }) => !isTicket(ticket))).toEqual([]);
+  expect([...jobs, ...replies].filter(({ id }) => !isJobId(id))).toEqual([]);
   expect(jobs.map(({ createdAtMs }) => new Date(createdAtMs).getTime())).not.toContain(NaN);
 }
 

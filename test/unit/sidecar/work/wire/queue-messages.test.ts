@@ -7,11 +7,11 @@ import type {
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { largestPayloadBytes } from "../../../../../sidecar/work/core/limits.ts";
-import { Tickets } from "../../../../../sidecar/work/core/ticket.ts";
+import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { decodeResponse, encodeResponse } from "../../../../../sidecar/work/wire/queue-messages.ts";
 
-const ticket = new Tickets({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
+const id = new JobIdIssuer({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
 
 function bytesOfRecord(job: MessageInitShape<typeof JobSchema>) {
   const value = { version: {}, records: { records: [{ sequence: 1n, job }] } };
@@ -19,11 +19,11 @@ function bytesOfRecord(job: MessageInitShape<typeof JobSchema>) {
 }
 
 function told(job: MessageInitShape<typeof JobSchema>) {
-  return decodePodMessage(bytesOfRecord({ ticket, ...job }));
+  return decodePodMessage(bytesOfRecord({ id, ...job }));
 }
 
 function shown(job: MessageInitShape<typeof JobInfoSchema>) {
-  return decodeResponse(encodeResponse(1n, { case: "job", value: { ticket, ...job } }));
+  return decodeResponse(encodeResponse(1n, { case: "job", value: { id, ...job } }));
 }
 
 test.each<MessageInitShape<typeof JobSchema>>([
@@ -32,7 +32,7 @@ test.each<MessageInitShape<typeof JobSchema>>([
   { readyInMs: 1e300 },
   { delivery: 2 ** 32 - 1 },
   // With these no worker could be told of it, nor another pod: their sessions would end.
-  { ticket: "no ticket" },
+  { id: "no job id" },
   { options: { traceparent: "x".repeat(513) } },
   { errors: [{ message: "x".repeat(36_865) }] },
   { errors: [{ stack: "x".repeat(36_865) }] },
@@ -54,7 +54,7 @@ test.each<MessageInitShape<typeof JobSchema>>([
 });
 
 test.each<MessageInitShape<typeof JobInfoSchema>>([
-  { ticket: "no ticket" },
+  { id: "no job id" },
   { createdMsAgo: Infinity },
   { progress: { reportedMsAgo: NaN } },
   { sequence: NaN },
@@ -72,7 +72,7 @@ test("the largest job with the longest errors still fits into a valid message", 
   const letters = (count: number) => "漢".repeat(count);
   const error = { code: letters(64), message: letters(4_096), details: letters(16_384) };
   const job = {
-    ticket,
+    id,
     state: "dead",
     request: new Uint8Array(largestPayloadBytes),
     batch: "b".repeat(512),
@@ -97,7 +97,7 @@ test("a small job does not pin the large message that carried it", () => {
     Buffer.from([0x7a, 0x80, 0x80, 0x40]),
     Buffer.alloc(2 ** 20),
   ]);
-  const record = bytesOfRecord({ ticket, request: new Uint8Array([1]), outcome });
+  const record = bytesOfRecord({ id, request: new Uint8Array([1]), outcome });
   const { kind } = decodePodMessage(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
   const job = kind?.case === "changes" ? kind.value.records?.records[0]?.job : undefined;
   const payloads = [job?.request, job?.outcome?.kind.value] as Uint8Array[];

@@ -53,16 +53,16 @@ describe("work messages", () => {
       ok: false,
       reason: expect.stringMatching(/ 1001 jobs.* 1000/),
     });
-    const ticket = "t".repeat(workMessageLimits.nameLength + 1);
+    const id = "t".repeat(workMessageLimits.nameLength + 1);
     const long = create(ToWorkerSchema, {
       kind: {
         case: "deliver",
-        value: { jobs: [{ lease: { sequence: 1n, delivery: 1 }, ticket }] },
+        value: { jobs: [{ lease: { sequence: 1n, delivery: 1 }, id }] },
       },
     });
     expect(decodeToWorker(encodeToWorker(long))).toEqual({
       ok: false,
-      reason: expect.stringMatching(/ ticket .*513.* 512/),
+      reason: expect.stringMatching(/ id .*513.* 512/),
     });
   });
 

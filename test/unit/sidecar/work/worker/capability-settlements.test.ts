@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Settlement } from "../../../../../sidecar/work/worker/capability-events.ts";
-import { LeaseTokenWriter } from "../../../../../sidecar/work/core/ticket.ts";
+import { LeaseTokenWriter } from "../../../../../sidecar/work/core/job-id.ts";
 import {
   CapabilityRig,
   firstDelivery,

@@ -11,9 +11,8 @@ async function rig(count: number, more: object = {}) {
   const cluster = new NodeCluster();
   const { time } = cluster;
   const queue = await cluster.start("queue", { demands: [{ name: "echo", more }] });
-  const tickets: string[] = [];
-  for (let added = 0; added < count; added++)
-    tickets.push(await cluster.add(queue, "echo", tenant));
+  const ids: string[] = [];
+  for (let added = 0; added < count; added++) ids.push(await cluster.add(queue, "echo", tenant));
   const starts: { worker: string; attempt: number; atMs: number }[] = [];
   const seen = { mostLeased: 0, mostRunning: 0 };
   /** Its program always pulls for more than its slot. @param runMs of its nth job. */
@@ -39,7 +38,7 @@ async function rig(count: number, more: object = {}) {
     void pull();
   };
   const spanMs = (): number => (starts.at(-1)?.atMs ?? NaN) - (starts[0]?.atMs ?? NaN);
-  const jobs = () => Promise.all(tickets.map((it) => queue.work.job(it)));
+  const jobs = () => Promise.all(ids.map((it) => queue.work.job(it)));
   return { time, starts, seen, startWorker, spanMs, jobs };
 }
 

@@ -41,8 +41,7 @@ function joinedPool() {
   };
   const admit = (incarnation: bigint): void =>
     hear({ case: "admit", value: { incarnation, leaseDurationMs: 15_000 } });
-  const deliver = (): void =>
-    hear({ case: "deliver", value: { jobs: [{ lease, ticket: "AAAA" }] } });
+  const deliver = (): void => hear({ case: "deliver", value: { jobs: [{ lease, id: "AAAA" }] } });
   const runUntil = (untilMs: number): void => {
     for (; pool.nextDeadlineMs() <= untilMs; effects.push(...pool.advance(nowMs))) {
       nowMs = Math.max(nowMs, pool.nextDeadlineMs());

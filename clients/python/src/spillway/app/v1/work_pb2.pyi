@@ -112,12 +112,12 @@ class AddOptions(_message.Message):
     def __init__(self, idempotency_key: _Optional[str] = ..., ordering_key: _Optional[str] = ..., priority: _Optional[int] = ..., delay_ms: _Optional[float] = ..., deadline_ms: _Optional[float] = ..., traceparent: _Optional[str] = ..., fairness_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., run_at_epoch_ms: _Optional[float] = ..., kind: _Optional[str] = ..., max_attempts: _Optional[int] = ..., keep_existing: bool = ...) -> None: ...
 
 class Watch(_message.Message):
-    __slots__ = ("number", "ticket")
+    __slots__ = ("number", "id")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     number: int
-    ticket: str
-    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+    id: str
+    def __init__(self, number: _Optional[int] = ..., id: _Optional[str] = ...) -> None: ...
 
 class Call(_message.Message):
     __slots__ = ("number", "lookup", "cancel", "list", "bulk", "set_paused", "batch")
@@ -156,13 +156,13 @@ class Called(_message.Message):
     def __init__(self, number: _Optional[int] = ..., job: _Optional[_Union[JobStatus, _Mapping]] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., page: _Optional[_Union[JobPage, _Mapping]] = ..., slice: _Optional[_Union[BulkSlice, _Mapping]] = ..., has_changed: bool = ..., batch: _Optional[_Union[Batch, _Mapping]] = ...) -> None: ...
 
 class JobStatus(_message.Message):
-    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome", "ticket", "kind", "batch", "created_epoch_ms", "request", "failure", "fairness_key", "batches")
+    __slots__ = ("state", "attempts", "failed_attempts", "progress", "outcome", "id", "kind", "batch", "created_epoch_ms", "request", "failure", "fairness_key", "batches")
     STATE_FIELD_NUMBER: _ClassVar[int]
     ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     FAILED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     BATCH_FIELD_NUMBER: _ClassVar[int]
     CREATED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
@@ -175,7 +175,7 @@ class JobStatus(_message.Message):
     failed_attempts: int
     progress: str
     outcome: Outcome
-    ticket: str
+    id: str
     kind: str
     batch: str
     created_epoch_ms: float
@@ -183,7 +183,7 @@ class JobStatus(_message.Message):
     failure: _refusal_pb2.Refusal
     fairness_key: str
     batches: _containers.RepeatedCompositeFieldContainer[JobBatch]
-    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., ticket: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., fairness_key: _Optional[str] = ..., batches: _Optional[_Iterable[_Union[JobBatch, _Mapping]]] = ...) -> None: ...
+    def __init__(self, state: _Optional[str] = ..., attempts: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., progress: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, _Mapping]] = ..., id: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., created_epoch_ms: _Optional[float] = ..., request: _Optional[bytes] = ..., failure: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ..., fairness_key: _Optional[str] = ..., batches: _Optional[_Iterable[_Union[JobBatch, _Mapping]]] = ...) -> None: ...
 
 class JobBatch(_message.Message):
     __slots__ = ("name", "demand", "id")
@@ -196,14 +196,14 @@ class JobBatch(_message.Message):
     def __init__(self, name: _Optional[str] = ..., demand: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
 class JobFilter(_message.Message):
-    __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "tickets", "idempotency_key", "unique_key", "ordering_key")
+    __slots__ = ("state", "kind", "batch", "fairness_key", "code", "older_than_ms", "ids", "idempotency_key", "unique_key", "ordering_key")
     STATE_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     BATCH_FIELD_NUMBER: _ClassVar[int]
     FAIRNESS_KEY_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
     OLDER_THAN_MS_FIELD_NUMBER: _ClassVar[int]
-    TICKETS_FIELD_NUMBER: _ClassVar[int]
+    IDS_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     UNIQUE_KEY_FIELD_NUMBER: _ClassVar[int]
     ORDERING_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -213,11 +213,11 @@ class JobFilter(_message.Message):
     fairness_key: str
     code: str
     older_than_ms: float
-    tickets: _containers.RepeatedScalarFieldContainer[str]
+    ids: _containers.RepeatedScalarFieldContainer[str]
     idempotency_key: str
     unique_key: str
     ordering_key: str
-    def __init__(self, state: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., fairness_key: _Optional[str] = ..., code: _Optional[str] = ..., older_than_ms: _Optional[float] = ..., tickets: _Optional[_Iterable[str]] = ..., idempotency_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., ordering_key: _Optional[str] = ...) -> None: ...
+    def __init__(self, state: _Optional[str] = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., fairness_key: _Optional[str] = ..., code: _Optional[str] = ..., older_than_ms: _Optional[float] = ..., ids: _Optional[_Iterable[str]] = ..., idempotency_key: _Optional[str] = ..., unique_key: _Optional[str] = ..., ordering_key: _Optional[str] = ...) -> None: ...
 
 class ListJobs(_message.Message):
     __slots__ = ("filter", "limit", "cursor")
@@ -368,12 +368,12 @@ class ProducerOpened(_message.Message):
     def __init__(self, window_commands: _Optional[int] = ..., window_bytes: _Optional[int] = ...) -> None: ...
 
 class Added(_message.Message):
-    __slots__ = ("number", "ticket")
+    __slots__ = ("number", "id")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     number: int
-    ticket: str
-    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+    id: str
+    def __init__(self, number: _Optional[int] = ..., id: _Optional[str] = ...) -> None: ...
 
 class AddRefused(_message.Message):
     __slots__ = ("number", "refusal")
@@ -384,22 +384,22 @@ class AddRefused(_message.Message):
     def __init__(self, number: _Optional[int] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ("number", "ticket", "run", "worker", "result", "error", "system")
+    __slots__ = ("number", "id", "run", "worker", "result", "error", "system")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     SYSTEM_FIELD_NUMBER: _ClassVar[int]
     number: int
-    ticket: str
+    id: str
     run: int
     worker: str
     result: bytes
     error: ApplicationError
     system: _refusal_pb2.Refusal
-    def __init__(self, number: _Optional[int] = ..., ticket: _Optional[str] = ..., run: _Optional[int] = ..., worker: _Optional[str] = ..., result: _Optional[bytes] = ..., error: _Optional[_Union[ApplicationError, _Mapping]] = ..., system: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., id: _Optional[str] = ..., run: _Optional[int] = ..., worker: _Optional[str] = ..., result: _Optional[bytes] = ..., error: _Optional[_Union[ApplicationError, _Mapping]] = ..., system: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ("commands",)
@@ -530,9 +530,9 @@ class WorkerOpened(_message.Message):
     def __init__(self, concurrency: _Optional[int] = ...) -> None: ...
 
 class Job(_message.Message):
-    __slots__ = ("delivery", "ticket", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt", "kind", "batch", "checkpoint", "generation", "run", "created_epoch_ms")
+    __slots__ = ("delivery", "id", "attempt", "request", "deadline_ms", "traceparent", "holds", "scheduled_epoch_ms", "is_last_attempt", "kind", "batch", "checkpoint", "generation", "run", "created_epoch_ms")
     DELIVERY_FIELD_NUMBER: _ClassVar[int]
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -547,7 +547,7 @@ class Job(_message.Message):
     RUN_FIELD_NUMBER: _ClassVar[int]
     CREATED_EPOCH_MS_FIELD_NUMBER: _ClassVar[int]
     delivery: int
-    ticket: str
+    id: str
     attempt: int
     request: bytes
     deadline_ms: int
@@ -561,7 +561,7 @@ class Job(_message.Message):
     generation: int
     run: int
     created_epoch_ms: float
-    def __init__(self, delivery: _Optional[int] = ..., ticket: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., checkpoint: _Optional[bytes] = ..., generation: _Optional[int] = ..., run: _Optional[int] = ..., created_epoch_ms: _Optional[float] = ...) -> None: ...
+    def __init__(self, delivery: _Optional[int] = ..., id: _Optional[str] = ..., attempt: _Optional[int] = ..., request: _Optional[bytes] = ..., deadline_ms: _Optional[int] = ..., traceparent: _Optional[str] = ..., holds: _Optional[int] = ..., scheduled_epoch_ms: _Optional[int] = ..., is_last_attempt: bool = ..., kind: _Optional[str] = ..., batch: _Optional[str] = ..., checkpoint: _Optional[bytes] = ..., generation: _Optional[int] = ..., run: _Optional[int] = ..., created_epoch_ms: _Optional[float] = ...) -> None: ...
 
 class Cancellation(_message.Message):
     __slots__ = ("delivery", "reason", "is_withdrawn")
@@ -574,12 +574,12 @@ class Cancellation(_message.Message):
     def __init__(self, delivery: _Optional[int] = ..., reason: _Optional[str] = ..., is_withdrawn: bool = ...) -> None: ...
 
 class SettleRefused(_message.Message):
-    __slots__ = ("ticket", "refusal")
-    TICKET_FIELD_NUMBER: _ClassVar[int]
+    __slots__ = ("id", "refusal")
+    ID_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
-    ticket: str
+    id: str
     refusal: _refusal_pb2.Refusal
-    def __init__(self, ticket: _Optional[str] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., refusal: _Optional[_Union[_refusal_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class Drained(_message.Message):
     __slots__ = ()

@@ -75,7 +75,7 @@ describe("a call that changes jobs by a filter", () => {
 
   test("passes on the whole filter", async () => {
     const fixture = await withDeadJobs();
-    const filter = { state: "dead", kind: "", batch: "b", fairnessKey: "k", tickets: ["t9"] };
+    const filter = { state: "dead", kind: "", batch: "b", fairnessKey: "k", ids: ["t9"] };
     await post(fixture, "redrive", { ...filter, code: "BAD", olderThan: "1h", restart: true });
     const whole = { ...filter, code: "BAD", olderThanMs: 3_600_000 };
     expect(fixture.node.bulks).toMatchObject([{ action: "redrive", filter: whole, restart: true }]);
@@ -84,8 +84,8 @@ describe("a call that changes jobs by a filter", () => {
   test.each([
     [{ olderThan: "1 hour" }, "olderThan"],
     [{ limit: -1 }, "limit"],
-    [{ tickets: [] }, "tickets"],
-    [{ ticket: "t1" }, "ticket"],
+    [{ ids: [] }, "ids"],
+    [{ id: "t1" }, "id"],
     [{ kind: null }, "kind"],
     [{ restart: true }, "restart"],
   ])("changes nothing if it has %j", async (body, fieldPath) => {
@@ -107,7 +107,7 @@ test("counts and lists take the filter as a query", async () => {
   const get = async (route: string) => (await app.inject(`/v1/demands/pictures/${route}`)).json();
   expect((await get("counts")).counts).toMatchObject({ dead: 3, ready: 3, done: 0 });
   expect((await get("counts?kind=a")).counts).toMatchObject({ dead: 0, ready: 2 });
-  expect((await get("jobs?kind=b")).jobs).toMatchObject([{ ticket: "t6" }]);
+  expect((await get("jobs?kind=b")).jobs).toMatchObject([{ id: "t6" }]);
 });
 
 test.each(["cancel", "redrive", "discard", "pause", "resume", "lift-holds", "jobs"])(

@@ -43,7 +43,7 @@ async function rig(queue: object = {}) {
   };
   return {
     ...{ app: server.app, timers, signals, run, queued },
-    post: async (payload: object): Promise<{ ticket?: string; problem?: { code: string } }[]> =>
+    post: async (payload: object): Promise<{ id?: string; problem?: { code: string } }[]> =>
       (await server.app.inject({ method: "POST", url, payload })).json().jobs,
     until: async <T>(response: Promise<T>): Promise<T> => {
       let isDone = false;
@@ -52,7 +52,7 @@ async function rig(queue: object = {}) {
       return response;
     },
     async cancelOldest(): Promise<void> {
-      void queued().then(([first]) => primary.work.cancel(first?.ticket ?? ""));
+      void queued().then(([first]) => primary.work.cancel(first?.id ?? ""));
       await run();
     },
   };
@@ -63,7 +63,7 @@ test("a bulk add starts its adds before the first is replicated, and they stay i
   const response = post(bodyOf(small(600)));
   await eventually(() => signals.length === apiLimits.bulkWindowAdds);
   const entries = await until(response);
-  expect(entries.map((it) => it.ticket)).toEqual((await queued()).map((it) => it.ticket));
+  expect(entries.map((it) => it.id)).toEqual((await queued()).map((it) => it.id));
   expect((await queued()).map((it) => it.priority)).toEqual(entries.map((_, index) => index % 10));
 });
 
@@ -72,7 +72,7 @@ test("bulk adds share one window, so many at once stay within the forwarder's li
   const responses = Promise.all(small(40).map(() => post(bodyOf(small(250)))));
   await eventually(() => signals.length === apiLimits.bulkWindowAdds + 39);
   const entries = (await until(responses)).flat();
-  expect(entries.filter((it) => it.ticket !== undefined)).toHaveLength(10_000);
+  expect(entries.filter((it) => it.id !== undefined)).toHaveLength(10_000);
 });
 
 test("the window counts bytes, and an entry that is larger goes alone", async () => {

@@ -54,14 +54,14 @@ describe("pull", () => {
     expect((await pull(fixture, { max: 2 })).json()).toEqual({
       jobs: [
         {
-          ticket: "t1",
+          id: "t1",
           lease: "t1-1",
           attempt: 1,
           request: { url: "a", width: 7 },
           deadline: "1m30s",
           traceparent,
         },
-        { ticket: "t2", lease: "t2-1", attempt: 1, request: { url: "a", width: 7 } },
+        { id: "t2", lease: "t2-1", attempt: 1, request: { url: "a", width: 7 } },
       ],
     });
     expect((await pull(fixture, { max: 100, wait: "0s" })).json().jobs).toHaveLength(1);
@@ -90,7 +90,7 @@ describe("pull", () => {
     const answer = await pull(fixture, {}, accept);
     expect(answer.headers).toMatchObject({
       "content-type": "application/x-protobuf",
-      "spillway-ticket": "t1",
+      "spillway-job-id": "t1",
       "spillway-lease": "t1-1",
       "spillway-attempt": "1",
       "spillway-deadline": "1s",
@@ -130,7 +130,7 @@ describe("pull", () => {
     await fixture.node.add("pictures", new Uint8Array([0x0a, 9]), {});
     await addJob(fixture);
     const answer = await pull(fixture, { max: 2 });
-    expect(answer.json().jobs).toMatchObject([{ ticket: "t2" }]);
+    expect(answer.json().jobs).toMatchObject([{ id: "t2" }]);
     expect(fixture.node.settled).toMatchObject([
       { lease: "t1-1", verb: { kind: "reject", error: { code: "INVALID_PAYLOAD" } } },
     ]);

@@ -55,7 +55,7 @@ describe("demands", () => {
 });
 
 interface JobsAnswer {
-  readonly jobs: readonly { readonly ticket: string; readonly state: string }[];
+  readonly jobs: readonly { readonly id: string; readonly state: string }[];
   readonly next?: string;
 }
 
@@ -69,14 +69,14 @@ describe("jobs of a demand", () => {
   test("are listed in pages, oldest first, without gaps or duplicates", async () => {
     const fixture = await apiFixture();
     for (let n = 0; n < 5; n++) await fixture.node.add("pictures", new Uint8Array(), {});
-    const tickets: string[] = [];
+    const ids: string[] = [];
     let query = "?limit=2";
     for (let pages = 0; pages < 3; pages++) {
       const page = await listed(fixture, query);
-      tickets.push(...page.jobs.map(({ ticket }) => ticket));
+      ids.push(...page.jobs.map(({ id }) => id));
       query = `?limit=2&cursor=${page.next ?? ""}`;
     }
-    expect(tickets).toEqual(["t1", "t2", "t3", "t4", "t5"]);
+    expect(ids).toEqual(["t1", "t2", "t3", "t4", "t5"]);
     expect(await listed(fixture, "?limit=5")).not.toHaveProperty("next");
   });
 
@@ -85,9 +85,9 @@ describe("jobs of a demand", () => {
     await finish(fixture);
     await fixture.node.add("pictures", new Uint8Array(), {});
     expect(await listed(fixture, "?state=done")).toMatchObject({
-      jobs: [{ ticket: "t1", state: "done", outcome: { run: 1, result: { width: 5 } } }],
+      jobs: [{ id: "t1", state: "done", outcome: { run: 1, result: { width: 5 } } }],
     });
-    expect((await listed(fixture, "?state=ready")).jobs).toMatchObject([{ ticket: "t2" }]);
+    expect((await listed(fixture, "?state=ready")).jobs).toMatchObject([{ id: "t2" }]);
     expect(await listed(fixture, "?state=dead")).toEqual({ jobs: [] });
   });
 

@@ -16,7 +16,7 @@ const work = { contractOf: () => contract, clocks: () => ({ nowMs: 0, nowEpochMs
 function shownResult(text: string): Record<string, unknown> {
   const result = new BinaryWriter().tag(1, WireType.LengthDelimited).string(text).finish();
   const job: JobInfo = {
-    ticket: "t",
+    id: "t",
     demand: "d",
     state: "done",
     priority: 4,

@@ -20,7 +20,7 @@ async function workOnce({ node }: ApiFixture, image = "AAE="): Promise<string> {
   const job = pulled.ok ? pulled.value[0] : undefined;
   const result = Buffer.concat([Buffer.from([0x0a, 2]), Buffer.from(image, "base64")]);
   await node.settle(job?.lease ?? "", { kind: "complete", result: new Uint8Array(result) });
-  return job?.ticket ?? "";
+  return job?.id ?? "";
 }
 
 /** Pulls one job as a worker would and rejects it. */
@@ -31,11 +31,11 @@ async function rejectOnce({ node }: ApiFixture): Promise<void> {
 }
 
 describe("POST jobs", () => {
-  test("adds a JSON job: 202, ticket, state, Location", async () => {
+  test("adds a JSON job: 202, id, state, Location", async () => {
     const fixture = await apiFixture();
     const answer = await add(fixture);
     expect(answer.statusCode).toBe(202);
-    expect(answer.json()).toEqual({ ticket: "t1", state: "ready" });
+    expect(answer.json()).toEqual({ id: "t1", state: "ready" });
     expect(answer.headers["location"]).toBe("/v1/jobs/t1");
   });
 
@@ -107,7 +107,7 @@ describe("POST jobs", () => {
       const payload = { jobs: [{ request: {}, options }] };
       const url = "/v1/demands/pictures/jobs/bulk";
       const bulk = await fixture.app.inject({ method: "POST", url, payload });
-      expect(bulk.json()).toMatchObject({ jobs: [{ ticket: "t1" }] });
+      expect(bulk.json()).toMatchObject({ jobs: [{ id: "t1" }] });
     },
   );
 
@@ -120,8 +120,8 @@ describe("POST jobs", () => {
     ]) {
       await add(fixture, { headers: { traceparent } });
     }
-    for (const ticket of ["t1", "t2", "t3"]) {
-      expect(fixture.node.optionsOf(ticket)).toEqual({ withoutOutcome: true });
+    for (const id of ["t1", "t2", "t3"]) {
+      expect(fixture.node.optionsOf(id)).toEqual({ withoutOutcome: true });
     }
   });
 
@@ -192,11 +192,11 @@ describe("POST jobs", () => {
     expect(larger.json()).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound: 24 * 1024 * 1024 });
   });
 
-  test("returns the same ticket for the same idempotency key, and 409 for another payload", async () => {
+  test("returns the same job id for the same idempotency key, and 409 for another payload", async () => {
     const fixture = await apiFixture();
     const headers = { "idempotency-key": "k" };
-    expect((await add(fixture, { headers })).json()).toMatchObject({ ticket: "t1" });
-    expect((await add(fixture, { headers })).json()).toMatchObject({ ticket: "t1" });
+    expect((await add(fixture, { headers })).json()).toMatchObject({ id: "t1" });
+    expect((await add(fixture, { headers })).json()).toMatchObject({ id: "t1" });
     const other = await add(fixture, { headers, body: { url: "b" } });
     expect(other.statusCode).toBe(409);
     expect(other.json()).toMatchObject({ code: "IDEMPOTENCY_CONFLICT" });
@@ -254,7 +254,7 @@ describe("Prefer: wait", () => {
     expect(statusCode).toBe(200);
     expect(headers["preference-applied"]).toBe("wait=10");
     expect(JSON.parse(rest.body)).toMatchObject({
-      ticket: "t1",
+      id: "t1",
       demand: "pictures",
       state: "done",
       attempts: { acquired: 1, failed: 0 },
@@ -276,7 +276,7 @@ describe("Prefer: wait", () => {
     await workOnce(fixture);
     const { headers, rawPayload } = await answer;
     expect(headers["content-type"]).toBe("application/x-protobuf");
-    expect(headers["spillway-ticket"]).toBe("t1");
+    expect(headers["spillway-job-id"]).toBe("t1");
     expect(headers["spillway-state"]).toBe("done");
     expect(rawPayload).toEqual(Buffer.from([0x0a, 2, 0, 1]));
   });
@@ -287,7 +287,7 @@ describe("GET jobs", () => {
     const fixture = await apiFixture();
     await add(fixture, { headers: { "spillway-priority": "7" } });
     const answer = await fixture.app.inject("/v1/jobs/t1");
-    expect(answer.json()).toMatchObject({ ticket: "t1", state: "ready", priority: 7 });
+    expect(answer.json()).toMatchObject({ id: "t1", state: "ready", priority: 7 });
     expect(answer.json()).not.toHaveProperty("outcome");
   });
 
@@ -295,8 +295,8 @@ describe("GET jobs", () => {
     const fixture = await apiFixture();
     for (const wait of ["10", "10s", "0.5", "500ms"]) {
       await add(fixture);
-      const ticket = (await fixture.app.inject("/v1/demands/pictures")).json().counts.done + 1;
-      const answer = fixture.app.inject(`/v1/jobs/t${String(ticket)}?wait=${wait}`);
+      const id = (await fixture.app.inject("/v1/demands/pictures")).json().counts.done + 1;
+      const answer = fixture.app.inject(`/v1/jobs/t${String(id)}?wait=${wait}`);
       await workOnce(fixture);
       expect((await answer).json()).toMatchObject({ state: "done" });
     }
@@ -311,7 +311,7 @@ describe("GET jobs", () => {
   });
 
   test.each([
-    ["/v1/jobs/none", 404, "UNKNOWN_TICKET"],
+    ["/v1/jobs/none", 404, "UNKNOWN_JOB"],
     ["/v1/jobs/lost", 410, "QUEUE_LOST"],
     ["/v1/jobs/far", 503, "QUEUE_AWAY"],
     ["/v1/jobs/t1?wait=301", 400, "INVALID_ARGUMENT"],
@@ -335,7 +335,7 @@ describe("GET jobs", () => {
     }
     const errors = await Promise.all(
       ["t1", "t2", "t3"].map(
-        async (ticket) => (await fixture.app.inject(`/v1/jobs/${ticket}`)).json().outcome.error,
+        async (id) => (await fixture.app.inject(`/v1/jobs/${id}`)).json().outcome.error,
       ),
     );
     expect(errors.map(({ details }) => details)).toEqual([{ a: 1 }, "not json", undefined]);
@@ -368,7 +368,7 @@ describe("DELETE jobs", () => {
 describe("a bulk add", () => {
   const url = `${jobs}/bulk`;
 
-  test("returns one entry for each job, in order: a ticket or a problem", async () => {
+  test("returns one entry for each job, in order: an id or a problem", async () => {
     const fixture = await apiFixture();
     const payload = {
       jobs: [
@@ -381,10 +381,10 @@ describe("a bulk add", () => {
     const answer = await fixture.app.inject({ method: "POST", url, payload });
     expect(answer.statusCode).toBe(200);
     expect(answer.json().jobs).toMatchObject([
-      { ticket: "t1", state: "ready" },
+      { id: "t1", state: "ready" },
       { problem: { code: "INVALID_PAYLOAD", fieldPath: "jobs[1].request.width" } },
       { problem: { code: "INVALID_ARGUMENT", fieldPath: "jobs[2].options.deadline" } },
-      { ticket: "t2" },
+      { id: "t2" },
     ]);
     expect(fixture.node.optionsOf("t1")).toEqual({
       priority: 9,
@@ -473,7 +473,7 @@ describe("a dead job", () => {
     const call = { method: "POST", url: dead["redrive"] ?? "" } as const;
     const redriven = await fixture.app.inject(call);
     expect(redriven.statusCode).toBe(200);
-    expect(redriven.json()).toMatchObject({ ticket: "t1", state: "ready" });
+    expect(redriven.json()).toMatchObject({ id: "t1", state: "ready" });
     expect(redriven.json()).not.toHaveProperty("request");
     expect((await fixture.app.inject(call)).json()).toMatchObject({ code: "INVALID_ARGUMENT" });
   });
@@ -516,8 +516,8 @@ describe("kinds and restarts", () => {
     const options = { kind: "resize", maxAttempts: 3, uniqueKey: "a" };
     const payload = { jobs: [{ request: {}, options: { ...options, ifExists: "keep" } }] };
     await fixture.app.inject({ method: "POST", url: `${jobs}/bulk`, payload });
-    for (const ticket of ["t1", "t2"]) {
-      expect(fixture.node.optionsOf(ticket)).toMatchObject({ ...options, keepExisting: true });
+    for (const id of ["t1", "t2"]) {
+      expect(fixture.node.optionsOf(id)).toMatchObject({ ...options, keepExisting: true });
     }
     expect((await fixture.app.inject("/v1/jobs/t1")).json()).toMatchObject({ kind: "resize" });
   });

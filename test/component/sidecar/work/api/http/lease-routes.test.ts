@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { ReleaseCause } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { LeaseTokenWriter } from "../../../../../../sidecar/work/core/ticket.ts";
+import { LeaseTokenWriter } from "../../../../../../sidecar/work/core/job-id.ts";
 import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
-import { rigTickets } from "../../../../../support/demand-rig.ts";
+import { rigIdIssuer } from "../../../../../support/demand-rig.ts";
 
 /** Adds a job and leases it. */
 async function leased({ app, node }: ApiFixture): Promise<string> {
@@ -92,8 +92,8 @@ describe("complete", () => {
   });
 
   test("accepts the pools' lease token format, and returns UNKNOWN_LEASE for an unknown one", async () => {
-    const ticket = rigTickets("web-0", 1).write(1);
-    const lease = new LeaseTokenWriter(1).write(ticket, 1) ?? "";
+    const id = rigIdIssuer("web-0", 1).write(1);
+    const lease = new LeaseTokenWriter(1).write(id, 1) ?? "";
     const answer = await verb(await apiFixture(), lease, "complete", {});
     expect(answer.json()).toMatchObject({ code: "UNKNOWN_LEASE" });
   });

@@ -204,9 +204,9 @@ describe("with a token", () => {
     const { ops, done, dead, ready } = await rig();
     const { jobs } = await valueOf(fetchJobs(ops, {}));
     expect(jobs).toMatchObject([
-      { ticket: ready, state: "ready", attemptCount: 0 },
-      { ticket: dead, state: "dead", worker: "worker", code: "BAD", message: "not a question" },
-      { ticket: done, state: "done", attemptCount: 2, orderingKey: "a&b=ü", preview: '{"size":7}' },
+      { id: ready, state: "ready", attemptCount: 0 },
+      { id: dead, state: "dead", worker: "worker", code: "BAD", message: "not a question" },
+      { id: done, state: "done", attemptCount: 2, orderingKey: "a&b=ü", preview: '{"size":7}' },
     ]);
     expect(await valueOf(fetchJobs(ops, { cursor: jobs[0]?.cursor, limit: 1 }))).toEqual({
       jobs: [jobs[1]],
@@ -217,11 +217,11 @@ describe("with a token", () => {
 
   test("a list takes the kind, the batch and the fairness key", async () => {
     const { cluster, web, ops, ready } = await rig();
-    const ticket = await cluster.add(web, "echo", { kind: "resize", fairnessKey: "ann" });
+    const id = await cluster.add(web, "echo", { kind: "resize", fairnessKey: "ann" });
     const list = async (query: QueueJobsQuery) => (await valueOf(fetchJobs(ops, query))).jobs;
-    expect(await list({ kind: "resize" })).toMatchObject([{ ticket, kind: "resize" }]);
-    expect(await list({ fairnessKey: "ann" })).toMatchObject([{ ticket }]);
-    expect(await list({ kind: "", state: "ready" })).toMatchObject([{ ticket: ready }]);
+    expect(await list({ kind: "resize" })).toMatchObject([{ id, kind: "resize" }]);
+    expect(await list({ fairnessKey: "ann" })).toMatchObject([{ id }]);
+    expect(await list({ kind: "", state: "ready" })).toMatchObject([{ id: ready }]);
     expect(await list({ batch: `1.${ready}.0.send` })).toEqual([]);
   });
 
@@ -255,8 +255,8 @@ describe("with a token", () => {
   test("payloads are the request, of a finished job its start, and the result", async () => {
     const { cluster, web, ops, done, dead, ready } = await rig();
     const json = (text: string) => ({ encoding: "json", text, isTruncated: false });
-    for (const ticket of [dead, ready]) {
-      expect(await valueOf(fetchPayloads(ops, ticket))).toEqual({ request: json('{"size":7}') });
+    for (const id of [dead, ready]) {
+      expect(await valueOf(fetchPayloads(ops, id))).toEqual({ request: json('{"size":7}') });
     }
     expect(await valueOf(fetchPayloads(ops, done))).toEqual({
       request: json('{"size":7}'),
@@ -275,7 +275,7 @@ describe("with a token", () => {
     const all = [done, dead, ready, ready, await cluster.add(other, "echo")];
     const change = async (action: Parameters<typeof changeJobs>[1]) => {
       const { changed, refused } = await valueOf(changeJobs(ops, action, all));
-      return { changed, refused: refused.map(({ ticket }) => ticket) };
+      return { changed, refused: refused.map(({ id }) => id) };
     };
     expect(await change("cancel")).toEqual({ changed: [ready], refused: [done, dead] });
     expect(await change("cancel")).toEqual({ changed: [], refused: [done, dead, ready] });
@@ -285,7 +285,7 @@ describe("with a token", () => {
     expect(await fetchJob(ops, dead)).toMatchObject({ code: "OUTCOME_DROPPED" });
   });
 
-  test("a change cuts a producer's delay only for a single ticket", async () => {
+  test("a change cuts a producer's delay only for a single id", async () => {
     const { cluster, web, ops, dead } = await rig();
     const planned = await cluster.add(web, "echo", { delayMs: 600_000 });
     expect((await valueOf(changeJobs(ops, "redrive", [dead, planned]))).changed).toEqual([dead]);
@@ -296,12 +296,11 @@ describe("with a token", () => {
     const cluster = new NodeCluster();
     const names = Array.from({ length: 500 }, (_, index) => `d${(index * 7) % 500}`);
     const web = await cluster.start("web", { demands: names.map((name) => ({ name })) });
-    const tickets: string[] = [];
-    for (const name of [...names, ...names.toReversed()])
-      tickets.unshift(await cluster.add(web, name));
+    const ids: string[] = [];
+    for (const name of [...names, ...names.toReversed()]) ids.unshift(await cluster.add(web, name));
     const ops = endpointOf(cluster, web);
     const { jobs } = await valueOf(fetchJobs(ops, { limit: 1_000 }));
-    expect(jobs.map(({ ticket }) => ticket)).toEqual(tickets);
+    expect(jobs.map(({ id }) => id)).toEqual(ids);
     expect((await valueOf(fetchJobs(ops, { demand: "d7" }))).jobs).toHaveLength(2);
     expect((await valueOf(fetchActivity(ops))).queues).toHaveLength(500);
     const allSteps = {
@@ -334,12 +333,12 @@ test("attempts, keys, requests and dead counts survive a restart from the disk",
   const web = await cluster.start("web", { ...spec, capabilities: demands });
   // The log writes in real time.
   const written = <T>(call: Promise<T>) => eventually(() => cluster.after(call, 20));
-  const tickets: string[] = [];
+  const ids: string[] = [];
   for (const how of [
     { kind: "complete", result: request },
     { kind: "reject", error },
   ] as const) {
-    tickets.push(await written(cluster.add(web, "echo", { request, fairnessKey: "ann" })));
+    ids.push(await written(cluster.add(web, "echo", { request, fairnessKey: "ann" })));
     const pulled = await written(web.node.capabilities.pull("echo", { max: 1, waitMs: 60_000 }));
     await written(
       web.node.capabilities.settle(pulled.ok ? (pulled.value[0]?.lease ?? "") : "", how),
@@ -347,7 +346,7 @@ test("attempts, keys, requests and dead counts survive a restart from the disk",
   }
   await web.kill();
   const ops = endpointOf(cluster, await cluster.start("web", spec));
-  const jobs = await Promise.all(tickets.map((ticket) => valueOf(fetchJob(ops, ticket))));
+  const jobs = await Promise.all(ids.map((id) => valueOf(fetchJob(ops, id))));
   expect(jobs).toMatchObject([
     { attempts: [{ worker: "web", end: "done" }], fairnessKey: "ann", preview: '{"size":7}' },
     { attempts: [{ worker: "web", end: "failed", code: "BAD" }] },

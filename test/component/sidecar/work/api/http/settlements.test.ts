@@ -116,7 +116,7 @@ describe("a pull that settles", () => {
     await eventually(() => fixture.node.waitingPulls === 1);
     expect((await fixture.app.inject("/v1/jobs/t1")).json()).toMatchObject({ state: "done" });
     await add(fixture);
-    expect(await pulling).toMatchObject({ settled: [done], jobs: [{ ticket: "t2" }] });
+    expect(await pulling).toMatchObject({ settled: [done], jobs: [{ id: "t2" }] });
   });
 
   test("does not wait if a settlement was refused", async () => {

@@ -114,7 +114,7 @@ describe("a delivery", () => {
     expect(seen[0]?.headers).toMatchObject({
       host: `127.0.0.1:${String(app.port)}`,
       "content-type": "application/json",
-      "spillway-ticket": "t1",
+      "spillway-job-id": "t1",
       "spillway-attempt": "1",
       "spillway-lease": "t1-1",
       "spillway-deadline": "1m30s",

@@ -320,7 +320,7 @@ describe("one attempt of a parent", () => {
     const { responses, source = [], batch, nowEpochMs = 0 } = given;
     const log: unknown[] = [];
     const checkpoint = batch && Buffer.from(JSON.stringify({ steps: [{ name: "send", batch }] }));
-    const port = new Attempt(create(JobSchema, { ticket: "t", checkpoint }), undefined);
+    const port = new Attempt(create(JobSchema, { id: "t", checkpoint }), undefined);
     port.save = async (bytes) => void log.push(JSON.parse(String(bytes)).steps[0]);
     const call = async ({ page, isSaved, unpins }: BatchCall) => {
       const sent = page && [page.number, page.jobs.length, page.next];

@@ -40,13 +40,13 @@ async function rig() {
     await cluster.time.elapse(1_000);
     return events.at(-1)?.value;
   };
-  const lookUp = (ticket: string) => call({ case: "lookup", value: ticket });
+  const lookUp = (id: string) => call({ case: "lookup", value: id });
   return { add: (demand: string) => cluster.add(web, demand), call, lookUp, stream };
 }
 
 test("a lookup finds the job of another pod, but never one of another Demand", async () => {
   const { add, lookUp } = await rig();
-  const unknown = { kind: { case: "refusal", value: { code: "UNKNOWN_TICKET" } } };
+  const unknown = { kind: { case: "refusal", value: { code: "UNKNOWN_JOB" } } };
   expect(await lookUp(await add("echo"))).toMatchObject({ kind: { value: { state: "ready" } } });
   expect(await lookUp(await add("other"))).toMatchObject(unknown);
   for (const text of ["", "?", "AAAA"]) expect(await lookUp(text)).toMatchObject(unknown);
@@ -82,32 +82,32 @@ test("a watch ends with `unwatch` or with its stream, unless another waiter is l
   const [pod, timers] = [pods.role("forwarder"), pods.cluster.time];
   const feed = pods.feed(pod);
   const open = () => {
-    const [tickets, outcomes]: [string[], string[]] = [[], []];
+    const [ids, outcomes]: [string[], string[]] = [[], []];
     const onEvent = ({ kind }: ProduceEvent): void => {
-      if (kind.case === "added") tickets.push(kind.value.ticket);
-      if (kind.case === "outcome") outcomes.push(kind.value.ticket);
+      if (kind.case === "added") ids.push(kind.value.id);
+      if (kind.case === "outcome") outcomes.push(kind.value.id);
     };
     const stream = { isFull: false, send: onEvent, end: vi.fn() };
     const handler = produceHandler(stream, { work: pod.work, timers });
     const send = (kind: MessageInitShape<typeof ProduceCommandSchema>["kind"]) =>
       handler.onCommands([create(ProduceCommandSchema, { kind })]);
     send({ case: "open", value: { demand: "echo" } });
-    return { handler, send, tickets, outcomes };
+    return { handler, send, ids, outcomes };
   };
   const [staying, closing] = [open(), open()];
   for (const number of [1n, 2n]) staying.send({ case: "add", value: { number } });
   await timers.elapse(100);
-  const [left = "", shared = ""] = staying.tickets;
-  staying.send({ case: "watch", value: { number: 3n, ticket: shared } });
-  closing.send({ case: "watch", value: { number: 1n, ticket: shared } });
+  const [left = "", shared = ""] = staying.ids;
+  staying.send({ case: "watch", value: { number: 3n, id: shared } });
+  closing.send({ case: "watch", value: { number: 1n, id: shared } });
   closing.send({ case: "add", value: { number: 2n } });
   await timers.elapse(100);
-  staying.send({ case: "unwatch", value: { number: 1n, ticket: left } });
-  staying.send({ case: "unwatch", value: { number: 2n, ticket: shared } });
+  staying.send({ case: "unwatch", value: { number: 1n, id: left } });
+  staying.send({ case: "unwatch", value: { number: 2n, id: shared } });
   // This add is still pending when its stream closes.
   closing.send({ case: "add", value: { number: 3n } });
   closing.handler.onClose([]);
   await timers.elapse(100);
   for (let count = 0; count < 4; count++) await pods.work();
-  expect([feed.map(({ job }) => job.ticket), staying.outcomes]).toEqual([[shared], [shared]]);
+  expect([feed.map(({ job }) => job.id), staying.outcomes]).toEqual([[shared], [shared]]);
 });

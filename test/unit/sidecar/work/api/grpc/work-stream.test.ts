@@ -39,11 +39,11 @@ const error = { code: "BAD", message: "it failed", retryable: true };
 
 test("each redrive of a dead job begins a run, and nothing else does", async () => {
   const { pods, pod, take, attempt } = await rig();
-  const ticket = await pods.add(pod);
+  const id = await pods.add(pod);
   const jobs = [await attempt({ case: "fail", value: { error, delayMs: 60_000 } })];
-  await pods.value(pod.work.redrive(ticket));
+  await pods.value(pod.work.redrive(id));
   jobs.push(await attempt({ case: "reject", value: error }));
-  await pods.value(pod.work.redrive(ticket));
+  await pods.value(pod.work.redrive(id));
   jobs.push(await attempt(sleep));
   await pods.kill(pods.role("primary"));
   jobs.push(await attempt({ case: "reject", value: error }));
@@ -55,14 +55,14 @@ test("each redrive of a dead job begins a run, and nothing else does", async () 
 test("all attempts and lookups have one time of the add, whatever the clocks do", async () => {
   const { pods, pod, attempt } = await rig();
   const addedEpochMs = pods.cluster.nowEpochMs();
-  const ticket = await pods.add(pod, { delayMs: 5_000 });
+  const id = await pods.add(pod, { delayMs: 5_000 });
   const { createdEpochMs } = await attempt(sleep);
   expect(createdEpochMs).toBeCloseTo(addedEpochMs, -2);
   await pods.kill(pods.role("primary"));
   const nowEpochMs = pods.cluster.nowEpochMs.bind(pods.cluster);
   pods.cluster.nowEpochMs = () => nowEpochMs() + 1_000;
   const last = await attempt({ case: "complete", value: new Uint8Array() });
-  const json = encodeJobJson(await pods.value(pod.work.job(ticket)), pod.work);
+  const json = encodeJobJson(await pods.value(pod.work.job(id)), pod.work);
   const dates = [last.createdEpochMs, Date.parse(JSON.parse(String(json)).createdAt)];
   expect(dates).toEqual([createdEpochMs, createdEpochMs]);
 });
@@ -73,10 +73,10 @@ test.each([
   ["a job that runs too long", false],
 ])("the cancellation of %s says whether it is withdrawn", async (cause, isWithdrawn) => {
   const { pods, pod, take, eventAfter } = await rig();
-  const ticket = await pods.add(pod, cause === "an expired job" ? { deadlineMs: 10_000 } : {});
+  const id = await pods.add(pod, cause === "an expired job" ? { deadlineMs: 10_000 } : {});
   await take();
   const cancellation = await eventAfter(() => {
-    if (cause === "a cancelled job") void pod.work.cancel(ticket);
+    if (cause === "a cancelled job") void pod.work.cancel(id);
   });
   expect(cancellation).toMatchObject({ isWithdrawn });
 });

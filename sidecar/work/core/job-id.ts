@@ -1,12 +1,12 @@
 /**
- * The two opaque identifiers that applications see. A ticket identifies a job, and is the
- * base64url of a work.v1.Ticket. A lease token identifies one delivery, and consists of the ticket,
+ * The two opaque identifiers that applications see. An id identifies a job, and is the
+ * base64url of a work.v1.JobId. A lease token identifies one delivery, and consists of the job id,
  * a dot and the base64url of a work.v1.LeaseToken.
  */
-import { LeaseTokenSchema, TicketSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { LeaseTokenSchema, JobIdSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";
 import { readMessage } from "../../../runtime/pure/read-message.ts";
-import { invalidTicket, refused, type WorkRefusal, type WorkResult } from "./refusal.ts";
+import { invalidJobId, refused, type WorkRefusal, type WorkResult } from "./refusal.ts";
 import { SipHash } from "./sip-hash.ts";
 import {
   encodeBase64Url,
@@ -23,8 +23,8 @@ import {
  */
 const maxTokenLength = 256;
 
-/** The decoded fields of a ticket. */
-export interface TicketParts {
+/** The decoded fields of a job id. */
+export interface JobIdParts {
   readonly demand: string;
   readonly nodeId: NodeId;
   readonly incarnation: Incarnation;
@@ -33,12 +33,12 @@ export interface TicketParts {
 
 /** The decoded fields of a lease token. */
 export interface LeaseTokenParts {
-  readonly jobId: TicketParts;
+  readonly jobId: JobIdParts;
   readonly delivery: number;
   readonly workerIncarnation: Incarnation;
 }
 
-/** The refusal for a ticket whose job its queue has lost. */
+/** The refusal for an id whose job its queue has lost. */
 export const lostJob: WorkRefusal = {
   code: "QUEUE_LOST",
   detail:
@@ -47,17 +47,17 @@ export const lostJob: WorkRefusal = {
 };
 
 /**
- * Issues the sequences and tickets of one incarnation of a node. All its Demands share one counter.
- * A ticket names its Demand, so that every pod can tell whether it is the right one to ask.
+ * Issues the sequences and job ids of one incarnation of a node. All its Demands share one counter.
+ * A job id names its Demand, so that every pod can tell whether it is the right one to ask.
  *
- * Programs give tickets to their own clients, so one ticket must not reveal another. Each ticket
+ * Programs give job ids to their own clients, so one job id must not reveal another. Each job id
  * therefore has a MAC of its sequence under a secret key, which needs no storage. Only this
- * incarnation can verify the MAC. Any other queue that has the job stores the whole ticket, and
+ * incarnation can verify the MAC. Any other queue that has the job stores the whole id, and
  * compares that instead.
  *
- * A ticket takes about 0.4 µs, because everything except sequence and MAC is encoded only once.
+ * A job id takes about 0.4 µs, because everything except sequence and MAC is encoded only once.
  */
-export class Tickets {
+export class JobIdIssuer {
   readonly demand: string;
   readonly #self: { readonly nodeId: NodeId; readonly incarnation: Incarnation };
   readonly #key: Uint8Array;
@@ -92,15 +92,15 @@ export class Tickets {
 
   /**
    * The issuer for one Demand of this node. It shares this issuer's counter.
-   * @param queueId of a replicated queue. Its tickets name no lower incarnation. Both are times, so
-   *   a ticket with a lower one is from before the queue began.
+   * @param queueId of a replicated queue. Its ids name no lower incarnation. Both are times, so
+   *   a job id with a lower one is from before the queue began.
    */
-  of(demand: string, queueId = 0): Tickets {
+  of(demand: string, queueId = 0): JobIdIssuer {
     const { nodeId, incarnation } = this.#self;
     const self = { nodeId, incarnation: Math.max(incarnation, queueId) };
-    const tickets = new Tickets(self, this.#key, demand);
-    tickets.#counter = this.#counter;
-    return tickets;
+    const idIssuer = new JobIdIssuer(self, this.#key, demand);
+    idIssuer.#counter = this.#counter;
+    return idIssuer;
   }
 
   /** @returns the sequence of the next job. Sequences start at 1. */
@@ -119,7 +119,7 @@ export class Tickets {
     this.#counter.last = Math.max(this.#counter.last, through);
   }
 
-  /** The ticket with this sequence. */
+  /** The job id with this sequence. */
   write(sequence: number): string {
     const bytes = [...this.#tail];
     pushVarint(bytes, sequence);
@@ -131,21 +131,21 @@ export class Tickets {
   }
 
   /**
-   * Verifies a ticket of this incarnation. The caller then looks up the sequence in its queues, and
+   * Verifies a job id of this incarnation. The caller then looks up the sequence in its queues, and
    * responds with `droppedOutcome` if none has it.
    * @param parts the parsed `text`, if the caller already has it.
-   * @returns the sequence, UNKNOWN_TICKET if the ticket was never issued, or QUEUE_LOST if it comes
+   * @returns the sequence, UNKNOWN_JOB if the job id was never issued, or QUEUE_LOST if it comes
    *   from another node or an earlier incarnation.
    */
-  resolve(text: string, parts = parseTicket(text)): WorkResult<number> {
-    if (parts === undefined) return refused(invalidTicket);
+  resolve(text: string, parts = parseJobId(text)): WorkResult<number> {
+    if (parts === undefined) return refused(invalidJobId);
     const { nodeId, incarnation, sequence } = parts;
     if (nodeId !== this.#self.nodeId || incarnation < this.#self.incarnation) {
       return refused(lostJob);
     }
     if (!constantTimeEqual(text, this.write(sequence))) {
       return refused({
-        code: "UNKNOWN_TICKET",
+        code: "UNKNOWN_JOB",
         detail: "There was never a job with this jobId.",
       });
     }
@@ -186,25 +186,25 @@ function tailOf(delivery: number, incarnation: Incarnation): string {
   return `.${encodeBase64Url(bytes)}`;
 }
 
-/** @returns undefined if the string is not a ticket. */
-export function parseTicket(text: string): TicketParts | undefined {
+/** @returns undefined if the string is not a job id. */
+export function parseJobId(text: string): JobIdParts | undefined {
   const bytes = tokenBytes(text);
   if (bytes === undefined) return undefined;
   if (isCanonical(bytes)) return parseCanonical(bytes);
   try {
-    return ticketParts(readMessage(TicketSchema, bytes));
+    return jobIdParts(readMessage(JobIdSchema, bytes));
   } catch {
     return undefined;
   }
 }
 
 /**
- * Whether `parseTicket` accepts the string. Tickets in the layout that `Tickets` writes take a fast
- * path, because a backup checks the ticket of every record.
+ * Whether `parseJobId` accepts the string. Job ids in the layout that `JobIdIssuer` writes take a
+ * fast path, because a backup checks the job id of every record.
  */
-export function isTicket(text: string): boolean {
+export function isJobId(text: string): boolean {
   const bytes = tokenBytes(text);
-  return bytes !== undefined && (isCanonical(bytes) || parseTicket(text) !== undefined);
+  return bytes !== undefined && (isCanonical(bytes) || parseJobId(text) !== undefined);
 }
 
 function isCanonical(bytes: Uint8Array): boolean {
@@ -214,10 +214,10 @@ function isCanonical(bytes: Uint8Array): boolean {
 }
 
 /**
- * Decodes by hand: each wait for an outcome parses a ticket, and the generated codec takes
+ * Decodes by hand: each wait for an outcome parses a job id, and the generated codec takes
  * microseconds.
  */
-function parseCanonical(bytes: Uint8Array): TicketParts {
+function parseCanonical(bytes: Uint8Array): JobIdParts {
   const demandEnd = endOfAscii(bytes, 0, 0x2a);
   const idEnd = endOfAscii(bytes, demandEnd, 0x0a);
   return {
@@ -245,7 +245,7 @@ function endOfAscii(bytes: Uint8Array, from: number, tag: number): number {
 /** @returns undefined if the string is not a lease token. */
 export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   const dot = text.indexOf(".");
-  const jobId = dot < 0 ? undefined : parseTicket(text.slice(0, dot));
+  const jobId = dot < 0 ? undefined : parseJobId(text.slice(0, dot));
   const bytes = jobId === undefined ? undefined : tokenBytes(text.slice(dot + 1));
   if (jobId === undefined || bytes === undefined) return undefined;
   try {
@@ -257,7 +257,7 @@ export function parseLeaseToken(text: string): LeaseTokenParts | undefined {
   }
 }
 
-/** The refusal for a valid ticket whose job is no longer in any queue. */
+/** The refusal for a valid id whose job is no longer in any queue. */
 export function droppedOutcome(): WorkRefusal {
   return {
     code: "OUTCOME_DROPPED",
@@ -283,12 +283,12 @@ export function leaseRefusal(text: string): WorkRefusal {
       };
 }
 
-function ticketParts(jobId: {
+function jobIdParts(jobId: {
   readonly demand: string;
   readonly nodeId: string;
   readonly incarnation: bigint;
   readonly sequence: bigint;
-}): TicketParts | undefined {
+}): JobIdParts | undefined {
   const sequence = Number(jobId.sequence);
   const incarnation = Number(jobId.incarnation);
   if (!Number.isSafeInteger(sequence) || sequence < 1 || jobId.nodeId === "") return undefined;
