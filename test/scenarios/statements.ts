@@ -215,7 +215,7 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
   expect(await table.column("jobs", "position = row_id")).not.toContain(false);
 });
 
-rule("a poll names a Demand exactly if a survey has something to do", async (table, queue) => {
+rule("a poll names a Demand exactly if a scan has something to do", async (table, queue) => {
   const [past, future] = [ago("1 s"), ago("-1 hour")];
   const id = await table.add();
   await table.add("priority => 9, delay => '1 hour'");
@@ -336,31 +336,28 @@ rule("a write frees all next rows, but its response stays small", async (table, 
   expect(await table.column("jobs", "state")).not.toContain("blocked");
 });
 
-rule(
-  "a survey goes round the lanes, and names the waiting rows that are overdue",
-  async (table) => {
-    for (const key of "abbc") await table.add(`fairness_key => '${key}'`);
-    await table.add("fairness_key => 'b'", "ready_at = spillway.from_us(7)");
-    const overdue = await table.add(
-      "priority => 5, fairness_key => 'd'",
-      `deadline_at = ${ago("1 s")}`,
-    );
-    await table.add("fairness_key => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
-    const survey = (most: number, key?: string) =>
-      table.call("survey", JSON.stringify([{ priority: 4, key }]), most);
-    const pages = [await survey(9), await survey(2), await survey(2, "b"), await survey(9, "a")];
-    const keys = pages.map(({ lanes }) => lanes.map(({ key }: Json) => key).join(""));
-    expect(keys).toEqual(["abc", "ab", "ca", "bca"]);
-    const lanes = [{}, { priority: 4, fromUs: 7 }, {}];
-    expect(pages[0]).toMatchObject({ lanes, overdueRowIds: [overdue], hasMoreDue: false });
-  },
-);
+rule("a scan goes round the lanes, and names the waiting rows that are overdue", async (table) => {
+  for (const key of "abbc") await table.add(`fairness_key => '${key}'`);
+  await table.add("fairness_key => 'b'", "ready_at = spillway.from_us(7)");
+  const overdue = await table.add(
+    "priority => 5, fairness_key => 'd'",
+    `deadline_at = ${ago("1 s")}`,
+  );
+  await table.add("fairness_key => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
+  const scan = (most: number, key?: string) =>
+    table.call("scan", JSON.stringify([{ priority: 4, key }]), most);
+  const pages = [await scan(9), await scan(2), await scan(2, "b"), await scan(9, "a")];
+  const keys = pages.map(({ lanes }) => lanes.map(({ key }: Json) => key).join(""));
+  expect(keys).toEqual(["abc", "ab", "ca", "bca"]);
+  const lanes = [{}, { priority: 4, fromUs: 7 }, {}];
+  expect(pages[0]).toMatchObject({ lanes, overdueRowIds: [overdue], hasMoreDue: false });
+});
 
-rule("a survey leaves the lanes after a time to the next round", async (table) => {
+rule("a scan leaves the lanes after a time to the next round", async (table) => {
   for (const key of "abcde") await table.add(`fairness_key => '${key}'`);
   await table.update("jobs", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
   const cursors = JSON.stringify([{ priority: 4, key: "b", untilUs: 9 }]);
-  const { lanes } = await table.call("survey", cursors, 3);
+  const { lanes } = await table.call("scan", cursors, 3);
   expect(lanes.map((it: Json) => `${it.key}${it.roundUs ? " begins" : ""}`)).toEqual([
     "d",
     "a begins",
@@ -368,12 +365,12 @@ rule("a survey leaves the lanes after a time to the next round", async (table) =
   ]);
 });
 
-rule("a survey wakes an urgent row before a crowd that was due earlier", async (table, queue) => {
+rule("a scan wakes an urgent row before a crowd that was due earlier", async (table, queue) => {
   const crowd = "select count(spillway.add($1, '{}', priority => 0)) from generate_series(1, 100)";
   await queue.sql(crowd, table.name);
   await table.update("jobs", since("delayed", "2 s"));
   await table.add("priority => 9", since("delayed", "1 s"));
-  const found = await table.call("survey", JSON.stringify([{ priority: 9 }]), 9);
+  const found = await table.call("scan", JSON.stringify([{ priority: 9 }]), 9);
   expect(found).toMatchObject({ lanes: [{ priority: 9 }], hasMoreDue: true });
 });
 

@@ -561,7 +561,7 @@ export class DemandHost implements ChannelHandler {
       case "writeReplica":
       case "fillDeclined":
       case "statement":
-      case "visited":
+      case "pinned":
         return this.store.perform(effect);
       case "requestTerm":
         return this.#reportToAuthority(effect.request);

@@ -136,7 +136,7 @@ export class OwnQueues implements OwnQueueService {
     ];
     for (const [host, own] of Map.groupBy(page, (it) => it.host)) {
       const rowIds = own.map(({ rowId }) => rowId);
-      const visited = await host.store.visit([...rowIds], (sequences) => {
+      const pinned = await host.store.withPinned([...rowIds], (sequences) => {
         for (const sequence of sequences) {
           const [rowId = 0, job] = [rowIds.shift(), host.queue.paging.get(sequence ?? 0)];
           if (job === undefined) continue;
@@ -148,7 +148,7 @@ export class OwnQueues implements OwnQueueService {
         }
         return { ok: true, value: undefined };
       });
-      if (!visited.ok) return visited;
+      if (!pinned.ok) return pinned;
     }
     entries.sort((one, other) => (other.position.rowId ?? 0) - (one.position.rowId ?? 0));
     const last = found.length > limit ? entries.slice(-1) : [];

@@ -11,12 +11,12 @@ import type { RowFilter, Upkeep } from "../postgres/index.ts";
 import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
 import { listedBytes } from "../service/job-pages.ts";
 import type { Bulk, BulkResult, JobFilter, JobsPage } from "../service/work-service.ts";
-import { rowIdOf, type Visited } from "../window/index.ts";
+import { rowIdOf, type Pinned } from "../window/index.ts";
 import type { StoreHost } from "./store.ts";
 
 /** It gets the sequences of some rows, in their order. A row that does not exist has none. */
-export type Visit<T> = (
-  sequences: NonNullable<Visited["sequences"]>,
+export type PinnedAction<T> = (
+  sequences: NonNullable<Pinned["sequences"]>,
 ) => Result<T> | Promise<Result<T>>;
 
 /** The access of a primary to rows that may be outside its window. */
@@ -28,9 +28,9 @@ export interface Rows {
    * each, until it is refused.
    * @returns its last result.
    */
-  visit<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>>;
+  withPinned<T>(rowIds: readonly number[], act: PinnedAction<T>): Promise<Result<T>>;
   /** Runs `act` while the queue has the first of these rows, and as many more as fit. */
-  visitFirst<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>>;
+  withFirstPinned<T>(rowIds: readonly number[], act: PinnedAction<T>): Promise<Result<T>>;
 }
 
 /** The sequences of earlier terms may be anywhere. A cursor also keeps the engine from sealing. */
@@ -54,11 +54,11 @@ export async function listRows(
     const found = await table.find((upkeep) => upkeep.list(filter, range, limit + 1));
     if (!found.ok) return found;
     const rowIds = found.value.slice(0, limit);
-    let visited = 0;
+    let pinned = 0;
     // The payloads of a whole page could exceed the memory.
-    while (visited < rowIds.length && bytes <= apiLimits.pageResultBytes) {
-      const result = await table.visitFirst(rowIds.slice(visited), (sequences) => {
-        visited += sequences.length;
+    while (pinned < rowIds.length && bytes <= apiLimits.pageResultBytes) {
+      const result = await table.withFirstPinned(rowIds.slice(pinned), (sequences) => {
+        pinned += sequences.length;
         const own = narrowed(host, filter, sequences);
         const listed = host.queue().list(own, { limit, after: 0 }, page.nowMs());
         return { ok: true, value: listed.jobs };
@@ -67,7 +67,7 @@ export async function listRows(
       jobs.push(...result.value.map((it) => ({ ...it, sequence: rowIdOf(it.id) ?? 0 })));
       bytes += result.value.reduce((sum, it) => sum + listedBytes(it), 0);
     }
-    const more = visited < found.value.length;
+    const more = pinned < found.value.length;
     jobs.sort((one, other) => one.sequence - other.sequence);
     // An empty page has no cursor, and so would end the list.
     if (jobs.length > 0 || !more) return { ok: true, value: { jobs, more } };
@@ -100,7 +100,7 @@ export async function bulkOfRows(
     slice.counts.ready += rows.blocked ?? 0;
   }
   if (rowIds.length === 0) return { ok: true, value: slice };
-  return table.visit(rowIds, async (sequences) => {
+  return table.withPinned(rowIds, async (sequences) => {
     const own = narrowed(host, filter, sequences);
     const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
     if (!result.ok) return result;
@@ -120,11 +120,11 @@ function rowFilterOf({ action, filter }: Bulk): RowFilter {
     : { ...filter, states: ["dead"] };
 }
 
-/** Limits a filter to the rows of a visit. The table has checked the secrets of its own job ids. */
+/** Limits a filter to the rows of a pin. The table has checked the secrets of its own job ids. */
 function narrowed(
   host: StoreHost,
   filter: JobFilter,
-  sequences: NonNullable<Visited["sequences"]>,
+  sequences: NonNullable<Pinned["sequences"]>,
 ): JobFilter {
   const queue = host.queue();
   return { ...filter, ids: sequences.flatMap((it = 0) => queue.job(it)?.id ?? []) };

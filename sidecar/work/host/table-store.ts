@@ -31,14 +31,14 @@ import {
   rowJobIds,
   type Statement,
   type TableEffect,
-  type Visited,
+  type Pinned,
   WindowPod,
   windowOptions,
 } from "../window/index.ts";
 import type { HostComponents } from "./host-components.ts";
 import { primaryAway } from "./queue-away.ts";
 import type { Action, Store, StoreHost } from "./store.ts";
-import { bulkOfRows, listRows, type Rows, type Visit } from "./table-calls.ts";
+import { bulkOfRows, listRows, type Rows, type PinnedAction } from "./table-calls.ts";
 import { jobStates } from "../core/job.ts";
 
 type TableFields =
@@ -67,8 +67,8 @@ export class TableStore implements Store, Rows {
   readonly #table: DemandTable;
   readonly #adds: Adds;
   readonly #batches: BatchCalls;
-  readonly #visits = new Map<number, (sequences: Visited["sequences"]) => void>();
-  #lastVisit = 0;
+  readonly #pins = new Map<number, (sequences: Pinned["sequences"]) => void>();
+  #lastPin = 0;
   #addedJobs = 0;
   #served: { readonly queue: DemandQueue; readonly upkeep: Upkeep } | undefined;
 
@@ -188,13 +188,15 @@ export class TableStore implements Store, Rows {
 
   withJob<T>(jobId: string, act: Action<T>) {
     const rowId = rowIdOf(jobId);
-    return this.pod.queue === undefined || rowId === undefined ? act() : this.visit([rowId], act);
+    return this.pod.queue === undefined || rowId === undefined
+      ? act()
+      : this.withPinned([rowId], act);
   }
 
   withMergedJob<T>(jobId: string, act: Action<T>) {
     const rowId = rowIdOf(jobId);
     if (this.pod.queue === undefined || rowId === undefined) return act();
-    return this.visit([rowId], async ([sequence = 0]) => {
+    return this.withPinned([rowId], async ([sequence = 0]) => {
       const uniqueKey = this.pod.queue?.paging.get(sequence)?.uniqueKey;
       if (uniqueKey === undefined) return act();
       // A search waits until the earlier adds of its key are merged.
@@ -212,7 +214,7 @@ export class TableStore implements Store, Rows {
     if (!before.ok) return before;
     // The queue can name the job that this one waits for only if it has that first.
     const withOwn = () => this.withJob(jobId, act);
-    return before.value === undefined ? withOwn() : this.visit([before.value], withOwn);
+    return before.value === undefined ? withOwn() : this.withPinned([before.value], withOwn);
   }
 
   list(filter: JobFilter, page: { limit: number; after: number }) {
@@ -228,10 +230,10 @@ export class TableStore implements Store, Rows {
     return this.upkeep?.groupsOf(state) ?? [];
   }
 
-  async visit<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>> {
+  async withPinned<T>(rowIds: readonly number[], act: PinnedAction<T>): Promise<Result<T>> {
     let rest = rowIds;
     for (;;) {
-      const result = await this.visitFirst(rest, (sequences) => {
+      const result = await this.withFirstPinned(rest, (sequences) => {
         rest = rest.slice(sequences.length);
         return act(sequences);
       });
@@ -239,17 +241,17 @@ export class TableStore implements Store, Rows {
     }
   }
 
-  async visitFirst<T>(rowIds: readonly number[], act: Visit<T>): Promise<Result<T>> {
-    const [{ queue }, visit] = [this.pod, (this.#lastVisit += 1)];
-    const sequences = await new Promise<Visited["sequences"]>((resolve) => {
-      this.#visits.set(visit, resolve);
-      this.#parts.later({ type: "visit", visit, rowIds });
+  async withFirstPinned<T>(rowIds: readonly number[], act: PinnedAction<T>): Promise<Result<T>> {
+    const [{ queue }, pin] = [this.pod, (this.#lastPin += 1)];
+    const sequences = await new Promise<Pinned["sequences"]>((resolve) => {
+      this.#pins.set(pin, resolve);
+      this.#parts.later({ type: "pin", pin, rowIds });
     });
     try {
       if (sequences === undefined || this.pod.queue !== queue) return this.#away();
       return await act(sequences);
     } finally {
-      this.#parts.later({ type: "leave", visit });
+      this.#parts.later({ type: "unpin", pin });
     }
   }
 
@@ -265,8 +267,8 @@ export class TableStore implements Store, Rows {
   perform(effect: TableEffect): void {
     if (effect.type === "statement") void this.#run(effect.statement);
     else {
-      this.#visits.get(effect.visit)?.(effect.sequences);
-      this.#visits.delete(effect.visit);
+      this.#pins.get(effect.pin)?.(effect.sequences);
+      this.#pins.delete(effect.pin);
     }
   }
 
@@ -280,7 +282,7 @@ export class TableStore implements Store, Rows {
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
     const grantCount = () => (queue?.paging.allowsGrant === true ? queue.grantCount : undefined);
     const merge = (rowIds: readonly number[]) =>
-      this.visitFirst(rowIds, () => ({ ok: true, value: {} }));
+      this.withFirstPinned(rowIds, () => ({ ok: true, value: {} }));
     const components = { clock, timers, random, options, blockedKeys, kinds, grantCount, merge };
     const upkeep = queue && new Upkeep(this.#table, components);
     this.#served = queue && upkeep && { queue, upkeep };
@@ -338,7 +340,7 @@ export class TableStore implements Store, Rows {
   close(): boolean {
     this.#adds.close();
     this.upkeep?.close();
-    for (const resolve of this.#visits.values()) resolve(undefined);
+    for (const resolve of this.#pins.values()) resolve(undefined);
     return true;
   }
 
@@ -351,8 +353,8 @@ export class TableStore implements Store, Rows {
     const { clock } = this.#components;
     const startMs = clock.nowMs();
     const ended = await this.#table.run(statement);
-    if (ended.name === "survey" && ended.result !== undefined) {
-      void this.upkeep?.surveyed(clock.nowMs() - startMs);
+    if (ended.name === "scan" && ended.result !== undefined) {
+      void this.upkeep?.scanned(clock.nowMs() - startMs);
       if (ended.result.lanes.length > 0) this.upkeep?.changed();
     } else if (statement.name === "write" && statement.rows.length > 0) this.upkeep?.changed();
     this.#parts.later({ type: "statementEnded", ...ended });

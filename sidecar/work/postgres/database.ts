@@ -125,7 +125,7 @@ function sharedCallsOf(
       text,
       values: [JSON.stringify(calls)],
     }));
-  const surveys = inJson<ResultOf<"survey">>("call spillway.survey_all($1, null)");
+  const scans = inJson<ResultOf<"scan">>("call spillway.scan_all($1, null)");
   const writes = listOf<EncodedWrite, Written>((calls, lockMs) => {
     const values = [...writeArguments(calls), lockMs];
     return { text: `select ${callOf("write", values)} as results`, values };
@@ -145,7 +145,7 @@ function sharedCallsOf(
     load: new SharedCalls(rows, unionOf<Columns>("load", columnNames), 16),
     block: new SharedCalls(rows, block, 1),
     write: new SharedCalls(rows, writes),
-    survey: new SharedCalls(polls, surveys, Infinity),
+    scan: new SharedCalls(polls, scans, Infinity),
     countWaiting: count<WaitingCounts>("count_waiting"),
     countEnded: count<EndedCounts>("count_ended"),
     countLabels: count<LabelCounts>("count_labels"),

@@ -163,8 +163,8 @@ export class DemandTable {
       return { freed: written?.freed ?? [], spareRows: this.#namesOf(written?.spareRows) };
     },
     poll: ({ periodMs }, { id }) => this.database.polls.wait(id, periodMs).then(() => ({})),
-    survey: async (survey, { id }) => {
-      const found = await this.database.shared.survey.call({ id, ...survey });
+    scan: async (scan, { id }) => {
+      const found = await this.database.shared.scan.call({ id, ...scan });
       return found ?? { lanes: [], overdueRowIds: [], addRowIds: [], hasMoreDue: false };
     },
   };
@@ -226,7 +226,7 @@ export class DemandTable {
   }
 
   #note(name: StatementName, error: DatabaseError | undefined): void {
-    // A survey follows each poll, and says more.
+    // A scan follows each poll, and says more.
     if (name === "poll") return;
     const { logger, clock } = this.#components;
     // Whatever has failed in an outage, a claim was among it.

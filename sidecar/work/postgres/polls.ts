@@ -1,11 +1,11 @@
 /**
  * Asks for all Demands of a pod with one statement whether they have new work. So a Demand that has
- * none costs a few index lookups, and neither a survey nor a tick of its engine.
+ * none costs a few index lookups, and neither a scan nor a tick of its engine.
  */
 import { nextMultipleMs, restAfterMs } from "../window/index.ts";
 import type { Connection } from "./connection.ts";
 
-/** Every poll ends at a multiple of this, so that a survey reports a database that is slow. */
+/** Every poll ends at a multiple of this, so that a scan reports a database that is slow. */
 const longestMs = 30_000;
 
 interface Poll {
@@ -27,7 +27,7 @@ export class Polls {
     this.#connection = connection;
   }
 
-  /** Resolves when a survey of the Demand may find something. Never rejects. */
+  /** Resolves when a scan of the Demand may find something. Never rejects. */
   wait(id: number, periodMs: number): Promise<void> {
     const nowMs = this.#connection.time.clock.nowMs();
     const [dueAtMs, endsAtMs] = [nextMultipleMs(periodMs, nowMs), nextMultipleMs(longestMs, nowMs)];
@@ -68,7 +68,7 @@ export class Polls {
     this.#plan(Math.min(...Array.from(this.#polls, ({ dueAtMs }) => dueAtMs)));
   }
 
-  /** After a failure it returns all, and their surveys report the error. */
+  /** After a failure it returns all, and their scans report the error. */
   async #withWork(ids: readonly number[]): Promise<ReadonlySet<number>> {
     const [row] = await this.#connection
       .query<{ ids: number[] }>("select spillway.poll($1) as ids", [`{${ids.join(",")}}`])

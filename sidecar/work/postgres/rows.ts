@@ -105,7 +105,7 @@ export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: R
   return { ...row, keepsExisting, runningRowId: columns.running_row_id ?? undefined };
 }
 
-/** The columns have the last word on the times, because surveys act on them. */
+/** The columns have the last word on the times, because scans act on them. */
 function recordOf(columns: Columns): JobRecord {
   const record = columns.record === null ? newRecord(columns) : jobCodec.decode(columns.record);
   record.readyInMs = columns.due_in_ms ?? 0;

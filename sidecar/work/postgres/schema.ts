@@ -8,7 +8,7 @@
  * - The SQL of this file sets the path while it runs. Tables, views and functions in the
  *   language `sql` bind their names at that time.
  * - PL/pgSQL binds names when it runs, so sql/settings.sql gives a path to each such function that
- *   is called from outside. The procedure `survey_all` can have none, and qualifies every name.
+ *   is called from outside. The procedure `scan_all` can have none, and qualifies every name.
  * - Sidecars and clients qualify every name, operators included. They cannot set the path, because
  *   their connection may be PgBouncer's or the program's. Keywords such as `int`, `bigint`,
  *   `float`, `interval` and `coalesce` are not looked up.

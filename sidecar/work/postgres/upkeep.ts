@@ -31,8 +31,8 @@ const maxBlockedKeys = 10_000;
 /** A search waits this long until the adds that have come before it are merged. */
 const maxMergeMs = 8_000;
 
-/** A survey that takes this long is reported for a minute. */
-const slowSurvey = { tookMs: 1_000, shownMs: 60_000 } as const;
+/** A scan that takes this long is reported for a minute. */
+const slowScan = { tookMs: 1_000, shownMs: 60_000 } as const;
 
 export interface RowFilter extends JobFilter {
   /** The states that count if there is no `state`. @default all */
@@ -91,7 +91,7 @@ export class Upkeep {
   readonly #sweepSize = new StatementSize();
   /** Counts the signs that rows have changed. */
   #changes = 0;
-  #slowSurvey: { readonly sentence: string; readonly atMs: number } | undefined;
+  #slowScan: { readonly sentence: string; readonly atMs: number } | undefined;
   /** The first of the latest counts that all found free rows, with no grant between them. */
   #standstill: { readonly atMs: number; readonly grantCount: number } | undefined;
   #isClosed = false;
@@ -119,10 +119,10 @@ export class Upkeep {
     void this.#keepSweeping();
   }
 
-  /** A sentence about a survey of the last minute that was slow. */
+  /** A sentence about a scan of the last minute that was slow. */
   get slowness(): string | undefined {
-    const { sentence, atMs = -Infinity } = this.#slowSurvey ?? {};
-    return this.#components.clock.nowMs() - atMs < slowSurvey.shownMs ? sentence : undefined;
+    const { sentence, atMs = -Infinity } = this.#slowScan ?? {};
+    return this.#components.clock.nowMs() - atMs < slowScan.shownMs ? sentence : undefined;
   }
 
   /** For how long rows have been free to run while the window has granted nothing. */
@@ -145,19 +145,19 @@ export class Upkeep {
     for (const [wake, endsAtChange] of this.#sleeps) if (endsAtChange) wake();
   }
 
-  async surveyed(tookMs: number): Promise<void> {
-    if (tookMs < slowSurvey.tookMs || this.slowness !== undefined) return;
+  async scanned(tookMs: number): Promise<void> {
+    if (tookMs < slowScan.tookMs || this.slowness !== undefined) return;
     const atMs = this.#components.clock.nowMs();
     const seconds = (ms: number): string => `${String(Math.round(ms / 1_000))} s`;
     const took = `Looking for new rows took ${seconds(tookMs)}, so new jobs start late.`;
-    this.#slowSurvey = {
+    this.#slowScan = {
       sentence: `${took} Check the database's load and its oldest transaction.`,
       atMs,
     };
     const ageMs = await this.#value<number | null>("oldest_snapshot_ms", []).catch(() => null);
     if (!ageMs || ageMs < 10 * tookMs) return;
     const cause = `A transaction has been open for ${seconds(ageMs)}, and stops vacuum. End it.`;
-    this.#slowSurvey = { sentence: `${took} ${cause}`, atMs };
+    this.#slowScan = { sentence: `${took} ${cause}`, atMs };
   }
 
   /** The codes with the most dead jobs, or with the most that wait for a retry. */

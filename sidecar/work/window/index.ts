@@ -1,6 +1,6 @@
 /** A queue whose jobs are the rows of a table. window.ts explains it. */
 export { StatementSize } from "./statement-size.ts";
-export { nextMultipleMs, restAfterMs } from "./surveys.ts";
+export { nextMultipleMs, restAfterMs } from "./scans.ts";
 export {
   type EndedStatement,
   type Lane,
@@ -16,7 +16,7 @@ export {
   type StatementName,
   termMs,
 } from "./table.ts";
-export type { Visited } from "./visits.ts";
+export type { Pinned } from "./pins.ts";
 export { windowOptions } from "./window.ts";
 export {
   maxWatches,

@@ -1,6 +1,6 @@
-/** Decides which lanes are surveyed and loaded next. window.ts explains it. */
+/** Decides which lanes are scanned and loaded next. window.ts explains it. */
 import type { Paging } from "../queue/paging.ts";
-import { type Lane, pageLanes, type Row, type Statement, type SurveyedLane } from "./table.ts";
+import { type Lane, pageLanes, type Row, type Statement, type ScannedLane } from "./table.ts";
 
 /** The lanes of one priority share this many jobs, or fewer if they are large. */
 const levelJobs = 1_000;
@@ -38,7 +38,7 @@ class Level {
   }
 }
 
-/** The lanes that the surveys have found. */
+/** The lanes that the scans have found. */
 export class Lanes {
   readonly #view: View;
   readonly #maxJobs: () => number;
@@ -61,8 +61,8 @@ export class Lanes {
     return false;
   }
 
-  /** The cursors of the next survey. */
-  cursors(): Statement<"survey">["cursors"] {
+  /** The cursors of the next scan. */
+  cursors(): Statement<"scan">["cursors"] {
     const levels = [...this.#levels.values()].filter((it) => this.#hasRoom(it));
     return levels.map(({ priority, cursor, round }) => ({
       priority,
@@ -71,9 +71,9 @@ export class Lanes {
     }));
   }
 
-  surveyed(
-    { cursors, maxLanes }: Pick<Statement<"survey">, "cursors" | "maxLanes">,
-    lanes: readonly SurveyedLane[],
+  scanned(
+    { cursors, maxLanes }: Pick<Statement<"scan">, "cursors" | "maxLanes">,
+    lanes: readonly ScannedLane[],
   ): void {
     const pages = Map.groupBy(lanes, ({ priority }) => priority);
     for (const { priority } of cursors) {
@@ -82,7 +82,7 @@ export class Lanes {
     }
   }
 
-  /** Notes rows that have become ready, so that they need not wait for a survey. */
+  /** Notes rows that have become ready, so that they need not wait for a scan. */
   freed(lanes: readonly Lane[]): void {
     for (const lane of lanes) {
       const level = this.#levels.get(lane.priority);
@@ -94,7 +94,7 @@ export class Lanes {
     }
   }
 
-  /** Forgets the lanes until the next survey, because jobs before their hints were dropped. */
+  /** Forgets the lanes until the next scan, because jobs before their hints were dropped. */
   clear(): void {
     for (const level of this.#levels.values()) level.lanes.clear();
   }
@@ -141,7 +141,7 @@ export class Lanes {
       lane.hasMore = own.length === count || cut !== undefined;
       // Among many lanes, each gets one share in a round.
       lane.isWanted = lane.hasMore && (level.cursor === undefined || !isServed);
-      // A survey or a write may have found an earlier row meanwhile.
+      // A scan or a write may have found an earlier row meanwhile.
       if (lane.fromUs < asked.fromUs) lane.isWanted = true;
       else lane.fromUs = (cut ?? own.at(-1) ?? lane).fromUs;
       if (isServed) lane.servedIn = this.#loads;
@@ -161,7 +161,7 @@ export class Lanes {
     return cursor === undefined || (!isNew && this.#view.lanesOf(priority) < pageLanes);
   }
 
-  #turnPage(level: Level, page: readonly SurveyedLane[], maxLanes: number): void {
+  #turnPage(level: Level, page: readonly ScannedLane[], maxLanes: number): void {
     for (const { fromUs, roundUs } of page) {
       if (roundUs !== undefined) level.round = { fromUs: roundUs, newLanes: 0 };
       else if (fromUs > level.round.fromUs) level.round.newLanes += 1;

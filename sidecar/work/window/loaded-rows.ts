@@ -20,7 +20,7 @@ const maxDelayMs = 1_000;
 /** The limits of the outcomes that stay, for settlements that are sent again. */
 const recentLimits = { bytes: 16 * 1_048_576, ageMs: 600_000 } as const;
 
-export type LoadCause = "start" | "lane" | "guest";
+export type LoadCause = "start" | "lane" | "fetch";
 
 interface Entry {
   readonly rowId: number;
@@ -32,7 +32,7 @@ interface Entry {
   /** Its kind and its unique key, while it is open, or dead and not superseded. */
   key: string | undefined;
   /** The calls that are about to read it, and the merges into it that are not written. */
-  visitors: number;
+  pinCount: number;
   /** Since when it is among the recent outcomes. */
   endedAtMs: number | undefined;
 }
@@ -81,13 +81,14 @@ export class LoadedRows {
     return entry !== undefined && entry.key === undefined;
   }
 
-  hasVisitors(rowId: number): boolean {
-    return (this.#byId.get(rowId)?.visitors ?? 0) > 0;
+  isPinned(rowId: number): boolean {
+    return (this.#byId.get(rowId)?.pinCount ?? 0) > 0;
   }
 
   /**
    * Gives the queue a row that it does not have.
-   * @param why `start` continues its lease or its outcome. A `guest` leaves when nobody visits it.
+   * @param why `start` continues its lease or its outcome. A row of a `fetch` leaves when it has no
+   * pin.
    */
   load({ rowId, job, state, uniqueKey }: Row, why: LoadCause, nowMs: number): void {
     if (job === undefined || this.#byId.get(rowId) !== undefined) return;
@@ -99,12 +100,12 @@ export class LoadedRows {
     const sequence = isFree ? job.sequence : paging.nextSequence();
     const restored = { record, sequence, recordedAtMs: nowMs - Math.max(0, ageMs) };
     // A lease goes on although its row no longer fits the contract, but no other one follows it.
-    const isParked = why === "guest" || problem !== undefined;
+    const isParked = why === "fetch" || problem !== undefined;
     paging.load(restored, { isParked, problem, isAdd: state === "unmerged" }, nowMs);
     const entry = this.#add(rowId, sequence, { run: record.run, holds: record.holds ?? 0 });
     if (record.outcome === undefined) this.#openIds.add(rowId);
     else if (why === "start") this.#retain(entry, nowMs);
-    if (why === "guest") this.#toReview.add(entry);
+    if (why === "fetch") this.#toReview.add(entry);
     if (uniqueKey === undefined) return;
     entry.key = uniqueKey;
     this.#byKey.set(entry.key, [...this.#ofKey(entry), entry]);
@@ -114,11 +115,11 @@ export class LoadedRows {
   }
 
   /** Keeps a row from leaving, or lets it leave again. */
-  countVisitor(rowId: number, change: 1 | -1): void {
+  countPin(rowId: number, change: 1 | -1): void {
     const entry = this.#byId.get(rowId);
     if (entry === undefined) return;
-    entry.visitors += change;
-    if (entry.visitors === 0) this.#toReview.add(entry);
+    entry.pinCount += change;
+    if (entry.pinCount === 0) this.#toReview.add(entry);
   }
 
   /** Call it at the end of each tick, before anything else. */
@@ -186,7 +187,7 @@ export class LoadedRows {
   /**
    * Drops the rows that need not stay. Call it only while no statement reads rows.
    * @param maxAgeMs the table deletes outcomes after this time.
-   * @returns whether a ready row has left, which a survey must find again.
+   * @returns whether a ready row has left, which a scan must find again.
    */
   review(maxAgeMs: number, room: Room, nowMs: number): boolean {
     const oldMs = nowMs - Math.min(maxAgeMs, recentLimits.ageMs);
@@ -223,7 +224,7 @@ export class LoadedRows {
       holds,
       isBlocked: false,
       key: undefined,
-      visitors: 0,
+      pinCount: 0,
       endedAtMs: undefined,
     };
     this.#bySequence.set(sequence, entry);
@@ -237,11 +238,11 @@ export class LoadedRows {
   }
 
   /** Whether its row is as the job is, and nobody is about to read it. */
-  #isSettled({ sequence, visitors }: Entry): boolean {
-    return visitors === 0 && !this.#unwritten.has(sequence) && !this.#inWrite.has(sequence);
+  #isSettled({ sequence, pinCount }: Entry): boolean {
+    return pinCount === 0 && !this.#unwritten.has(sequence) && !this.#inWrite.has(sequence);
   }
 
-  /** The job of a schedule must stay, and so ceases to be a guest here. */
+  /** The job of a schedule must stay, and so is unparked here. */
   #mayLeave(entry: Entry, nowMs: number): boolean {
     if (!this.#isSettled(entry) || this.#byId.get(entry.rowId) !== entry) return false;
     const { paging } = this.#queue;

@@ -3,7 +3,7 @@
  *
  * **Problem.** An add that updated the job of its key would lock that row until the application's
  * transaction ends, and the primary could not write it. So each add inserts a row of its own, which
- * is *unmerged*. No lane has it, whatever its delay. Each survey names the oldest of these rows,
+ * is *unmerged*. No lane has it, whatever its delay. Each scan names the oldest of these rows,
  * without a cursor, so a late commit is found like any other.
  *
  * **Merging.** The engine decides, because it knows of starts and ends that the table does not have
@@ -18,7 +18,7 @@
  * - If the engine has an open job of a key, it has all of them, and the dead one that a grant
  *   would supersede. They are read together, and leave together (loaded-rows.ts). So two jobs of a
  *   key never hold leases at once.
- * - The second job of a key is a guest. While it is ready, its row is `blocked`, so that no lane
+ * - The second job of a key is parked. While it is ready, its row is `blocked`, so that no lane
  *   loads it again. The write that ends the first job frees it.
  * - One write has a merge and its effect on the job. If that is lost, the add is still unmerged,
  *   and the next primary decides again.
@@ -69,7 +69,7 @@ export class Merges {
       }
       for (const it of byKey.get(row.uniqueKey) ?? []) {
         if (it.state === "unmerged") this.#merge(it, nowMs);
-        else this.#rows.load(it, wanted.has(it) ? why : "guest", nowMs);
+        else this.#rows.load(it, wanted.has(it) ? why : "fetch", nowMs);
       }
       byKey.delete(row.uniqueKey);
     }
@@ -87,13 +87,13 @@ export class Merges {
   }
 
   written(merges: readonly Merge[]): void {
-    for (const { jobRowId } of merges) this.#rows.countVisitor(jobRowId, -1);
+    for (const { jobRowId } of merges) this.#rows.countPin(jobRowId, -1);
   }
 
   /** Forgets the pointers that nobody needs. Call it before their jobs can leave. */
   review(): void {
     for (const [rowId, { jobId, jobRowId }] of this.#pointers) {
-      if (this.#rows.hasVisitors(jobRowId)) continue;
+      if (this.#rows.isPinned(jobRowId)) continue;
       this.#pointers.delete(rowId);
       this.#queue.paging.setAlias(jobId, undefined);
     }
@@ -110,13 +110,13 @@ export class Merges {
     const runningSequence = rows.sequenceOf(runningRowId);
     const given = { ...job, recordedAtMs, keepsExisting, runningSequence };
     const jobRowId = rows.idOf(this.#queue.paging.merge(given, nowMs) ?? 0);
-    if (jobRowId === undefined) return rows.load(add, "guest", nowMs);
+    if (jobRowId === undefined) return rows.load(add, "fetch", nowMs);
     const merge = this.#unwritten.get(jobRowId) ?? {
       jobRowId,
       addRowIds: [],
       requestRowId: undefined,
     };
-    if (merge.addRowIds.length === 0) rows.countVisitor(jobRowId, 1);
+    if (merge.addRowIds.length === 0) rows.countPin(jobRowId, 1);
     merge.addRowIds.push(rowId);
     if (!keepsExisting) merge.requestRowId = rowId;
     this.#unwritten.set(jobRowId, merge);

@@ -30,7 +30,7 @@ export class StatementSize {
 /** They outlast a term, because a timeout ends it. */
 export class StatementSizes {
   readonly start = new StatementSize();
-  readonly survey = new StatementSize();
+  readonly scan = new StatementSize();
   /** A write must have all changes, so it becomes smaller only if the window has fewer rows. */
   readonly write = new StatementSize();
   readonly load = new StatementSize(this.write);

@@ -10,7 +10,7 @@ import { parseJobId } from "../core/job-id.ts";
 /** A term that is not renewed may be taken after this time, by the database's clock. */
 export const termMs = 5_000;
 
-/** A survey returns at most this many lanes of each priority. */
+/** A scan returns at most this many lanes of each priority. */
 export const pageLanes = 500;
 
 /** A new primary loads this many outcomes, and retains as many. */
@@ -26,7 +26,7 @@ export function rowIdOf(jobId: string): number | undefined {
   return isOfRow ? parts.sequence - rowJobIds.offset : undefined;
 }
 
-/** The ready rows of one priority and one fairness key, ordered by time and then by row id. */
+/** The ready rows of a lane (../core/fairness.ts), ordered by time and then by row id. */
 export interface Lane {
   readonly priority: number;
   /** Empty for the rows without a key. */
@@ -35,8 +35,8 @@ export interface Lane {
   readonly fromUs: number;
 }
 
-export interface SurveyedLane extends Lane {
-  /** The first lane of a priority begins a round, and has the time of the survey here. */
+export interface ScannedLane extends Lane {
+  /** The first lane of a priority begins a round, and has the time of the scan here. */
   readonly roundUs?: number;
 }
 
@@ -169,11 +169,11 @@ interface Requests {
     readonly states: readonly StateChange[];
   };
   /**
-   * Looks at each multiple of the period whether a survey would find anything. It may end early.
+   * Looks at each multiple of the period whether a scan would find anything. It may end early.
    */
   poll: { readonly periodMs: number };
   /** Makes due rows ready, and finds the lanes that follow each cursor, round robin. */
-  survey: {
+  scan: {
     readonly cursors: readonly Cursor[];
     /** This limits the lanes of each priority. Four times as many rows are made ready. */
     readonly maxLanes: number;
@@ -194,13 +194,13 @@ interface Results {
   };
   load: ReadRows;
   fetch: ReadRows;
-  /** `spareRows` has one for each new row. `freed` may lack some lanes, which a survey finds. */
+  /** `spareRows` has one for each new row. `freed` may lack some lanes, which a scan finds. */
   write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
   /**
    * `addRowIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left.
    */
-  survey: {
-    readonly lanes: readonly SurveyedLane[];
+  scan: {
+    readonly lanes: readonly ScannedLane[];
     readonly overdueRowIds: readonly number[];
     readonly addRowIds: readonly number[];
     readonly hasMoreDue: boolean;

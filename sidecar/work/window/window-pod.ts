@@ -12,7 +12,7 @@
  * longest, because the workers may not reach it. No running term is moved.
  *
  * Pods send each other only the job ids whose outcomes they await (../replication/forwarder.ts).
- * Such a message also makes the primary survey the table, so a sidecar sends one after its adds.
+ * Such a message also makes the primary scan the table, so a sidecar sends one after its adds.
  */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { isSameMember, type Member, type PodReport, type Term } from "../../terms/queue-term.ts";
@@ -29,9 +29,9 @@ import {
 } from "../replication/index.ts";
 import { leastRoom, roomIn } from "./room.ts";
 import { StatementSizes } from "./statement-size.ts";
-import { nextMultipleMs } from "./surveys.ts";
+import { nextMultipleMs } from "./scans.ts";
 import type { EndedStatement, Statement } from "./table.ts";
-import type { Visited } from "./visits.ts";
+import type { Pinned } from "./pins.ts";
 import { Window } from "./window.ts";
 
 const claimPeriodMs = 1_000;
@@ -53,12 +53,12 @@ export type TableInput =
   | ({ readonly type: "statementEnded" } & EndedStatement)
   /** This pod has inserted rows. */
   | { readonly type: "added" }
-  /** The reply is `visited`. The caller chooses `visit`, and never uses it again. */
-  | { readonly type: "visit"; readonly visit: number; readonly rowIds: readonly number[] }
-  | { readonly type: "leave"; readonly visit: number };
+  /** The reply is `pinned`. The caller chooses `pin`, and never uses it again. */
+  | { readonly type: "pin"; readonly pin: number; readonly rowIds: readonly number[] }
+  | { readonly type: "unpin"; readonly pin: number };
 
 /** Each statement must be followed by its `statementEnded`. */
-export type TableEffect = Visited | { readonly type: "statement"; readonly statement: Statement };
+export type TableEffect = Pinned | { readonly type: "statement"; readonly statement: Statement };
 
 export interface WindowPodComponents extends ForwarderComponents {
   readonly self: Member;
@@ -174,12 +174,12 @@ export class WindowPod {
         return this.#statementEnded(input, nowMs);
       case "added":
         return this.#forwarder.wakePrimary();
-      case "visit":
-        if (this.#isServing) this.#window?.visits.visit(input.visit, input.rowIds);
-        else this.#effects.push({ type: "visited", visit: input.visit, sequences: undefined });
+      case "pin":
+        if (this.#isServing) this.#window?.pins.pin(input.pin, input.rowIds);
+        else this.#effects.push({ type: "pinned", pin: input.pin, sequences: undefined });
         return;
-      case "leave":
-        return this.#window?.visits.leave(input.visit);
+      case "unpin":
+        return this.#window?.pins.unpin(input.pin);
       case "watchJob":
         return this.watch(input.id, input.waiter);
       case "unwatchJob":
@@ -327,8 +327,8 @@ export class WindowPod {
     if (window === undefined) return;
     this.#window = undefined;
     this.#outbox.turnAway(window.held.open.channels, window.held.open.calls);
-    for (const visit of window.visits.waiting) {
-      this.#effects.push({ type: "visited", visit, sequences: undefined });
+    for (const pin of window.pins.waiting) {
+      this.#effects.push({ type: "pinned", pin, sequences: undefined });
     }
     this.#outbox.push({ type: "reportChanged" });
   }

@@ -24,12 +24,12 @@
  * load could bring back a finished job. A job that must wait for more than a second leaves, so
  * retries cannot fill the window (loaded-rows.ts). Its size follows the pod's memory (room.ts).
  *
- * **Lanes.** The window is filled by lanes, which are a priority and a fairness key, and never by
- * age. A *survey* finds up to 500 lanes of each priority, round robin. They share 1,000 jobs, and
+ * **Lanes.** The window is filled lane by lane (../core/fairness.ts defines a lane), and never by
+ * age. A *scan* finds up to 500 lanes of each priority, round robin. They share 1,000 jobs, and
  * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
- * out of order: a survey reads each lane from its head, and loads start at the time that it has
- * found. Only surveys must cross dead rows, so they run beside the writes, with a rest after
- * each (surveys.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY
+ * out of order: a scan reads each lane from its head, and loads start at the time that it has
+ * found. Only scans must cross dead rows, so they run beside the writes, with a rest after
+ * each (scans.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY
  * would serialize the application's commits.
  *
  * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
@@ -45,9 +45,9 @@
  *
  * **Unique keys.** Such an add is an insert too, which the primary then merges (merges.ts).
  *
- * **Guests.** A call about a row outside the window *visits* it: the row is loaded, but parked, so
- * that it is not granted. The engine then cancels, redrives or expires it like any other job, and
- * it leaves after its write (visits.ts).
+ * **Pinned rows.** A call about a row outside the window *pins* it. The row is loaded, but parked,
+ * so that it is not granted. The engine then cancels, redrives or expires it like any other job. It
+ * leaves when it is unpinned and written (pins.ts).
  *
  * **Batches** have their records in the table alone, because pages are adds, and need no primary
  * (../postgres/sql/batches.sql). The engine sees only the label of a job.
@@ -67,7 +67,7 @@ import { LoadedRows } from "./loaded-rows.ts";
 import { Merges } from "./merges.ts";
 import type { Room } from "./room.ts";
 import type { StatementSizes } from "./statement-size.ts";
-import { Surveys } from "./surveys.ts";
+import { Scans } from "./scans.ts";
 import {
   type EndedStatement,
   pageLanes,
@@ -78,7 +78,7 @@ import {
   type RowName,
   type Statement,
 } from "./table.ts";
-import { type Visited, Visits } from "./visits.ts";
+import { type Pinned, Pins } from "./pins.ts";
 
 const mebibyte = 1_048_576;
 
@@ -108,25 +108,25 @@ export interface WindowComponents {
   /** The number of the pod's windows, with this one. */
   readonly windows: () => number;
   readonly sizes: StatementSizes;
-  readonly emit: (effect: Visited | { type: "statement"; statement: Statement }) => void;
+  readonly emit: (effect: Pinned | { type: "statement"; statement: Statement }) => void;
 }
 
 /** The queue at its primary, for one term. Driven like a `DemandQueue`. */
 export class Window {
   readonly queue: DemandQueue;
   readonly adds: ForwardedAdds;
-  readonly visits: Visits;
+  readonly pins: Pins;
   readonly held: HeldEffects<Outgoing>;
   readonly #term: number;
   readonly #components: WindowComponents;
   readonly #rows: LoadedRows;
   readonly #merges: Merges;
   readonly #lanes: Lanes;
-  readonly #surveys: Surveys;
+  readonly #scans: Scans;
   readonly #spareRows: RowName[] = [];
-  /** The statement that reads or writes rows, and the survey and the poll beside it. */
+  /** The statement that reads or writes rows, and the scan and the poll beside it. */
   #running: { readonly statement: Statement; readonly sinceMs: number } | undefined;
-  #survey: Statement | undefined;
+  #scan: Statement | undefined;
   #poll: Statement<"poll"> | undefined;
   #isStarted = false;
   #isEnding = false;
@@ -151,14 +151,14 @@ export class Window {
     this.#merges = new Merges(this.queue, this.#rows);
     this.#room = components.room();
     this.#lanes = new Lanes(this.queue.paging, () => components.sizes.write.of(this.#room.jobs));
-    this.#surveys = new Surveys(nowMs);
-    this.visits = new Visits({
+    this.#scans = new Scans(nowMs);
+    this.pins = new Pins({
       rows: this.#rows,
       merges: this.#merges,
       adds: () => this.adds,
       emit: components.emit,
     });
-    this.adds = new ForwardedAdds(this.queue, undefined, (it) => this.visits.watch(it));
+    this.adds = new ForwardedAdds(this.queue, undefined, (it) => this.pins.watch(it));
     this.#lastTickMs = nowMs;
     const { start } = components.sizes;
     const outcomes = { maxJobs: start.of(recentOutcomes), maxBytes: start.of(maxLoadBytes) };
@@ -186,7 +186,7 @@ export class Window {
 
   /** A pod has added rows. */
   wake(): void {
-    this.#surveys.ask();
+    this.#scans.ask();
   }
 
   /** Takes no more inputs and runs no more timers, so that the last changes can be committed. */
@@ -209,13 +209,13 @@ export class Window {
 
   /** @returns false if the term must end. Statements of other terms are ignored. */
   ended(ended: EndedStatement, nowMs: number): boolean {
-    if (ended.statement === this.#survey && ended.name === "survey") {
-      this.#surveyed(ended, nowMs);
+    if (ended.statement === this.#scan && ended.name === "scan") {
+      this.#scanned(ended, nowMs);
       return true;
     }
     if (ended.statement === this.#poll) {
       this.#poll = undefined;
-      this.#surveys.polled(nowMs);
+      this.#scans.polled(nowMs);
     }
     if (ended.statement !== this.#running?.statement) return true;
     if (ended.result === undefined) return false;
@@ -226,7 +226,7 @@ export class Window {
     else if (ended.name === "load") {
       this.#lanes.loaded(ended.statement.lanes, this.#load(ended.result, "lane", nowMs));
     } else if (ended.name === "fetch") {
-      this.visits.fetched(this.#load(ended.result, "guest", nowMs));
+      this.pins.fetched(this.#load(ended.result, "fetch", nowMs));
     }
     return true;
   }
@@ -241,12 +241,12 @@ export class Window {
       this.#rows.changed(this.queue.takeChanges());
     }
     if (this.#running === undefined) this.#runNext(nowMs);
-    if (nowMs >= this.#surveyAtMs) {
-      this.#survey = this.#planSurvey(nowMs);
-      this.#surveys.started(nowMs);
-      this.#components.emit({ type: "statement", statement: this.#survey });
+    if (nowMs >= this.#scanAtMs) {
+      this.#scan = this.#planScan(nowMs);
+      this.#scans.started(nowMs);
+      this.#components.emit({ type: "statement", statement: this.#scan });
     }
-    const periodMs = this.#isEnding ? undefined : this.#surveys.pollPeriodMs(nowMs);
+    const periodMs = this.#isEnding ? undefined : this.#scans.pollPeriodMs(nowMs);
     if (periodMs !== undefined && periodMs !== this.#poll?.periodMs) {
       this.#poll = { name: "poll", periodMs };
       this.#components.emit({ type: "statement", statement: this.#poll });
@@ -256,15 +256,15 @@ export class Window {
 
   nextDeadlineMs(): number {
     if (!this.#isStarted || this.#isEnding) return Infinity;
-    return this.adds.isBehind ? 0 : Math.min(this.queue.nextDeadlineMs(), this.#surveyAtMs);
+    return this.adds.isBehind ? 0 : Math.min(this.queue.nextDeadlineMs(), this.#scanAtMs);
   }
 
   get #needsWrite(): boolean {
     return this.#hasHeldEffects || this.#rows.hasUnwritten || this.#merges.hasUnwritten;
   }
 
-  get #surveyAtMs(): number {
-    return this.#isEnding ? Infinity : this.#surveys.dueAtMs(this.#lanes.wantsPage);
+  get #scanAtMs(): number {
+    return this.#isEnding ? Infinity : this.#scans.dueAtMs(this.#lanes.wantsPage);
   }
 
   get #maxBytes(): number {
@@ -286,7 +286,7 @@ export class Window {
     this.queue.begin(nowMs);
   }
 
-  #load(read: ReadRows, why: "lane" | "guest", nowMs: number): readonly Row[] {
+  #load(read: ReadRows, why: "lane" | "fetch", nowMs: number): readonly Row[] {
     if (this.#isEnding) return read.rows;
     const rows = this.#merges.load(read, why, nowMs);
     // A job that is past its deadline must not be granted.
@@ -300,30 +300,30 @@ export class Window {
     this.#merges.written(statement.merges);
     this.#lanes.freed(result.freed);
     this.#spareRows.push(...result.spareRows);
-    if (statement.rows.length > 0) this.#surveys.busy(nowMs);
+    if (statement.rows.length > 0) this.#scans.busy(nowMs);
   }
 
-  #surveyed({ statement, result }: EndedStatement<"survey">, nowMs: number): void {
-    this.#survey = undefined;
-    this.#surveys.ended(result, nowMs);
+  #scanned({ statement, result }: EndedStatement<"scan">, nowMs: number): void {
+    this.#scan = undefined;
+    this.#scans.ended(result, nowMs);
     if (result === undefined) return;
-    this.#lanes.surveyed(statement, result.lanes);
-    this.visits.surveyed(result);
+    this.#lanes.scanned(statement, result.lanes);
+    this.pins.scanned(result);
     this.#mayLoad = true;
-    if (result.hasMoreDue) this.#surveys.ask();
+    if (result.hasMoreDue) this.#scans.ask();
   }
 
   /**
    * Writes, loads and fetches take turns. A load comes before a fetch, because a row whose key gets
-   * adds all the time would otherwise be a guest at every load, and never be granted.
+   * adds all the time would otherwise be parked at every load, and never be granted.
    */
   #runNext(nowMs: number): void {
     const { retention, deadLetter } = this.#components.options();
     const maxAgeMs = Math.min(retention.maxAgeMs, deadLetter.maxAgeMs);
     this.#room = this.#components.room();
     this.#merges.review();
-    if (this.#rows.review(maxAgeMs, this.#room, nowMs)) this.#surveys.ask();
-    const fetch = () => this.visits.plan(() => this.#loadBytes, this.#components.sizes.fetch);
+    if (this.#rows.review(maxAgeMs, this.#room, nowMs)) this.#scans.ask();
+    const fetch = () => this.pins.plan(() => this.#loadBytes, this.#components.sizes.fetch);
     const write = () => this.#planWrite(nowMs);
     const load = () => this.#planLoad(nowMs);
     const orders = { write: [load, fetch, write], load: [fetch, write, load] };
@@ -335,14 +335,14 @@ export class Window {
     }
   }
 
-  #planSurvey(nowMs: number): Statement {
-    const { survey, load } = this.#components.sizes;
+  #planScan(nowMs: number): Statement {
+    const { scan, load } = this.#components.sizes;
     // A load reads at least one row of each lane.
-    const maxLanes = Math.min(survey.of(pageLanes), load.of(pageLanes));
+    const maxLanes = Math.min(scan.of(pageLanes), load.of(pageLanes));
     const probes = nowMs >= this.#probeAtMs ? 1 : 0;
     if (probes > 0) this.#probeAtMs = nowMs + probePeriodMs;
     const unservedKinds = this.queue.paging.unservedKinds(nowMs);
-    return { name: "survey", cursors: this.#lanes.cursors(), maxLanes, unservedKinds, probes };
+    return { name: "scan", cursors: this.#lanes.cursors(), maxLanes, unservedKinds, probes };
   }
 
   #planWrite(nowMs: number): Statement | undefined {
@@ -357,7 +357,7 @@ export class Window {
     if (!this.#mayLoad) return undefined;
     this.#mayLoad = false;
     const max = this.#maxBytes;
-    // Shedding leaves a job for each lane, which may exceed the limit. It scans the window, so it
+    // Shedding leaves a job for each lane, which may exceed the limit. It walks the window, so it
     // runs again only after the window has grown.
     const shedAtJobs = Math.max(this.#room.jobs, this.#jobsAfterShed + this.#room.jobs / 5);
     if (this.queue.paging.waitingJobs >= shedAtJobs || this.queue.bytes.open >= max) {
@@ -392,7 +392,7 @@ export class Window {
     this.#jobsAfterShed = paging.waitingJobs;
     if (!hasDropped) return;
     this.#lanes.clear();
-    this.#surveys.ask();
+    this.#scans.ask();
   }
 
   #run(statement: Statement, nowMs: number): void {

@@ -1,5 +1,5 @@
 /**
- * Question: how much of plain TCP's speed is left for a message on a peer lane, with mutual TLS,
+ * Question: how much of plain TCP's speed is left for a message on a peer channel, with mutual TLS,
  * framing, credit and heartbeat on, and how does that compare with gRPC and with the bare package?
  * Method: two processes per system, echo of 128 B and 4 KiB with 1 and 64 in flight; rounds visit
  * the systems in turn, so that a slow moment of the machine meets all of them; medians. Once with
@@ -117,7 +117,7 @@ function ratiosOf(rows: readonly BenchRow[], placement: Placement) {
       (row) => row.case === caseName(sizeBytes, inFlight, placement) && row.system === system,
     )?.median ?? Number.NaN;
   const free = placement === "free";
-  const ours = "peer lane";
+  const ours = "peer channel";
   const perTcp = (sizeBytes: number) =>
     rate(sizeBytes, 64, ours) / rate(sizeBytes, 64, "tcp batched");
   return [

@@ -11,7 +11,7 @@ import { tcpSystem } from "./tcp.ts";
 export const systems: Readonly<Record<string, (pems: BenchPems) => EchoSystem>> = {
   "tcp batched": () => tcpSystem(true),
   tcp: () => tcpSystem(false),
-  "peer lane": peerSessionSystem,
+  "peer channel": peerSessionSystem,
   carrier: carrierSystem,
   "http2 with TLS": http2System,
   "bare package": bareSystem,

@@ -64,14 +64,14 @@ skipUnless(hasPostgres(), needsPostgres)("the locks of a primary", () => {
     expect(await locksWhileSending("select spillway.start($1, $2, 0)", id, term)).toBe(false);
   });
 
-  test("a survey holds no lock of a due row while it sends lanes", async () => {
+  test("a scan holds no lock of a due row while it sends lanes", async () => {
     const { id } = await newDemand("due");
     await sql("select spillway.add('due', '{}') from generate_series(1, 100)");
     const due = "state = 'delayed', state_at = now(), fairness_key = repeat('x', 2000) || row_id";
     await sql(`update spillway.jobs set ${due} where demand = $1`, id);
     const call = { id, cursors: [{ priority: 4 }], maxLanes: 500, unservedKinds: [], probes: 0 };
     const calls = JSON.stringify(Array(80).fill(call));
-    expect(await locksWhileSending("call spillway.survey_all($1, null)", calls)).toBe(false);
+    expect(await locksWhileSending("call spillway.scan_all($1, null)", calls)).toBe(false);
   });
 
   test("the claims that wait for a busy connection share one statement", async () => {

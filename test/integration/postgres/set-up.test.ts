@@ -279,7 +279,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     const [{ demand, term }] = (await client.query("select * from spillway.terms")).rows;
     const statements = [
       "start_rows(1, 10, 1000)",
-      `survey(1, '[{"priority": 4}]', 500, '{}', 0)`,
+      `scan(1, '[{"priority": 4}]', 500, '{}', 0)`,
       `load(1, '{4}', '{""}', '{0}', '{10}', '{}', 1000)`,
       "fetch(1, '{7}', '{8}', '{}', 1000)",
       `write(array[${demand}], array[${term}], '{1003}', '{done}', '{1}', '{1}', '{0}', ''${", '{}'".repeat(7)}, null)`,
@@ -322,7 +322,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
 
     // These two stand for a million dead rows, and for the transaction that pins them.
     await server.poolOf(name).query(`
-      create or replace function spillway.survey(
+      create or replace function spillway.scan(
         d int, cursors jsonb, most int, unserved text[] default '{}', probes int default 0) returns jsonb
         language sql as 'select null::jsonb from pg_sleep(1.1)';
       create or replace function spillway.oldest_snapshot_ms() returns float8

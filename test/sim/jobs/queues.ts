@@ -97,7 +97,7 @@ export class TableQueue implements JobsQueue {
     });
   }
 
-  /** The primary visits the rows that the filter finds, and its queue tests them again. */
+  /** The primary pins the rows that the filter finds, and its queue tests them again. */
   bulk(_: JobWorker, bulk: Bulk): void {
     const { table } = this.#run.dependencies;
     const { action, filter } = bulk;
@@ -107,7 +107,7 @@ export class TableQueue implements JobsQueue {
         type: "bulk",
         bulk: { action, filter: { ...filter, ids: [id] } },
       } as const;
-      for (const pod of this.#run.alive) pod.run(() => pod.visit(rowId, () => input));
+      for (const pod of this.#run.alive) pod.run(() => pod.pin(rowId, () => input));
     }
   }
 

@@ -97,7 +97,7 @@ export class KeyedLoad {
     const { random, world } = this.#run.dependencies;
     world.after(random.integer(1, 6_000), () => {
       for (const pod of this.#run.alive) {
-        pod.run(() => pod.visit(rowIdOf(id) ?? 0, (sequence) => ({ type, sequence })));
+        pod.run(() => pod.pin(rowIdOf(id) ?? 0, (sequence) => ({ type, sequence })));
       }
     });
   }

@@ -170,18 +170,18 @@ export class TableRun {
       });
       const watch = () => pod?.handle({ type: "watchJob", id: row.jobId });
       world.after(random.pick([1, 5_000]), () => pod?.run(watch));
-      if (fate === "cancel" || random.chance(0.3)) this.#visit(row.rowId, fate === "cancel");
+      if (fate === "cancel" || random.chance(0.3)) this.#pin(row.rowId, fate === "cancel");
     });
   }
 
   /** A cancellation is repeated until it is committed. */
-  #visit(rowId: number, cancels: boolean): void {
+  #pin(rowId: number, cancels: boolean): void {
     const { random, table } = this.dependencies;
     this.world.after(random.integer(1, 2_000), () => {
       const cancel = (sequence: number) => ({ type: "cancel", sequence }) as const;
-      for (const pod of this.alive) pod.run(() => pod.visit(rowId, cancels ? cancel : undefined));
+      for (const pod of this.alive) pod.run(() => pod.pin(rowId, cancels ? cancel : undefined));
       if (cancels && table.stateOf(rowId) === "cancelled") this.counts.cancels += 1;
-      else if (cancels && table.stateOf(rowId) !== "expired") this.#visit(rowId, cancels);
+      else if (cancels && table.stateOf(rowId) !== "expired") this.#pin(rowId, cancels);
     });
   }
 

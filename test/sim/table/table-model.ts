@@ -189,7 +189,7 @@ export class TableModel {
     fetch: (statement) => this.#fetch(statement),
     write: (statement) => this.#write(statement),
     poll: () => ({}),
-    survey: (statement) => this.#survey(statement),
+    scan: (statement) => this.#scan(statement),
   };
 
   claim(primary: Member, statement: Statement<"claim">): EndedStatement<"claim"> {
@@ -356,7 +356,7 @@ export class TableModel {
     if (batch !== undefined && end !== undefined) batch[end] += change;
   }
 
-  #survey({ cursors, maxLanes, unservedKinds, probes }: Statement<"survey">): ResultOf<"survey"> {
+  #scan({ cursors, maxLanes, unservedKinds, probes }: Statement<"scan">): ResultOf<"scan"> {
     const { nowMs } = this.#world;
     const overdueRowIds: number[] = [];
     const probesLeft = new Map(unservedKinds.map((it) => [it, probes]));

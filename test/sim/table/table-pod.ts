@@ -35,7 +35,7 @@ export class TablePod extends ConnectedPod {
   readonly hurtUntilMs = Infinity;
   readonly #dependencies: TableDependencies;
   readonly #ticker: Ticker<QueuePodInput | TableInput, QueuePodEffect | TableEffect>;
-  readonly #visits = new Map<number, (sequence: number) => void>();
+  readonly #pins = new Map<number, (sequence: number) => void>();
   #lastNumber = 0;
 
   constructor(self: Member, dependencies: TableDependencies) {
@@ -80,24 +80,24 @@ export class TablePod extends ConnectedPod {
     this.#dependencies.network.reset(this, noticeMs);
   }
 
-  /** Visits a row as a call does, and may change its job. Only a primary does anything. */
-  visit(rowId: number, change?: (sequence: number) => CallInput): void {
+  /** Pins a row as a call does, and may change its job. Only a primary does anything. */
+  pin(rowId: number, change?: (sequence: number) => CallInput): void {
     const { queue } = this.engine;
-    const visit = ++this.#lastNumber;
-    this.#visits.set(visit, (sequence) => {
+    const pin = ++this.#lastNumber;
+    this.#pins.set(pin, (sequence) => {
       if (change !== undefined && this.engine.queue === queue) this.call(change(sequence));
     });
-    this.handle({ type: "visit", visit, rowIds: [rowId] });
+    this.handle({ type: "pin", pin, rowIds: [rowId] });
   }
 
   #perform(effect: QueuePodEffect | TableEffect): void {
     if (effect.type === "statement") {
       if (effect.statement.name === "poll") this.#poll(effect.statement);
       else this.#send(effect.statement);
-    } else if (effect.type === "visited") {
-      const { visit, sequences: [sequence] = [] } = effect;
-      if (sequence !== undefined) this.#visits.get(visit)?.(sequence);
-      const leave = () => this.run(() => this.handle({ type: "leave", visit }));
+    } else if (effect.type === "pinned") {
+      const { pin, sequences: [sequence] = [] } = effect;
+      if (sequence !== undefined) this.#pins.get(pin)?.(sequence);
+      const leave = () => this.run(() => this.handle({ type: "unpin", pin }));
       this.world.after(this.#dependencies.random.integer(0, 300), leave);
     } else if (effect.type === "reportChanged") {
       const { term } = this.engine.report();

@@ -15,7 +15,7 @@ declare
 begin
   -- These run as their owner, so no other role needs a right on the tables.
   foreach name in array array['add', 'add_all', 'register', 'claim', 'resign', 'start',
-    'start_rows', 'load', 'fetch', 'write', 'survey', 'sweep', 'count_waiting', 'count_ended',
+    'start_rows', 'load', 'fetch', 'write', 'scan', 'sweep', 'count_waiting', 'count_ended',
     'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'oldest_snapshot_ms',
     'key_rows', 'block', 'poll']
   loop

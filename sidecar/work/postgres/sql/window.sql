@@ -341,7 +341,7 @@ begin
   return woken;
 end $$;
 
--- Returns the Demands in which a survey may find something.
+-- Returns the Demands in which a scan may find something.
 create function spillway.poll(demands int[]) returns int[] language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
@@ -353,7 +353,7 @@ begin
       order by state_at limit 1),
     (select true from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
       order by deadline_at limit 1),
-    -- Rows of unserved kinds are last in this order, and only a survey knows which are probed.
+    -- Rows of unserved kinds are last in this order, and only a scan knows which are probed.
     (select unserved_kind is not null or exists (select from generate_series(0, 9) p, lateral (
         select from spillway.jobs
         where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = ''
@@ -364,7 +364,7 @@ begin
 end $$;
 
 -- It needs no term: a row that is due is ready, whoever is the primary.
-create function spillway.survey(d int, cursors jsonb, most int, unserved text[] default '{}',
+create function spillway.scan(d int, cursors jsonb, most int, unserved text[] default '{}',
   probes int default 0) returns jsonb
 language plpgsql as $$
 declare
@@ -420,12 +420,12 @@ begin
     'tookMs', spillway.in_ms(clock_timestamp() - t));
 end $$;
 
--- Surveys several Demands. It is a procedure so that it can commit, and so unlock the rows that have
+-- Scans several Demands. It is a procedure so that it can commit, and so unlock the rows that have
 -- become ready, before the lanes are sent. Such a procedure can have no search_path, so it runs with
 -- the rights of its caller, and qualifies every name.
-create procedure spillway.survey_all(calls jsonb, out results jsonb) language plpgsql as $$
+create procedure spillway.scan_all(calls jsonb, out results jsonb) language plpgsql as $$
 begin
-  select pg_catalog.jsonb_agg(spillway.survey(id, cursors, "maxLanes", "unservedKinds", probes))
+  select pg_catalog.jsonb_agg(spillway.scan(id, cursors, "maxLanes", "unservedKinds", probes))
   into results from pg_catalog.jsonb_to_recordset(calls) as s (id int, cursors pg_catalog.jsonb,
     "maxLanes" int, "unservedKinds" pg_catalog.text[], probes int);
   commit;

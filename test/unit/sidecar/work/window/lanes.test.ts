@@ -18,28 +18,28 @@ function rows(key: string, count: number, bytes = 1): Row[] {
   }));
 }
 
-/** The lanes of priority 4 after a survey. `queue` is what the engine has. */
-function surveyed(keys: string[]) {
+/** The lanes of priority 4 after a scan. `queue` is what the engine has. */
+function scanned(keys: string[]) {
   const queue = { jobs: 0, lanes: 0, blocked: new Set<string>() };
   const lanes = new Lanes({
     isBlocked: (key) => queue.blocked.has(key),
     jobsOf: () => queue.jobs,
     lanesOf: () => queue.lanes,
   });
-  const survey = (found: string[]) =>
-    lanes.surveyed(
+  const scan = (found: string[]) =>
+    lanes.scanned(
       { cursors: [{ priority: 4 }], maxLanes: pageLanes },
       found.map((it) => lane(it)),
     );
   const plan = (used = 0) => lanes.plan({ used, max: maxBytes });
   const counts = (used = 0) => Object.fromEntries(plan(used).map((it) => [it.key, it.count]));
   const cursor = () => lanes.cursors().find(({ priority }) => priority === 4);
-  survey(keys);
-  return { lanes, queue, survey, plan, counts, cursor };
+  scan(keys);
+  return { lanes, queue, scan, plan, counts, cursor };
 }
 
 test("the lanes of a priority share 1,000 jobs, and each is refilled at half", () => {
-  const { queue, counts } = surveyed(["a", "b"]);
+  const { queue, counts } = scanned(["a", "b"]);
   queue.jobs = 251;
   expect(counts()).toEqual({});
   queue.jobs = 250;
@@ -50,41 +50,41 @@ test.each([
   [10_000, 50],
   [2 * maxBytes, 1],
 ])("jobs of %i bytes get half the window, and at least one place", (bytes, count) => {
-  const { lanes, survey, plan, counts } = surveyed(["a"]);
+  const { lanes, scan, plan, counts } = scanned(["a"]);
   lanes.loaded(plan(), rows("a", 2, bytes));
-  survey(["a"]);
+  scan(["a"]);
   expect(counts()).toEqual({ a: count });
 });
 
 test("a full window loads nothing for a priority that has a job to grant", () => {
-  const { queue, counts } = surveyed(["a"]);
+  const { queue, counts } = scanned(["a"]);
   queue.lanes = 1;
   expect([counts(maxBytes - 1), counts(maxBytes)]).toEqual([{ a: 1_000 }, {}]);
 });
 
 test("a blocked key takes nothing from the others, and gets jobs only from spare room", () => {
-  const { queue, counts } = surveyed(["a", "b"]);
+  const { queue, counts } = scanned(["a", "b"]);
   queue.blocked.add("a");
   expect([counts(), counts(maxBytes / 2)]).toEqual([{ a: 500, b: 1_000 }, { b: 1_000 }]);
 });
 
 test("a lane goes on from its last row or its first cut one, the longest waiting first", () => {
-  const { lanes, plan } = surveyed(["full", "ended", "cut", "blocked"]);
+  const { lanes, plan } = scanned(["full", "ended", "cut", "blocked"]);
   const cut = rows("cut", 2).map((it) => ({ ...it, job: undefined }));
   const blocked = cut.map((it): Row => ({ ...it, key: "blocked", state: "blocked" }));
   lanes.loaded(plan(), [...rows("full", 250), ...rows("ended", 249), ...cut, ...blocked]);
   expect(plan()).toMatchObject([lane("cut", 20), lane("full", 269)]);
 });
 
-test("a lane keeps its turn across surveys", () => {
-  const { lanes, survey, plan } = surveyed(["a", "b"]);
+test("a lane keeps its turn across scans", () => {
+  const { lanes, scan, plan } = scanned(["a", "b"]);
   lanes.loaded(plan(), rows("a", 1));
-  survey(["a", "b"]);
+  scan(["a", "b"]);
   expect(plan()).toMatchObject([lane("b"), lane("a")]);
 });
 
-test("a freed row is loaded without a survey, also if a load has just passed it", () => {
-  const { lanes, plan } = surveyed(["a"]);
+test("a freed row is loaded without a scan, also if a load has just passed it", () => {
+  const { lanes, plan } = scanned(["a"]);
   const running = plan();
   lanes.freed([lane("a", 5), lane("a", 7), lane("b", 8)]);
   lanes.loaded(running, rows("a", 1));
@@ -94,7 +94,7 @@ test("a freed row is loaded without a survey, also if a load has just passed it"
 });
 
 test("many lanes get one share each in a round, and the next page waits for room", () => {
-  const { lanes, queue, survey, plan, cursor } = surveyed(page("a"));
+  const { lanes, queue, scan, plan, cursor } = scanned(page("a"));
   expect(cursor()).toBeUndefined();
   const wanted = plan();
   expect(lanes.wantsPage).toBe(false);
@@ -106,16 +106,16 @@ test("many lanes get one share each in a round, and the next page waits for room
   expect([plan(), cursor()?.key, lanes.wantsPage]).toEqual([[], page("a").at(-1), true]);
   queue.lanes = pageLanes;
   expect([cursor(), lanes.wantsPage]).toEqual([undefined, false]);
-  survey(["a"]);
+  scan(["a"]);
   lanes.loaded(plan(), rows("a", 1));
   expect([cursor(), lanes.wantsPage]).toEqual([{ priority: 4 }, false]);
 });
 
 test("a round takes in one page of lanes that are newer than it, so rising keys end it", () => {
-  const { lanes, plan, cursor } = surveyed([]);
+  const { lanes, plan, cursor } = scanned([]);
   const untilUsAfter = (fromUs: number, first = {}) => {
     const found = page("a").map((key, at) => ({ ...lane(key, fromUs), ...(at === 0 && first) }));
-    lanes.surveyed({ cursors: [{ priority: 4 }], maxLanes: pageLanes }, found);
+    lanes.scanned({ cursors: [{ priority: 4 }], maxLanes: pageLanes }, found);
     plan();
     return cursor()?.untilUs;
   };
@@ -126,13 +126,13 @@ test("a round takes in one page of lanes that are newer than it, so rising keys 
 });
 
 test("free lanes of the last page take the places of blocked keys", () => {
-  const { lanes, queue, survey, plan, counts } = surveyed(page("a"));
+  const { lanes, queue, scan, plan, counts } = scanned(page("a"));
   lanes.loaded(
     plan(),
     ["a1", "a2", "a3"].flatMap((key) => rows(key, 2)),
   );
   queue.blocked.add("b0").add("a1");
-  survey(page("b"));
+  scan(page("b"));
   expect(Object.keys(counts())).toEqual([...page("b").slice(1), "a2"]);
   expect(lanes.wantsPage).toBe(false);
 });

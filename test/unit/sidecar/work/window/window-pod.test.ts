@@ -136,7 +136,7 @@ test("after a write has timed out, the window takes fewer rows", () => {
   timeOut(rig, 12_000, "write");
   rig.end(12_000, "start", started);
   const lanes = [{ priority: 4, key: "", fromUs: 0 }];
-  rig.end(12_001, "survey", { lanes, overdueRowIds: [], addRowIds: [] });
+  rig.end(12_001, "scan", { lanes, overdueRowIds: [], addRowIds: [] });
   expect(rig.running.get("load")).toMatchObject({ lanes: [{ count: 250 }] });
 });
 
@@ -145,27 +145,27 @@ test("a load and a fetch that time out are smaller in the next term, and grow ag
   const { running, end } = rig;
   const overdueRowIds = Array.from({ length: 500 }, (_, rowId) => rowId);
   const found = { lanes: [{ priority: 4, key: "", fromUs: 0 }], overdueRowIds, addRowIds: [] };
-  end(1_003, "survey", found);
+  end(1_003, "scan", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 1_000 }] });
   timeOut(rig, 12_000, "load");
   end(12_000, "start", started);
-  expect(running.get("survey")).toMatchObject({ maxLanes: 125 });
-  end(12_001, "survey", found);
+  expect(running.get("scan")).toMatchObject({ maxLanes: 125 });
+  end(12_001, "scan", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 250 }], followers: 500 });
   end(12_002, "load", started);
   timeOut(rig, 23_000, "fetch");
   end(23_000, "start", started);
-  end(23_001, "survey", found);
+  end(23_001, "scan", found);
   expect(running.get("load")).toMatchObject({ lanes: [{ count: 500 }] });
   end(23_002, "load", started);
   expect(running.get("fetch")).toMatchObject({ rowIds: overdueRowIds.slice(0, 250) });
 });
 
-test("a survey that times out is repeated smaller", () => {
+test("a scan that times out is repeated smaller", () => {
   const { running, tick, end } = primaryPod();
-  end(11_002, "survey");
+  end(11_002, "scan");
   tick(12_002);
-  expect(running.get("survey")).toMatchObject({ maxLanes: 125 });
+  expect(running.get("scan")).toMatchObject({ maxLanes: 125 });
 });
 
 test("work resumes within 8 s of a pause, even if a dead pod's renewal has waited in it", () => {
@@ -173,7 +173,7 @@ test("work resumes within 8 s of a pause, even if a dead pod's renewal has waite
   const { pod, running, tick, end } = primaryPod({ others, random: { next: () => 0.999 } });
   tick(2_000);
   const pauseEndMs = 12_000;
-  for (const name of ["survey", "claim"]) end(pauseEndMs, name);
+  for (const name of ["scan", "claim"]) end(pauseEndMs, name);
   expect(pod.phase).toBe("forwarder");
   let nowMs = pauseEndMs;
   while (!running.has("start") && nowMs < 60_000) {
@@ -185,7 +185,7 @@ test("work resumes within 8 s of a pause, even if a dead pod's renewal has waite
     end(nowMs, "claim", isTaken ? { ...claimed(), term } : claimed(other, remainingMs));
   }
   end(nowMs, "start", started);
-  expect(running.has("survey")).toBe(true);
+  expect(running.has("scan")).toBe(true);
   expect(nowMs - pauseEndMs).toBeLessThan(7_000);
 });
 
@@ -221,12 +221,12 @@ test.each([
   expect(pod.phase).toBe(phase);
 });
 
-test("a slow statement stalls a primary, and a failed one ends its term and its visits", () => {
+test("a slow statement stalls a primary, and a failed one ends its term and its pins", () => {
   const { pod, tick, end } = primaryPod();
-  end(1_050, "survey");
-  tick(1_100, { type: "visit", visit: 1, rowIds: [5] });
+  end(1_050, "scan");
+  tick(1_100, { type: "pin", pin: 1, rowIds: [5] });
   expect([pod.isStalled(4_099), pod.isStalled(4_100)]).toEqual([false, true]);
-  expect(end(4_100, "fetch")).toContainEqual({ type: "visited", visit: 1, sequences: undefined });
+  expect(end(4_100, "fetch")).toContainEqual({ type: "pinned", pin: 1, sequences: undefined });
   expect(pod.phase).toBe("forwarder");
 });
 
@@ -241,12 +241,12 @@ test("a primary that drains resigns its term, and claims no other", () => {
 const mebibyte = 1_048_576;
 let lastId = 0;
 
-/** Ends a survey, and then each load, as a table with an endless backlog would. */
+/** Ends a scan, and then each load, as a table with an endless backlog would. */
 function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): void {
   const lane = { priority: 4, key: "", fromUs: 0 };
   tick(nowMs);
   if (running.has("poll")) end(nowMs, "poll", {});
-  end(nowMs, "survey", { lanes: [lane], overdueRowIds: [], addRowIds: [], hasMoreDue: false });
+  end(nowMs, "scan", { lanes: [lane], overdueRowIds: [], addRowIds: [], hasMoreDue: false });
   for (let load = running.get("load"); load?.name === "load"; load = running.get("load")) {
     const fitting = Math.max(1, Math.floor(load.maxBytes / request.length));
     const rows = Array.from({ length: Math.min(fitting, load.lanes[0]?.count ?? 0) }, () => {
@@ -295,6 +295,6 @@ test("a window shrinks during a memory alarm, and grows again after it", () => {
 test("the loads of twenty windows together read at most 32 MiB", () => {
   const { running, end } = primaryPod({ others: () => ({ demands: 19, terms: 19 }) });
   const lanes = [{ priority: 4, key: "", fromUs: 0 }];
-  end(1_003, "survey", { lanes, overdueRowIds: [], addRowIds: [] });
+  end(1_003, "scan", { lanes, overdueRowIds: [], addRowIds: [] });
   expect(running.get("load")).toMatchObject({ maxBytes: Math.floor((32 * mebibyte) / 20) });
 });

@@ -1,4 +1,6 @@
-/** The calls and watches that need rows which the window does not have. window.ts explains it. */
+/**
+ * Fetches and pins the rows outside the window that calls and watches need. window.ts explains it.
+ */
 import type { ForwardedAdds } from "../replication/index.ts";
 import type { LoadedRows } from "./loaded-rows.ts";
 import type { Merges } from "./merges.ts";
@@ -8,10 +10,10 @@ import { type ResultOf, type Row, rowIdOf, type Statement } from "./table.ts";
 /** The most rows that one statement fetches. */
 const maxFetchedRows = 1_000;
 
-/** The rows of a visit are in the queue until the input `leave`. */
-export interface Visited {
-  readonly type: "visited";
-  readonly visit: number;
+/** The rows of a pin stay in the queue until the input `unpin`. */
+export interface Pinned {
+  readonly type: "pinned";
+  readonly pin: number;
   /**
    * One for each of the first row ids, and for at least one. It is undefined if there is no such
    * row. The whole list is undefined if this pod is not the primary.
@@ -23,41 +25,40 @@ interface Components {
   readonly rows: LoadedRows;
   readonly merges: Pick<Merges, "jobRowIdOf">;
   readonly adds: () => Pick<ForwardedAdds, "lookedUp">;
-  readonly emit: (visited: Visited) => void;
+  readonly emit: (pinned: Pinned) => void;
 }
 
-export class Visits {
+export class Pins {
   readonly #components: Components;
-  /** The row ids of the visits that have no reply yet, the oldest first. */
+  /** The row ids of the pins that have no reply yet, the oldest first. */
   readonly #waiting = new Map<number, readonly number[]>();
-  /** The row ids that each running visit keeps in the window. */
-  readonly #running = new Map<number, readonly number[]>();
+  /** The row ids that each held pin keeps in the window. */
+  readonly #held = new Map<number, readonly number[]>();
   /** The watched job ids whose rows have not been read, with their row ids. */
   readonly #watched = new Map<string, number>();
   #overdueRowIds: readonly number[] = [];
   #addRowIds: readonly number[] = [];
-  /** The visits and job ids of the running statement. */
-  #fetching = { visits: new Array<number>(), ids: new Array<string>() };
+  /** The pins and job ids of the running statement. */
+  #fetching = { pins: new Array<number>(), ids: new Array<string>() };
 
   constructor(components: Components) {
     this.#components = components;
   }
 
-  /** The visits that have no reply yet. */
+  /** The pins that have no reply yet. */
   get waiting(): Iterable<number> {
     return this.#waiting.keys();
   }
 
-  visit(visit: number, rowIds: readonly number[]): void {
+  pin(pin: number, rowIds: readonly number[]): void {
     const { rows } = this.#components;
-    this.#waiting.set(visit, rowIds.slice(0, maxFetchedRows));
-    if (rowIds.every((rowId) => rows.isCurrent(rowId))) this.#reply(visit, new Set());
+    this.#waiting.set(pin, rowIds.slice(0, maxFetchedRows));
+    if (rowIds.every((rowId) => rows.isCurrent(rowId))) this.#reply(pin, new Set());
   }
 
-  leave(visit: number): void {
-    for (const rowId of this.#running.get(visit) ?? [])
-      this.#components.rows.countVisitor(rowId, -1);
-    this.#running.delete(visit);
+  unpin(pin: number): void {
+    for (const rowId of this.#held.get(pin) ?? []) this.#components.rows.countPin(rowId, -1);
+    this.#held.delete(pin);
   }
 
   /** @returns false if the job id cannot have a row. */
@@ -68,7 +69,7 @@ export class Visits {
   }
 
   /** A row that is past its deadline expires when it is loaded, and an add is merged. */
-  surveyed({ overdueRowIds, addRowIds }: ResultOf<"survey">): void {
+  scanned({ overdueRowIds, addRowIds }: ResultOf<"scan">): void {
     this.#overdueRowIds = overdueRowIds;
     this.#addRowIds = addRowIds;
   }
@@ -77,19 +78,19 @@ export class Visits {
   plan(maxBytes: () => number, size: StatementSize): Statement<"fetch"> | undefined {
     const maxRows = size.of(maxFetchedRows);
     const addRowIds = this.#addRowIds.slice(0, maxRows);
-    const surveyed = this.#overdueRowIds.length + addRowIds.length;
-    if (this.#waiting.size + this.#watched.size + surveyed === 0) return undefined;
-    const [visits, rowIds, ids, watchedRowIds]: [number[], number[], string[], number[]] = [
+    const scanned = this.#overdueRowIds.length + addRowIds.length;
+    if (this.#waiting.size + this.#watched.size + scanned === 0) return undefined;
+    const [pins, rowIds, ids, watchedRowIds]: [number[], number[], string[], number[]] = [
       [],
       [],
       [],
       [],
     ];
-    for (const [visit, all] of this.#waiting) {
+    for (const [pin, all] of this.#waiting) {
       const own = all.slice(0, maxRows);
       if (rowIds.length + own.length > maxRows) break;
-      this.#waiting.set(visit, own);
-      visits.push(visit);
+      this.#waiting.set(pin, own);
+      pins.push(pin);
       rowIds.push(...own);
     }
     rowIds.push(...this.#overdueRowIds.slice(0, maxRows));
@@ -100,7 +101,7 @@ export class Visits {
       ids.push(jobId);
       watchedRowIds.push(rowId);
     }
-    this.#fetching = { visits, ids };
+    this.#fetching = { pins, ids };
     const isAbsent = (rowId: number): boolean => !this.#components.rows.isCurrent(rowId);
     const absent = {
       rowIds: [...new Set(rowIds)].filter(isAbsent),
@@ -119,7 +120,7 @@ export class Visits {
     }
     for (const { rowId } of result) if (leftIds.has(merges.jobRowIdOf(rowId))) leftIds.add(rowId);
     const left = result.filter(({ rowId }) => leftIds.has(rowId));
-    for (const visit of this.#fetching.visits) this.#reply(visit, leftIds);
+    for (const pin of this.#fetching.pins) this.#reply(pin, leftIds);
     const states = new Map(left.map(({ jobId, state }) => [jobId, state]));
     for (const jobId of this.#fetching.ids) {
       const state = states.get(jobId);
@@ -132,16 +133,16 @@ export class Visits {
   }
 
   /** @param leftIds the rows for which the statement had no room. */
-  #reply(visit: number, leftIds: ReadonlySet<number>): void {
+  #reply(pin: number, leftIds: ReadonlySet<number>): void {
     const { rows, merges, emit } = this.#components;
-    const all = this.#waiting.get(visit) ?? [];
+    const all = this.#waiting.get(pin) ?? [];
     const end = all.findIndex((rowId) => leftIds.has(rowId));
     if (end === 0) return;
     const rowIds = (end < 0 ? all : all.slice(0, end)).map((rowId) => merges.jobRowIdOf(rowId));
     const loaded = rowIds.filter((rowId) => rows.sequenceOf(rowId) !== undefined);
-    for (const rowId of loaded) rows.countVisitor(rowId, 1);
-    this.#waiting.delete(visit);
-    this.#running.set(visit, loaded);
-    emit({ type: "visited", visit, sequences: rowIds.map((rowId) => rows.sequenceOf(rowId)) });
+    for (const rowId of loaded) rows.countPin(rowId, 1);
+    this.#waiting.delete(pin);
+    this.#held.set(pin, loaded);
+    emit({ type: "pinned", pin, sequences: rowIds.map((rowId) => rows.sequenceOf(rowId)) });
   }
 }

@@ -1,9 +1,9 @@
-/** Decides when the table is surveyed. window.ts explains it. */
+/** Decides when the table is scanned. window.ts explains it. */
 
 const poll = { busyMs: 100, idleMs: 1_000, idleAfterMs: 60_000 } as const;
 
 /**
- * After a survey or a poll comes a rest of `factor` times its length beyond `freeMs`. It has a
+ * After a scan or a poll comes a rest of `factor` times its length beyond `freeMs`. It has a
  * limit, because one that has met a pause of the database cannot be told from one that has kept it
  * busy.
  */
@@ -18,23 +18,23 @@ export function nextMultipleMs(periodMs: number, nowMs: number): number {
   return (Math.floor(nowMs / periodMs) + 1) * periodMs;
 }
 
-export class Surveys {
+export class Scans {
   /** Undefined while none runs. */
   #startedAtMs: number | undefined;
   #restUntilMs = 0;
   #pollAtMs = 0;
   #busyAtMs: number;
   #isAsked = false;
-  /** When the last survey began that was asked for. */
+  /** When the last scan began that was asked for. */
   #askedAtMs = -Infinity;
-  /** The next periodic survey runs only when a poll has ended. */
+  /** The next periodic scan runs only when a poll has ended. */
   #needsPoll = false;
 
   constructor(nowMs: number) {
     this.#busyAtMs = nowMs;
   }
 
-  /** Lets the next survey follow the rest, without waiting for the poll. */
+  /** Lets the next scan follow the rest, without waiting for the poll. */
   ask(): void {
     this.#isAsked = true;
   }
