@@ -47,9 +47,9 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     `SEED=${seed} npm run test:python -- -k test_replay`,
     simulate("sessions", 1_000),
     simulate("queues", 500),
-    simulate("table", 500),
+    simulate("postgres", 500),
     simulate("jobs", 500),
-    ...["queues", "sessions", "table"].map((name) => simulate(`extreme-${name}`, 70)),
+    ...["queues", "sessions", "postgres"].map((name) => simulate(`extreme-${name}`, 70)),
     ...["dedicated", "extremes", "membership", "repeats", "work"].map((name) =>
       simulate(name, 100),
     ),

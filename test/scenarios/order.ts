@@ -113,7 +113,7 @@ order.scenario(
     await queue.add({ name: "ready" });
     await queue.wait(2_200);
     await queue.redriveMany({ all: true });
-    // A new primary knows the order only from the table.
+    // A new primary knows the order only from the database.
     if (queue.has("restart")) await queue.restart();
     expect(await resumed(queue, 6)).toBe("redriven sleeper ready sleeper delayed redriven");
   },

@@ -5,15 +5,17 @@
 import { expect } from "vitest";
 import { batchLimits } from "../../sidecar/work/core/batch-id.ts";
 import type { Json } from "../support/manifests.ts";
-import { BareTable } from "./rig/bare-table.ts";
+import { BareDemand } from "./rig/bare-demand.ts";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, type Plan, refusalOf, Subject } from "./rig/scenario.ts";
 
 export const statements = new Subject("statements", ["sql"]);
 
 function ruleWith(plan: Plan) {
-  return (title: string, body: (table: BareTable, queue: Queue) => Promise<void>): void =>
-    statements.scenario(title, plan, async (queue) => body(await BareTable.register(queue), queue));
+  return (title: string, body: (bare: BareDemand, queue: Queue) => Promise<void>): void =>
+    statements.scenario(title, plan, async (queue) =>
+      body(await BareDemand.register(queue), queue),
+    );
 }
 
 const rule = ruleWith({});
@@ -27,122 +29,116 @@ const described = (...adds: object[]) =>
   JSON.stringify(adds.map((it) => ({ at: 0, start: 1, length: 2, contractTag: 0, ...it })));
 
 /** Sends a page of a batch. Without `next`, it is the last. */
-function page(table: BareTable, id: string, { number = 0, count = 1, next = "" } = {}) {
+function page(bare: BareDemand, id: string, { number = 0, count = 1, next = "" } = {}) {
   const adds = described(...Array.from({ length: count }, () => ({})));
   const cursor = next === "" ? null : Buffer.from(next);
-  return table.call("call_batch", id, false, null, number, cursor, adds, request);
+  return bare.call("call_batch", id, false, null, number, cursor, adds, request);
 }
 
-function look(table: BareTable, id: string, saves = false) {
-  return table.call("call_batch", id, saves, null, null, null, null, null);
+function look(bare: BareDemand, id: string, saves = false) {
+  return bare.call("call_batch", id, saves, null, null, null, null, null);
 }
 
-rule("only the first owner of a Demand changes its default deadline", async (table, queue) => {
+rule("only the first owner of a Demand changes its default deadline", async (bare, queue) => {
   const text = `select id, owner, spillway.in_ms(default_deadline) as "deadlineMs"
     from spillway.register($1, $2, $3)`;
-  const row = { id: table.id, owner: "shop", deadlineMs: 1_000 };
-  expect(await queue.sql(text, table.name, "shop", 1_000)).toEqual([row]);
-  expect(await queue.sql(text, table.name, "other", 2_000)).toEqual([row]);
+  const row = { id: bare.id, owner: "shop", deadlineMs: 1_000 };
+  expect(await queue.sql(text, bare.name, "shop", 1_000)).toEqual([row]);
+  expect(await queue.sql(text, bare.name, "other", 2_000)).toEqual([row]);
 });
 
-timedRule(
-  "a term lasts 5 s from its renewal, and a rival may take it afterwards",
-  async (table) => {
-    const term = await table.claim();
-    await table.update("terms", `expires_at = ${ago("1 s")}`);
-    const renewed = { term, node: "a", incarnation: 1, remainingMs: expect.closeTo(5_000, -2) };
-    expect(await table.call("claim", "a", 1, term, true)).toEqual(renewed);
-    expect(await table.call("claim", "b", 2, 0, true)).toEqual(renewed);
-    await table.update("terms", `expires_at = ${ago("1 s")}`);
-    expect(await table.call("claim", "b", 2, 0, false)).toMatchObject({ term, node: "a" });
-    const next = await table.call("claim", "b", 2, 0, true);
-    expect([next.node, next.term > term]).toEqual(["b", true]);
-    expect(await table.call("claim", "a", 1, term, true)).toMatchObject({
-      node: "b",
-      term: next.term,
-    });
-  },
-);
+timedRule("a term lasts 5 s from its renewal, and a rival may take it afterwards", async (bare) => {
+  const term = await bare.claim();
+  await bare.update("terms", `expires_at = ${ago("1 s")}`);
+  const renewed = { term, node: "a", incarnation: 1, remainingMs: expect.closeTo(5_000, -2) };
+  expect(await bare.call("claim", "a", 1, term, true)).toEqual(renewed);
+  expect(await bare.call("claim", "b", 2, 0, true)).toEqual(renewed);
+  await bare.update("terms", `expires_at = ${ago("1 s")}`);
+  expect(await bare.call("claim", "b", 2, 0, false)).toMatchObject({ term, node: "a" });
+  const next = await bare.call("claim", "b", 2, 0, true);
+  expect([next.node, next.term > term]).toEqual(["b", true]);
+  expect(await bare.call("claim", "a", 1, term, true)).toMatchObject({
+    node: "b",
+    term: next.term,
+  });
+});
 
-timedRule("a node takes its own term at once, but not that of its successor", async (table) => {
+timedRule("a node takes its own term at once, but not that of its successor", async (bare) => {
   const terms = [];
-  for (const it of [1, 1, 2, 1]) terms.push((await table.call("claim", "a", it, 0, true)).term);
+  for (const it of [1, 1, 2, 1]) terms.push((await bare.call("claim", "a", it, 0, true)).term);
   expect([terms[1] > terms[0], terms[2] > terms[1], terms[3]]).toEqual([true, true, terms[2]]);
 });
 
 timedRule(
   "no term has an earlier number, after a restore or with a clock that went back",
-  async (table) => {
-    const term = await table.claim();
-    await table.update("terms", "term = 1");
-    expect(await table.claim()).toBeGreaterThan(term);
-    await table.update("terms", `term = ${term + hourMs}`);
-    expect(await table.claim()).toBeGreaterThan(term + hourMs);
+  async (bare) => {
+    const term = await bare.claim();
+    await bare.update("terms", "term = 1");
+    expect(await bare.claim()).toBeGreaterThan(term);
+    await bare.update("terms", `term = ${term + hourMs}`);
+    expect(await bare.claim()).toBeGreaterThan(term + hourMs);
   },
 );
 
-timedRule("only the holder of a term can resign it", async (table) => {
-  const term = await table.claim();
-  await table.call("resign", 1);
-  expect(await table.call("claim", "b", 1, 0, true)).toMatchObject({ node: "a" });
-  await table.call("resign", term);
-  expect(await table.call("claim", "b", 1, 0, true)).toMatchObject({ node: "b" });
+timedRule("only the holder of a term can resign it", async (bare) => {
+  const term = await bare.claim();
+  await bare.call("resign", 1);
+  expect(await bare.call("claim", "b", 1, 0, true)).toMatchObject({ node: "a" });
+  await bare.call("resign", term);
+  expect(await bare.call("claim", "b", 1, 0, true)).toMatchObject({ node: "b" });
 });
 
-rule("a statement is refused in an old term, and after a restart of the server", async (table) => {
-  const term = await table.claim();
-  const id = await table.add("ordering_key => 'account'");
+rule("a statement is refused in an old term, and after a restart of the server", async (bare) => {
+  const term = await bare.claim();
+  const id = await bare.add("ordering_key => 'account'");
   const codesIn = async (held: number) => [
-    await refusalOf(table.call("start", held, 0)),
-    await refusalOf(table.call("block", held, [id], 9)),
-    await refusalOf(table.write(held, [])),
-    await refusalOf(table.write(held, [], [], {})),
+    await refusalOf(bare.call("start", held, 0)),
+    await refusalOf(bare.call("block", held, [id], 9)),
+    await refusalOf(bare.write(held, [])),
+    await refusalOf(bare.write(held, [], [], {})),
   ];
   expect(await codesIn(1)).toEqual(Array(4).fill("SW001"));
-  await table.update("terms", "server_start = 'epoch'");
+  await bare.update("terms", "server_start = 'epoch'");
   expect(await codesIn(term)).toEqual(Array(4).fill("SW001"));
-  expect(await table.call("claim", "a", 1, term, true)).toMatchObject({ term: 0 });
-  expect(await codesIn(await table.claim())).toEqual(Array(4).fill(undefined));
+  expect(await bare.call("claim", "a", 1, term, true)).toMatchObject({ term: 0 });
+  expect(await codesIn(await bare.claim())).toEqual(Array(4).fill(undefined));
 });
 
-rule("a statement that changes rows locks its term", async (table, queue) => {
-  const id = await table.add("ordering_key => 'account'");
+rule("a statement that changes rows locks its term", async (bare, queue) => {
+  const id = await bare.add("ordering_key => 'account'");
   const calls = {
-    block: (term: number) => table.call("block", term, [id], 9),
-    "a rare write": (term: number) => table.write(term, [], [], {}),
-    write: (term: number) => table.write(term, [id], ["done"]),
+    block: (term: number) => bare.call("block", term, [id], 9),
+    "a rare write": (term: number) => bare.write(term, [], [], {}),
+    write: (term: number) => bare.write(term, [id], ["done"]),
   };
   for (const [name, call] of Object.entries(calls)) {
-    const term = await table.claim();
+    const term = await bare.claim();
     // A row has its last locker in `xmax`, and a new version has none.
-    await table.update("terms", "term = term");
+    await bare.update("terms", "term = term");
     await call(term);
     const text = "select from spillway.terms where demand = $1 and xmax <> 0";
-    expect(await queue.sql(text, table.id), name).toHaveLength(1);
+    expect(await queue.sql(text, bare.id), name).toHaveLength(1);
   }
 });
 
-rule(
-  "a sidecar's commit is durable, even if the session's default is not",
-  async (table, queue) => {
-    const calls = [
-      `fence(${table.id}, ${await table.claim()}, true)`,
-      `register('${table.name}', 'shop', null)`,
-      `claim(${table.id}, 'a', 1, 0, true)`,
-      `add_all('{${table.id}}', '[]', '', false)`,
-      `call_batch(${table.id}, 'send', true, null, null, null, null, null)`,
-      `cancel_batch(${table.id}, 'send')`,
-    ];
-    for (const call of calls) {
-      const checked = queue.sql(`do $$ begin
+rule("a sidecar's commit is durable, even if the session's default is not", async (bare, queue) => {
+  const calls = [
+    `fence(${bare.id}, ${await bare.claim()}, true)`,
+    `register('${bare.name}', 'shop', null)`,
+    `claim(${bare.id}, 'a', 1, 0, true)`,
+    `add_all('{${bare.id}}', '[]', '', false)`,
+    `call_batch(${bare.id}, 'send', true, null, null, null, null, null)`,
+    `cancel_batch(${bare.id}, 'send')`,
+  ];
+  for (const call of calls) {
+    const checked = queue.sql(`do $$ begin
       set local synchronous_commit = off;
       perform spillway.${call};
       assert current_setting('synchronous_commit') = 'local';
     end $$`);
-      expect(await refusalOf(checked), call).toBeUndefined();
-    }
-  },
-);
+    expect(await refusalOf(checked), call).toBeUndefined();
+  }
+});
 
 rule("no function is public, and one with its owner's rights has a path", async (_, queue) => {
   const unsafe = await queue.sql(`select proname from pg_proc
@@ -151,7 +147,7 @@ rule("no function is public, and one with its owner's rights has a path", async 
   expect(unsafe).toEqual([]);
 });
 
-rule("spillway.add refuses what a client would not even send", async (table, queue) => {
+rule("spillway.add refuses what a client would not even send", async (bare, queue) => {
   const keys = ["fairness_key", "ordering_key", "idempotency_key"];
   const invalid = [
     ...keys.flatMap((key) => ["''", "repeat('k', 257)", "chr(127)"].map((it) => `${key} => ${it}`)),
@@ -159,10 +155,10 @@ rule("spillway.add refuses what a client would not even send", async (table, que
     "priority => -1",
     "run_at => '1969-12-01'",
   ];
-  for (const more of invalid) expect(await refusalOf(table.add(more)), more).toBe("22023");
+  for (const more of invalid) expect(await refusalOf(bare.add(more)), more).toBe("22023");
   const add = (...values: unknown[]) => queue.sql("select spillway.add($1, $2)", ...values);
   await expect(add("unknown", {})).rejects.toThrow(/^UNKNOWN_DEMAND/);
-  await expect(add(table.name, null)).rejects.toThrow(/^INVALID_PAYLOAD/);
+  await expect(add(bare.name, null)).rejects.toThrow(/^INVALID_PAYLOAD/);
 });
 
 rule("requests of one idempotency key are compared if both came in SQL", async (_, queue) => {
@@ -175,50 +171,50 @@ rule("requests of one idempotency key are compared if both came in SQL", async (
 
 timedRule(
   "an add that a sidecar repeats within 10 minutes gets its first row",
-  async (table, queue) => {
+  async (bare, queue) => {
     const add = async () =>
-      (await table.call("add_all", described({ receipt: "same" }), request, false)).row_id;
+      (await bare.call("add_all", described({ receipt: "same" }), request, false)).row_id;
     const id = await add();
-    await table.update("jobs", since("done", "0"));
+    await bare.update("jobs", since("done", "0"));
     const addAfter = async (minutes: number) => {
       await queue.restart(minutes * 60_000);
-      await table.call("sweep", 0, 0, 0, 0, 0);
+      await bare.call("sweep", 0, 0, 0, 0, 0);
       return add();
     };
     expect(await addAfter(9)).toBe(id);
-    expect(await table.column("jobs", "request")).toEqual([null]);
+    expect(await bare.column("jobs", "request")).toEqual([null]);
     expect(await addAfter(2)).not.toBe(id);
   },
 );
 
-rule("adds keep their order among repeats, keys and conflicts in one call", async (table) => {
+rule("adds keep their order among repeats, keys and conflicts in one call", async (bare) => {
   for (const isCareful of [false, true]) {
     const keyed = (digest: string) => ({ digest, options: { idempotencyKey: `${isCareful}` } });
     const [ordered, repeated] = [{ options: { orderingKey: "k" } }, { receipt: `${isCareful}` }];
-    const add = (...all: object[]) => table.rows("add_all", described(...all), request, isCareful);
+    const add = (...all: object[]) => bare.rows("add_all", described(...all), request, isCareful);
     const [old] = await add(repeated);
     const later = { options: { delayMs: hourMs, uniqueKey: "u" } };
     const rows = await add(ordered, repeated, keyed("a"), keyed("b"), later, keyed("a"), ordered);
     const states = "ready ready ready conflict delayed ready ready";
     expect(rows.map(({ state }) => state)).toEqual(states.split(" "));
     expect([rows[1], rows[5]]).toEqual([old, rows[2]]);
-    const stored = await table.column(
+    const stored = await bare.column(
       "jobs",
       "jsonb_build_object('row_id', row_id, 'secret', secret)",
     );
     expect([old, rows[0], rows[2], rows[4], rows[6]]).toMatchObject(stored.slice(-5));
   }
-  expect(new Set(await table.column("jobs", "secret::text")).size).toBe(10);
+  expect(new Set(await bare.column("jobs", "secret::text")).size).toBe(10);
   const isInOrder = "rank() over (order by ready_at, row_id) = rank() over (order by row_id)";
-  await table.update("jobs", "ready_at = recorded_at", "unique_key is not null");
-  expect(await table.column("jobs", isInOrder)).not.toContain(false);
-  expect(await table.column("jobs", "position = row_id")).not.toContain(false);
+  await bare.update("jobs", "ready_at = recorded_at", "unique_key is not null");
+  expect(await bare.column("jobs", isInOrder)).not.toContain(false);
+  expect(await bare.column("jobs", "position = row_id")).not.toContain(false);
 });
 
-rule("a poll names a Demand exactly if a scan has something to do", async (table, queue) => {
+rule("a poll names a Demand exactly if a scan has something to do", async (bare, queue) => {
   const [past, future] = [ago("1 s"), ago("-1 hour")];
-  const id = await table.add();
-  await table.add("priority => 9, delay => '1 hour'");
+  const id = await bare.add();
+  await bare.add("priority => 9, delay => '1 hour'");
   const cases = {
     "state = 'ready'": true,
     "state = 'unmerged'": true,
@@ -232,77 +228,74 @@ rule("a poll names a Demand exactly if a scan has something to do", async (table
     "state = 'dead'": false,
   };
   for (const [change, hasWork] of Object.entries(cases)) {
-    await table.update("jobs", change, `row_id = ${id}`);
-    const [{ poll }] = await queue.sql("select spillway.poll($1)", [0, table.id]);
-    expect(poll, change).toEqual(hasWork ? [table.id] : []);
+    await bare.update("jobs", change, `row_id = ${id}`);
+    const [{ poll }] = await queue.sql("select spillway.poll($1)", [0, bare.id]);
+    expect(poll, change).toEqual(hasWork ? [bare.id] : []);
   }
 });
 
-rule("only an open or a dead row keeps its request", async (table) => {
+rule("only an open or a dead row keeps its request", async (bare) => {
   const states = ["ready", "delayed", "running", "dead", "done", "cancelled", "expired"];
-  for (const _ of states) await table.add();
-  const ids = await table.column("jobs", "row_id");
-  await table.write(await table.claim(), ids, states);
-  expect(await table.column("jobs", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
+  for (const _ of states) await bare.add();
+  const ids = await bare.column("jobs", "row_id");
+  await bare.write(await bare.claim(), ids, states);
+  expect(await bare.column("jobs", "length(request)")).toEqual([2, 2, 2, 2, null, null, null]);
 });
 
-rule("a new primary reads the leases, and the last outcomes that fit", async (table) => {
-  await table.add();
+rule("a new primary reads the leases, and the last outcomes that fit", async (bare) => {
+  await bare.add();
   const [newest, , older, running] = [
-    await table.add("", since("done", "1 hours")),
-    await table.add("", since("done", "3 hours")),
-    await table.add("", since("dead", "2 hours")),
-    await table.add("", since("running", "1 hour")),
+    await bare.add("", since("done", "1 hours")),
+    await bare.add("", since("done", "3 hours")),
+    await bare.add("", since("dead", "2 hours")),
+    await bare.add("", since("running", "1 hour")),
   ];
-  expect(idsOf(await table.rows("start_rows", 2, 99))).toEqual([running, older, newest]);
-  expect(idsOf(await table.rows("start_rows", 1, 99))).toEqual([running, newest]);
-  expect(idsOf(await table.rows("start_rows", 9, 3))).toEqual([running, newest]);
+  expect(idsOf(await bare.rows("start_rows", 2, 99))).toEqual([running, older, newest]);
+  expect(idsOf(await bare.rows("start_rows", 1, 99))).toEqual([running, newest]);
+  expect(idsOf(await bare.rows("start_rows", 9, 3))).toEqual([running, newest]);
 });
 
-rule("a load reads the first unknown rows of its lane, within its bytes", async (table) => {
-  for (const it of ["priority => 5", "fairness_key => 'other'"]) await table.add(it);
-  await table.add("", since("delayed", "0"));
-  const [known, second, third] = [await table.add(), await table.add(), await table.add()];
-  await table.add();
-  const first = await table.add("", `ready_at = ${ago("1 hour")}`);
-  const load = (maxBytes: number) => table.rows("load", [4], [""], [0], [3], [known], maxBytes);
+rule("a load reads the first unknown rows of its lane, within its bytes", async (bare) => {
+  for (const it of ["priority => 5", "fairness_key => 'other'"]) await bare.add(it);
+  await bare.add("", since("delayed", "0"));
+  const [known, second, third] = [await bare.add(), await bare.add(), await bare.add()];
+  await bare.add();
+  const first = await bare.add("", `ready_at = ${ago("1 hour")}`);
+  const load = (maxBytes: number) => bare.rows("load", [4], [""], [0], [3], [known], maxBytes);
   expect(idsOf(await load(4))).toEqual([first, second, third]);
   expect((await load(4)).map((it) => it.has_job)).toEqual([true, true, false]);
   expect((await load(0)).map((it) => it.request !== null)).toEqual([true, false, false]);
 });
 
-rule(
-  "a load blocks the rest of an ordering key, and an end frees one row",
-  async (table, queue) => {
-    const [term, add] = [await table.claim(), () => table.add("ordering_key => 'account'")];
-    const [first, second, third] = [await add(), await add(), await add()];
-    await table.add("ordering_key => 'other'");
-    const loaded = await table.rows("load", [4], [""], [0], [2], [], 99);
-    expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
-    await table.call("block", term, [second], 9);
-    expect(await table.column("jobs", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
-    const before = "select spillway.row_before(it)::int as row_id from unnest($1::bigint[]) it";
-    expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
-    const { freed } = await table.write(term, [first], ["done"]);
-    expect(freed).toMatchObject([{ priority: 4, key: "" }]);
-    expect(await table.column("jobs", "state")).toEqual(["done", "ready", "blocked", "ready"]);
-  },
-);
+rule("a load blocks the rest of an ordering key, and an end frees one row", async (bare, queue) => {
+  const [term, add] = [await bare.claim(), () => bare.add("ordering_key => 'account'")];
+  const [first, second, third] = [await add(), await add(), await add()];
+  await bare.add("ordering_key => 'other'");
+  const loaded = await bare.rows("load", [4], [""], [0], [2], [], 99);
+  expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
+  await bare.call("block", term, [second], 9);
+  expect(await bare.column("jobs", "state")).toEqual(["ready", "blocked", "blocked", "ready"]);
+  const before = "select spillway.row_before(it)::int as row_id from unnest($1::bigint[]) it";
+  expect(idsOf(await queue.sql(before, [first, third]))).toEqual([null, first]);
+  const { freed } = await bare.write(term, [first], ["done"]);
+  expect(freed).toMatchObject([{ priority: 4, key: "" }]);
+  expect(await bare.column("jobs", "state")).toEqual(["done", "ready", "blocked", "ready"]);
+});
 
 rule(
   "a row that is discarded before its death was written frees its ordering key",
-  async (table) => {
-    const [term, add] = [await table.claim(), () => table.add("ordering_key => 'account'")];
+  async (bare) => {
+    const [term, add] = [await bare.claim(), () => bare.add("ordering_key => 'account'")];
     const [first, second] = [await add(), await add()];
-    await table.call("block", term, [second], 0);
-    await table.write(term, [], [], { deleted: [first] });
-    expect(await table.column("jobs", "state")).toEqual(["ready"]);
+    await bare.call("block", term, [second], 0);
+    await bare.write(term, [], [], { deleted: [first] });
+    expect(await bare.column("jobs", "state")).toEqual(["ready"]);
   },
 );
 
-rule("in a shared add or write, each Demand has its own rows and results", async (table, queue) => {
+rule("in a shared add or write, each Demand has its own rows and results", async (bare, queue) => {
   const register = "select id from spillway.register($1, 'shop', 5000)";
-  const demands = [table.id, (await queue.sql(register, `${table.name}-2`))[0].id];
+  const demands = [bare.id, (await queue.sql(register, `${bare.name}-2`))[0].id];
   const claim = "select spillway.claim(id, 'a', 1, 0, true) from unnest($1::int[]) id";
   const terms = (await queue.sql(claim, demands)).map((it) => it.claim.term);
   const adds = [0, 0, 1, 1].map((at, n) => {
@@ -326,26 +319,26 @@ rule("in a shared add or write, each Demand has its own rows and results", async
   expect(await queue.sql(records, demands)).toEqual([{ demand: demands[1] }]);
 });
 
-rule("a write frees all next rows, but its response stays small", async (table, queue) => {
+rule("a write frees all next rows, but its response stays small", async (bare, queue) => {
   const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
-  await queue.sql(`select ${add} from generate_series(1, 140) n`, table.name);
-  const [term, ids] = [await table.claim(), await table.column("jobs", "row_id")];
-  await table.call("block", term, ids.slice(70), 9);
+  await queue.sql(`select ${add} from generate_series(1, 140) n`, bare.name);
+  const [term, ids] = [await bare.claim(), await bare.column("jobs", "row_id")];
+  await bare.call("block", term, ids.slice(70), 9);
   const ends = [ids.slice(0, 70), Array(70).fill("done")] as const;
-  expect((await table.write(term, ...ends)).freed).toHaveLength(64);
-  expect(await table.column("jobs", "state")).not.toContain("blocked");
+  expect((await bare.write(term, ...ends)).freed).toHaveLength(64);
+  expect(await bare.column("jobs", "state")).not.toContain("blocked");
 });
 
-rule("a scan goes round the lanes, and names the waiting rows that are overdue", async (table) => {
-  for (const key of "abbc") await table.add(`fairness_key => '${key}'`);
-  await table.add("fairness_key => 'b'", "ready_at = spillway.from_us(7)");
-  const overdue = await table.add(
+rule("a scan goes round the lanes, and names the waiting rows that are overdue", async (bare) => {
+  for (const key of "abbc") await bare.add(`fairness_key => '${key}'`);
+  await bare.add("fairness_key => 'b'", "ready_at = spillway.from_us(7)");
+  const overdue = await bare.add(
     "priority => 5, fairness_key => 'd'",
     `deadline_at = ${ago("1 s")}`,
   );
-  await table.add("fairness_key => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
+  await bare.add("fairness_key => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
   const scan = (most: number, key?: string) =>
-    table.call("scan", JSON.stringify([{ priority: 4, key }]), most);
+    bare.call("scan", JSON.stringify([{ priority: 4, key }]), most);
   const pages = [await scan(9), await scan(2), await scan(2, "b"), await scan(9, "a")];
   const keys = pages.map(({ lanes }) => lanes.map(({ key }: Json) => key).join(""));
   expect(keys).toEqual(["abc", "ab", "ca", "bca"]);
@@ -353,11 +346,11 @@ rule("a scan goes round the lanes, and names the waiting rows that are overdue",
   expect(pages[0]).toMatchObject({ lanes, overdueRowIds: [overdue], hasMoreDue: false });
 });
 
-rule("a scan leaves the lanes after a time to the next round", async (table) => {
-  for (const key of "abcde") await table.add(`fairness_key => '${key}'`);
-  await table.update("jobs", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
+rule("a scan leaves the lanes after a time to the next round", async (bare) => {
+  for (const key of "abcde") await bare.add(`fairness_key => '${key}'`);
+  await bare.update("jobs", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
   const cursors = JSON.stringify([{ priority: 4, key: "b", untilUs: 9 }]);
-  const { lanes } = await table.call("scan", cursors, 3);
+  const { lanes } = await bare.call("scan", cursors, 3);
   expect(lanes.map((it: Json) => `${it.key}${it.roundUs ? " begins" : ""}`)).toEqual([
     "d",
     "a begins",
@@ -365,44 +358,44 @@ rule("a scan leaves the lanes after a time to the next round", async (table) => 
   ]);
 });
 
-rule("a scan wakes an urgent row before a crowd that was due earlier", async (table, queue) => {
+rule("a scan wakes an urgent row before a crowd that was due earlier", async (bare, queue) => {
   const crowd = "select count(spillway.add($1, '{}', priority => 0)) from generate_series(1, 100)";
-  await queue.sql(crowd, table.name);
-  await table.update("jobs", since("delayed", "2 s"));
-  await table.add("priority => 9", since("delayed", "1 s"));
-  const found = await table.call("scan", JSON.stringify([{ priority: 9 }]), 9);
+  await queue.sql(crowd, bare.name);
+  await bare.update("jobs", since("delayed", "2 s"));
+  await bare.add("priority => 9", since("delayed", "1 s"));
+  const found = await bare.call("scan", JSON.stringify([{ priority: 9 }]), 9);
   expect(found).toMatchObject({ lanes: [{ priority: 9 }], hasMoreDue: true });
 });
 
-rule("the counts of a report have each state, kind and failure", async (table) => {
+rule("the counts of a report have each state, kind and failure", async (bare) => {
   const rows = { ready: 2, blocked: 1, delayed: 3, done: 4, dead: 2, cancelled: 1, expired: 3 };
   for (const [state, count] of Object.entries(rows)) {
     for (let n = 0; n < count; n++) {
       const columns = `${since(state, "0")}, code = 'NO', is_retry = ${String(n === 0)}`;
-      await table.add(`fairness_key => '${n}', kind => 'k${n}'`, columns);
+      await bare.add(`fairness_key => '${n}', kind => 'k${n}'`, columns);
     }
   }
   const counts = {
-    ...(await table.call("count_waiting", ["0", "9"])),
-    ...(await table.call("count_ended")),
+    ...(await bare.call("count_waiting", ["0", "9"])),
+    ...(await bare.call("count_ended")),
   };
   const failures = [
     { state: "dead", code: "NO", count: 2 },
     { state: "delayed", count: 1 },
   ];
   expect(counts).toMatchObject({ ...rows, free: 1, failures });
-  expect(await table.call("count_waiting", [])).toMatchObject({ free: 2 });
-  const { kinds } = await table.call("count_labels", ["k3"], 2, 0, 0);
+  expect(await bare.call("count_waiting", [])).toMatchObject({ free: 2 });
+  const { kinds } = await bare.call("count_labels", ["k3"], 2, 0, 0);
   const done = kinds.flatMap((it: Json) => (it.state === "done" ? `${it.name} ${it.count}` : []));
   expect(done).toEqual(["k3 1", "k0 1", "null 2"]);
 });
 
-rule("a search goes both ways, finds any key, and stays within its range", async (table) => {
+rule("a search goes both ways, finds any key, and stays within its range", async (bare) => {
   const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
-  for (const key of keys) await table.add(`${key} => 'account'`);
-  const [first, second, third] = await table.column("jobs", "row_id::int");
+  for (const key of keys) await bare.add(`${key} => 'account'`);
+  const [first, second, third] = await bare.column("jobs", "row_id::int");
   const find = (filter: object, ...range: unknown[]) =>
-    table.call("find", filter, ["ready"], null, ...range);
+    bare.call("find", filter, ["ready"], null, ...range);
   expect(await find({}, 0, null, 2)).toMatchObject({ rowIds: [first, second], last: second });
   expect(await find({}, first, third, 9)).toMatchObject({ rowIds: [second, third], last: null });
   expect(await find({ isDescending: true }, 0, third, 2)).toMatchObject({
@@ -414,9 +407,9 @@ rule("a search goes both ways, finds any key, and stays within its range", async
   });
 });
 
-rule("the id of another Demand's job is unknown", async (table, queue) => {
-  await table.add();
-  const [id] = (await table.column("jobs", `spillway.job_id('${queue.name}', row_id, secret)`)).map(
+rule("the id of another Demand's job is unknown", async (bare, queue) => {
+  await bare.add();
+  const [id] = (await bare.column("jobs", `spillway.job_id('${queue.name}', row_id, secret)`)).map(
     String,
   );
   expect([await queue.lookup(id ?? ""), await queue.counts({ ids: [id ?? ""] })]).toEqual([
@@ -425,81 +418,81 @@ rule("the id of another Demand's job is unknown", async (table, queue) => {
   ]);
 });
 
-rule("a page is added once, in its turn, and not after the last", async (table) => {
-  expect(await page(table, "send", { number: 1 })).toMatchObject({ isKnown: false, open: 0 });
+rule("a page is added once, in its turn, and not after the last", async (bare) => {
+  expect(await page(bare, "send", { number: 1 })).toMatchObject({ isKnown: false, open: 0 });
   const first = { pages: 1, added: 2, open: 2, cursor: btoa("a"), isSealed: false, isSaved: false };
-  expect(await page(table, "send", { count: 2, next: "a" })).toMatchObject({
+  expect(await page(bare, "send", { count: 2, next: "a" })).toMatchObject({
     ...first,
     inserted: 2,
   });
-  for (const number of [0, 2]) expect(await page(table, "send", { number })).toMatchObject(first);
-  expect(await look(table, "send", true)).toMatchObject(first);
+  for (const number of [0, 2]) expect(await page(bare, "send", { number })).toMatchObject(first);
+  expect(await look(bare, "send", true)).toMatchObject(first);
   const last = { pages: 2, added: 3, isSealed: true };
-  for (const number of [1, 2]) expect(await page(table, "send", { number })).toMatchObject(last);
-  expect(await table.column("jobs", "batch")).toEqual(["send", "send", "send"]);
+  for (const number of [1, 2]) expect(await page(bare, "send", { number })).toMatchObject(last);
+  expect(await bare.column("jobs", "batch")).toEqual(["send", "send", "send"]);
 });
 
-rule("the rows say whether a batch is open, whatever its counts say", async (table) => {
-  await page(table, "send", { count: 9 });
-  await table.call("count_ends", Array(4).fill("send"), Array(4).fill("running"), [
+rule("the rows say whether a batch is open, whatever its counts say", async (bare) => {
+  await page(bare, "send", { count: 9 });
+  await bare.call("count_ends", Array(4).fill("send"), Array(4).fill("running"), [
     "done",
     "dead",
     "cancelled",
     "expired",
   ]);
-  expect(await look(table, "send")).toMatchObject({ open: 5 });
-  await table.update("batches", "done = 9");
-  await table.update("jobs", since("running", "0"));
-  expect(await look(table, "send")).toMatchObject({ open: 1 });
-  await table.update("batches", "done = 0");
-  await table.update("jobs", since("done", "0"));
-  expect(await look(table, "send")).toMatchObject({ open: 0 });
+  expect(await look(bare, "send")).toMatchObject({ open: 5 });
+  await bare.update("batches", "done = 9");
+  await bare.update("jobs", since("running", "0"));
+  expect(await look(bare, "send")).toMatchObject({ open: 1 });
+  await bare.update("batches", "done = 0");
+  await bare.update("jobs", since("done", "0"));
+  expect(await look(bare, "send")).toMatchObject({ open: 0 });
 });
 
-rule("a child that is discarded before its death was written counts as dead", async (table) => {
-  await page(table, "send");
-  const deleted = await table.column("jobs", "row_id");
-  await table.write(await table.claim(), [], [], { deleted });
-  expect(await look(table, "send")).toMatchObject({ open: 0, dead: 1 });
+rule("a child that is discarded before its death was written counts as dead", async (bare) => {
+  await page(bare, "send");
+  const deleted = await bare.column("jobs", "row_id");
+  await bare.write(await bare.claim(), [], [], { deleted });
+  expect(await look(bare, "send")).toMatchObject({ open: 0, dead: 1 });
 });
 
-rule("a batch refuses the page that its counts cannot hold", async (table) => {
-  await page(table, "send", { next: "a" });
-  await table.update("batches", `added = ${batchLimits.size - 1}`);
-  expect(await page(table, "send", { number: 1, next: "b" })).toMatchObject({
+rule("a batch refuses the page that its counts cannot hold", async (bare) => {
+  await page(bare, "send", { next: "a" });
+  await bare.update("batches", `added = ${batchLimits.size - 1}`);
+  expect(await page(bare, "send", { number: 1, next: "b" })).toMatchObject({
     added: batchLimits.size,
   });
-  expect(await page(table, "send", { number: 2 })).toEqual({ isTooLarge: true });
+  expect(await page(bare, "send", { number: 2 })).toEqual({ isTooLarge: true });
 });
 
 rule(
   "cancelling seals a batch, even before its first page, but not after its end",
-  async (table) => {
-    await page(table, "send", { count: 0, next: "a" });
-    await page(table, "ended", { count: 0 });
-    for (const id of ["send", "early", "ended"]) await table.call("cancel_batch", id);
+  async (bare) => {
+    await page(bare, "send", { count: 0, next: "a" });
+    await page(bare, "ended", { count: 0 });
+    for (const id of ["send", "early", "ended"]) await bare.call("cancel_batch", id);
     const sealed = { isSealed: true, wasCancelled: true, added: 0 };
-    expect(await page(table, "send", { number: 1 })).toMatchObject(sealed);
-    expect(await page(table, "early")).toMatchObject(sealed);
-    expect(await look(table, "ended")).toMatchObject({ wasCancelled: false });
+    expect(await page(bare, "send", { number: 1 })).toMatchObject(sealed);
+    expect(await page(bare, "early")).toMatchObject(sealed);
+    expect(await look(bare, "ended")).toMatchObject({ wasCancelled: false });
   },
 );
 
 timedRule(
   "an idle batch is reported while it has open rows, and else deleted in time",
-  async (table) => {
+  async (bare) => {
     const hours = { busy: 9, fresh: 0, old: 9, saved: 2, send: 9, unsaved: 2 };
     for (const [id, age] of Object.entries(hours)) {
-      await page(table, id, { count: id === "send" || id === "busy" ? 1 : 0 });
-      await look(table, id, id === "saved" || id === "fresh");
-      await table.update("batches", `moved_at = ${ago(`${age} hours`)}`, `id = '${id}'`);
+      await page(bare, id, { count: id === "send" || id === "busy" ? 1 : 0 });
+      await look(bare, id, id === "saved" || id === "fresh");
+      await bare.update("batches", `moved_at = ${ago(`${age} hours`)}`, `id = '${id}'`);
     }
-    await table.call("count_ends", ["busy"], ["running"], ["done"]);
-    const { stalledBatches } = await table.call("count_labels", [], 0, hourMs, 9);
+    await bare.call("count_ends", ["busy"], ["running"], ["done"]);
+    const { stalledBatches } = await bare.call("count_labels", [], 0, hourMs, 9);
     expect(stalledBatches).toEqual([
       { id: "send", open: 1, idleSeconds: expect.closeTo(9 * 3_600, 0) },
     ]);
-    await table.call("sweep", 0, 0, 0, hourMs, 3 * hourMs);
-    expect(await table.column("batches", "id")).toEqual(["busy", "fresh", "send", "unsaved"]);
+    await bare.call("sweep", 0, 0, 0, hourMs, 3 * hourMs);
+    expect(await bare.column("batches", "id")).toEqual(["busy", "fresh", "send", "unsaved"]);
   },
 );

@@ -1,4 +1,4 @@
-/** A table has more rows than its primary has in memory, and a program must not notice. */
+/** The database has more rows than its primary has in memory, and a program must not notice. */
 import { expect } from "vitest";
 import type { Task } from "./rig/driver.ts";
 import type { Queue } from "./rig/queue.ts";

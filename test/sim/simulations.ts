@@ -6,7 +6,7 @@ import { groupOfOneBreaks } from "./breaks/group-of-one-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
-import { extremeTableBreaks, tableBreaks } from "./breaks/table-breaks.ts";
+import { extremePostgresBreaks, postgresBreaks } from "./breaks/postgres-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { extremesBreaks, workBreaks } from "./breaks/work-breaks.ts";
 
@@ -28,9 +28,9 @@ export const simulations = {
     breaks: extremeSessionsBreaks,
     load: async () => (await import("./sessions/scenario.ts")).runExtremeSessionsSimulation,
   },
-  "extreme-table": {
-    breaks: extremeTableBreaks,
-    load: async () => (await import("./table/scenario.ts")).runExtremeTableSimulation,
+  "extreme-postgres": {
+    breaks: extremePostgresBreaks,
+    load: async () => (await import("./postgres/scenario.ts")).runExtremePostgresSimulation,
   },
   jobs: {
     breaks: jobsBreaks,
@@ -57,9 +57,9 @@ export const simulations = {
         ((seed % 1_000) % 7 === 0 ? runValkeySimulation : runSessionsSimulation)(seed);
     },
   },
-  table: {
-    breaks: tableBreaks,
-    load: async () => (await import("./table/scenario.ts")).runTableSimulation,
+  postgres: {
+    breaks: postgresBreaks,
+    load: async () => (await import("./postgres/scenario.ts")).runPostgresSimulation,
   },
   valkey: {
     breaks: valkeyBreaks,

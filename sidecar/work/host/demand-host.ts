@@ -35,7 +35,7 @@ import { PodChannels } from "./pod-channels.ts";
 import { primaryAway } from "./queue-away.ts";
 import { ReplicaStore } from "./replica-store.ts";
 import type { AddResult, Pod, PodEffect, PodInput, QueueParts, Store, StoreHost } from "./store.ts";
-import { TableStore } from "./table-store.ts";
+import { PostgresStore } from "./postgres-store.ts";
 import { isSamePrepared, type PreparedDemand } from "./work-options.ts";
 import type { AddOptions, LocalCaller, ExplanationView } from "../service/work-service.ts";
 import { WorkerBackpressure } from "./worker-backpressure.ts";
@@ -102,7 +102,7 @@ export class DemandHost implements ChannelHandler {
     this.#prepared = prepared;
     this.store =
       prepared.options.queue.durability === "postgres"
-        ? new TableStore(components, this.#storeHost())
+        ? new PostgresStore(components, this.#storeHost())
         : new ReplicaStore(components, this.#storeHost(), replaced?.isReplicated === false);
     this.#pod = this.store.pod;
     const uncommittedBytes = (): number => (this.isPrimary ? this.#pod.pendingBytes : 0);
@@ -594,7 +594,7 @@ export class DemandHost implements ChannelHandler {
     }
     this.podChannels.setPair(term.primary.nodeId, term.backup?.nodeId);
     const { role, primary, backup } = this.replication() ?? {};
-    // The primary of a table has its queue only after its first statement.
+    // The primary of a queue in PostgreSQL has its queue only after its first statement.
     const ownRole = primary === this.#components.self.nodeId ? "primary" : role;
     const fields = { demand: this.name, term: term.number, role: ownRole, primary, backup };
     const isSameQueue = before?.queueId === term.queueId;

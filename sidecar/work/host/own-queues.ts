@@ -18,11 +18,11 @@ import type {
   RowQuery,
 } from "../service/own-queue-service.ts";
 import type { JobState } from "../service/work-service.ts";
-import { TableStore } from "./table-store.ts";
+import { PostgresStore } from "./postgres-store.ts";
 import type { Call, CallResult } from "../service/calls.ts";
 import { bulkCall } from "../wire/call-messages.ts";
 
-type TableHost = DemandHost & { readonly store: TableStore };
+type PostgresHost = DemandHost & { readonly store: PostgresStore };
 type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
 
 /** A row has this many characters of an error message. */
@@ -79,11 +79,11 @@ export class OwnQueues implements OwnQueueService {
     const from = cursor === undefined ? startPosition : parseCursor(scope, cursor);
     if (from === undefined) return { ok: false, refusal: invalidCursor };
     const hosts = this.#hosts(demand);
-    const inMemory = hosts.filter((host) => !hasTable(host));
+    const inMemory = hosts.filter((host) => !isInPostgres(host));
     const sources = [this.#searchQueues(inMemory, { ...search, after: from })];
-    const inTables = hosts.filter(hasTable).filter(({ isPrimary }) => isPrimary);
-    if (inTables.length > 0) {
-      const rows = await this.#searchTables(inTables, search, from.rowId);
+    const inPostgres = hosts.filter(isInPostgres).filter(({ isPrimary }) => isPrimary);
+    if (inPostgres.length > 0) {
+      const rows = await this.#searchPostgres(inPostgres, search, from.rowId);
       if (!rows.ok) return rows;
       sources.push(rows.value);
     }
@@ -113,16 +113,16 @@ export class OwnQueues implements OwnQueueService {
     return next === undefined ? entries : [...entries, entryOf(next)];
   }
 
-  /** A table knows the filter and the keys. Workers and texts are tested on its rows. */
-  async #searchTables(
-    hosts: readonly TableHost[],
+  /** The database knows the filter and the keys. Workers and texts are tested on its rows. */
+  async #searchPostgres(
+    hosts: readonly PostgresHost[],
     search: JobSearch,
     after: number,
   ): Promise<Result<SourceEntry[]>> {
     const limit = (search.worker ?? search.search) === undefined ? search.limit : maxTestedRows;
     const filter = { ...search, isDescending: true } as const;
     const range = { after: 0, through: after - 1 };
-    const found: { readonly host: TableHost; readonly rowId: number }[] = [];
+    const found: { readonly host: PostgresHost; readonly rowId: number }[] = [];
     for (const host of hosts) {
       const rowIds = await host.store.find((upkeep) => upkeep.list(filter, range, limit + 1));
       if (!rowIds.ok) return rowIds;
@@ -282,8 +282,8 @@ export class OwnQueues implements OwnQueueService {
 }
 
 /** A search spans Demands and has one budget for all of them, so it is no method of a store. */
-function hasTable(host: DemandHost): host is TableHost {
-  return host.store instanceof TableStore;
+function isInPostgres(host: DemandHost): host is PostgresHost {
+  return host.store instanceof PostgresStore;
 }
 
 /** It decodes no more than a finished job retains, so that a list never holds up the queue. */

@@ -3,8 +3,8 @@
  * `DemandQueue`, decides about jobs in every store, and the host connects it to workers and pods.
  *
  * - replica-store.ts has `Memory`, `Disk` and `Replicated`. Its engine has all jobs.
- * - table-store.ts has `Postgres`. Its engine has a window on the rows, so this store loads the
- *   jobs that a call needs, and replaces the engine's numbers with those of the table.
+ * - postgres-store.ts has `Postgres`. Its engine has a window on the rows, so this store loads the
+ *   jobs that a call needs, and replaces the engine's numbers with those of the database.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
@@ -21,7 +21,7 @@ import type { JobFilter } from "../jobs/job-filter.ts";
 import type { Bulk, BulkSlice, DemandReply } from "../queue/demand-events.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { QueuePod, QueuePodEffect, QueuePodInput } from "../replication/index.ts";
-import type { TableEffect, TableInput, WindowPod } from "../window/index.ts";
+import type { WindowPodEffect, WindowPodInput, WindowPod } from "../window/index.ts";
 import type { MemoryLedger } from "./memory-ledger.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 import type { PreparedDemand } from "./work-options.ts";
@@ -29,8 +29,8 @@ import type { AddOptions } from "../core/add-options.ts";
 import type { LocalCaller } from "../service/work-service.ts";
 
 /** A pod gets the inputs of its host and of its own store, and never those of the other. */
-export type PodInput = QueuePodInput | TableInput;
-export type PodEffect = QueuePodEffect | TableEffect;
+export type PodInput = QueuePodInput | WindowPodInput;
+export type PodEffect = QueuePodEffect | WindowPodEffect;
 export type ReplicaEffect = Extract<QueuePodEffect, { type: "writeReplica" | "fillDeclined" }>;
 
 /** The pure part of a store, which has the terms and the primary's engine. See `QueuePod`. */
@@ -85,7 +85,7 @@ export interface Store {
   failureGroups(state: "dead" | "delayed"): FailureGroup[];
 
   /** Executes an effect that only its own pod has. */
-  perform(effect: ReplicaEffect | TableEffect): void;
+  perform(effect: ReplicaEffect | WindowPodEffect): void;
   /** The pod may have become the primary, or may have ceased to be it. */
   followTerm?(): void;
   /** Resolves when the process can end without a loss. */

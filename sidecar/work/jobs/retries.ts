@@ -40,7 +40,7 @@ export class Retries {
     this.#failedInARow.delete(job);
   }
 
-  /** Call this when a waiting job leaves the queue, and stays in its table. */
+  /** Call this when a waiting job leaves the queue, and stays in the database. */
   forget(job: Job): void {
     if (this.#failedInARow.has(job)) {
       this.#leftUntilMs = Math.max(this.#leftUntilMs, job.delayedUntilMs);

@@ -9,7 +9,7 @@ import { type JobState, jobStates } from "../core/job.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { StatementSize } from "../window/index.ts";
 import type { Inserted, RowAdd } from "./add-statement.ts";
-import type { DemandTable } from "./demand-table.ts";
+import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
 import type { AddOrigin } from "../queue/demand-events.ts";
@@ -35,7 +35,7 @@ interface PendingAdd extends RowAdd {
 }
 
 export class Adds {
-  readonly #table: DemandTable;
+  readonly #demand: DemandRows;
   readonly #components: { readonly clock: Clock; readonly timers: Timers };
   /** Stands in for the producer's id in adds that have none. */
   readonly #id = randomBytes(9).toString("base64url");
@@ -47,8 +47,8 @@ export class Adds {
   #inserting: Promise<void> | undefined;
   #lastProblem = "The database has not responded.";
 
-  constructor(table: DemandTable, components: { readonly clock: Clock; readonly timers: Timers }) {
-    this.#table = table;
+  constructor(demand: DemandRows, components: { readonly clock: Clock; readonly timers: Timers }) {
+    this.#demand = demand;
     this.#components = components;
   }
 
@@ -128,17 +128,17 @@ export class Adds {
     batch: readonly PendingAdd[],
     isCareful: boolean,
   ): Promise<DatabaseError | undefined> {
-    const table = this.#table;
+    const demand = this.#demand;
     let isSent = false;
     try {
-      const { id } = await table.registration();
+      const { id } = await demand.registration();
       const sizeBytes = batch.reduce((sum, { request }) => sum + request.length, 0);
       isSent = true;
       const share = Math.max(
         batch.length / this.#size.of(batchLimits.adds),
         sizeBytes / this.#size.of(batchLimits.bytes),
       );
-      const rows = await table.database.shared.add.call(
+      const rows = await demand.database.shared.add.call(
         { id, adds: batch, isCareful },
         isCareful ? { share: 1 } : { share, lockWaitMs },
       );
@@ -147,7 +147,7 @@ export class Adds {
     } catch (error) {
       const known =
         error instanceof DatabaseError ? error : new DatabaseError("AWAY", "It failed.");
-      if (known.code !== "BUSY") table.forgetRegistration();
+      if (known.code !== "BUSY") demand.forgetRegistration();
       if (isSent && known.code === "AWAY") for (const it of batch) it.mayExist = true;
       return known;
     }
@@ -166,7 +166,7 @@ export class Adds {
     if (state === "busy" || rowId === null || secret === null) {
       return refused(away(add, "An open transaction has the same key, or has locked the table."));
     }
-    const { jobId: id } = this.#table.idIssuer.nameOf(rowId, secret);
+    const { jobId: id } = this.#demand.idIssuer.nameOf(rowId, secret);
     return { ok: true, value: { id, state: jobStates.find((it) => it === state) ?? "ready" } };
   }
 

@@ -9,7 +9,7 @@ import { ancestorKeyRefusal, batchTooLarge } from "../queue/batch-calls.ts";
 import { optionsOfAdd, pageBytes } from "../queue/job-validation.ts";
 import { rowIdOf } from "../window/index.ts";
 import { addArguments } from "./add-statement.ts";
-import type { DemandTable } from "./demand-table.ts";
+import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
 import { callOf } from "./shared-calls.ts";
 
@@ -29,13 +29,13 @@ type Called = Partial<Batch> & {
 export class BatchCalls {
   /** The jobs of the pages that this pod has added. */
   addedJobs = 0;
-  readonly #table: DemandTable;
+  readonly #demand: DemandRows;
   readonly #clock: Clock;
   readonly #pending = { calls: 0, bytes: 0 };
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(table: DemandTable, clock: Clock) {
-    this.#table = table;
+  constructor(demand: DemandRows, clock: Clock) {
+    this.#demand = demand;
     this.#clock = clock;
   }
 
@@ -50,7 +50,7 @@ export class BatchCalls {
     const timeoutAtMs = this.#clock.nowMs() + timeoutMs;
     const result = this.#last.then(() => {
       if (this.#clock.nowMs() < timeoutAtMs) return this.#run(call, contractTag);
-      return refused(away(this.#table.problem ?? "The database has not responded."));
+      return refused(away(this.#demand.problem ?? "The database has not responded."));
     });
     this.#last = result.catch(() => undefined);
     return result.finally(() => {
@@ -60,11 +60,11 @@ export class BatchCalls {
   }
 
   async #run(call: BatchCall, contractTag: number): Promise<WorkResult<Batch>> {
-    const table = this.#table;
+    const demand = this.#demand;
     try {
-      const values = [(await table.registration()).id, ...this.#argumentsOf(call, contractTag)];
+      const values = [(await demand.registration()).id, ...this.#argumentsOf(call, contractTag)];
       const text = `select ${callOf("call_batch", values)} as value`;
-      const [row] = await table.database.adds.query<{ value: Called }>(text, values);
+      const [row] = await demand.database.adds.query<{ value: Called }>(text, values);
       const { ancestorKey, isTooLarge, inserted = 0, cursor, ...batch } = row?.value ?? {};
       if (ancestorKey !== undefined) return refused(ancestorKeyRefusal(ancestorKey));
       if (isTooLarge) return refused(batchTooLarge);
@@ -73,7 +73,7 @@ export class BatchCalls {
       return { ok: true, value: { ...unknownBatch, ...batch, cursor: decoded } };
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
-      if (error.code !== "BUSY") table.forgetRegistration();
+      if (error.code !== "BUSY") demand.forgetRegistration();
       const detail = error.message;
       return refused(error.code === "FULL" ? { code: "STORAGE_FULL", detail } : away(detail));
     }
@@ -82,7 +82,7 @@ export class BatchCalls {
   #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): unknown[] {
     const { number, next, jobs = [] } = page ?? {};
     const { parentId = "" } = parseBatchId(id) ?? {};
-    const isOwnParent = parseJobId(parentId)?.demand === this.#table.name;
+    const isOwnParent = parseJobId(parentId)?.demand === this.#demand.name;
     const adds = jobs.map((it) => ({
       request: it.request,
       options: optionsOfAdd(it),

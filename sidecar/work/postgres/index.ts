@@ -1,10 +1,10 @@
-/** Queues in PostgreSQL: the statements of ../window/table.ts, adds, batches and upkeep. */
+/** Queues in PostgreSQL: the statements of ../window/statements.ts, adds, batches and upkeep. */
 export type { AddressFiles } from "./address.ts";
 export { type Added, Adds } from "./adds.ts";
 export { BatchCalls } from "./batch-calls.ts";
 export type { LabelCounts, RowCounts } from "./counts.ts";
 export { Database } from "./database.ts";
-export { DemandTable } from "./demand-table.ts";
+export { DemandRows } from "./demand-rows.ts";
 export { DatabaseError } from "./problems.ts";
 export { dropSql, schemaSql, schemaVersion } from "./schema.ts";
 export { type RowFilter, Upkeep } from "./upkeep.ts";

@@ -12,7 +12,7 @@ import { kindLimits } from "../jobs/kinds.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
 import type { Counted, EndedCounts, LabelCounts, RowCounts, WaitingCounts } from "./counts.ts";
-import type { DemandTable } from "./demand-table.ts";
+import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
 import { type Arguments, callOf, type SharedCalls } from "./shared-calls.ts";
@@ -84,7 +84,7 @@ export class Upkeep {
   waiting: Counted<WaitingCounts> | undefined;
   ended: Counted<EndedCounts> | undefined;
   labels: Counted<LabelCounts> | undefined;
-  readonly #table: DemandTable;
+  readonly #demand: DemandRows;
   readonly #components: UpkeepComponents;
   /** The functions that end each running sleep, and whether a change does so too. */
   readonly #sleeps = new Map<() => void, boolean>();
@@ -96,10 +96,10 @@ export class Upkeep {
   #standstill: { readonly atMs: number; readonly grantCount: number } | undefined;
   #isClosed = false;
 
-  constructor(table: DemandTable, components: UpkeepComponents) {
-    this.#table = table;
+  constructor(demand: DemandRows, components: UpkeepComponents) {
+    this.#demand = demand;
     this.#components = components;
-    const { shared } = table.database;
+    const { shared } = demand.database;
     const countWaiting = async (share: number) => {
       const blockedKeys = components.blockedKeys();
       const sentKeys = blockedKeys.slice(0, maxBlockedKeys);
@@ -191,7 +191,7 @@ export class Upkeep {
       typeof it === "string" ? storable(it.toWellFormed()) : it,
     );
     const named = filter.ids?.flatMap((it) => rowIdOf(it) ?? []);
-    const { id } = await this.#table.registration();
+    const { id } = await this.#demand.registration();
     const { clock, merge } = this.#components;
     const untilMs = clock.nowMs() + maxMergeMs;
     let { through } = range;
@@ -219,7 +219,7 @@ export class Upkeep {
 
   /** Seals a batch as cancelled, so that no page follows. */
   async cancelBatch(batch: string): Promise<void> {
-    await this.#value("cancel_batch", [(await this.#table.registration()).id, batch]);
+    await this.#value("cancel_batch", [(await this.#demand.registration()).id, batch]);
   }
 
   /** The id of the row that this one waits for because of its ordering key. */
@@ -234,7 +234,7 @@ export class Upkeep {
 
   async #value<Value>(name: string, values: readonly unknown[]): Promise<Value | undefined> {
     const text = `select ${callOf(name, values)} as value`;
-    return (await this.#table.database.upkeep.query<{ value: Value }>(text, values))[0]?.value;
+    return (await this.#demand.database.upkeep.query<{ value: Value }>(text, values))[0]?.value;
   }
 
   async #count<Counts>(
@@ -243,12 +243,12 @@ export class Upkeep {
     ...values: unknown[]
   ): Promise<Counted<Counts> | undefined> {
     const atMs = this.#components.clock.nowMs();
-    const { id } = await this.#table.registration();
+    const { id } = await this.#demand.registration();
     const [row] = await calls.call([id, ...values], { share });
     return row && { counts: row.counts, tookMs: row.tookMs, atMs };
   }
 
-  /** A table that shows no sign of a change is counted less often. */
+  /** A Demand that shows no sign of a change is counted less often. */
   async #keepCounting(count: (share: number) => Promise<Counted<unknown> | undefined>) {
     const { clock } = this.#components;
     for (let last: Counted<unknown> | undefined; !this.#isClosed; ) {
@@ -283,10 +283,10 @@ export class Upkeep {
   }
 
   async #sweep(agesMs: readonly number[], maxRows: number, share: number): Promise<number> {
-    const { id } = await this.#table.registration();
+    const { id } = await this.#demand.registration();
     const { saved, unsaved } = batchRetentionMs;
     const values = [id, ...agesMs, saved, unsaved, maxRows] as const;
-    return (await this.#table.database.shared.sweep.call(values, { share }))[0]?.value ?? 0;
+    return (await this.#demand.database.shared.sweep.call(values, { share }))[0]?.value ?? 0;
   }
 
   /**

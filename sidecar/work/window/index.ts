@@ -1,4 +1,4 @@
-/** A queue whose jobs are the rows of a table. window.ts explains it. */
+/** A queue whose jobs are rows in PostgreSQL. window.ts explains it. */
 export { StatementSize } from "./statement-size.ts";
 export { nextMultipleMs, restAfterMs } from "./scans.ts";
 export {
@@ -15,13 +15,13 @@ export {
   type Statement,
   type StatementName,
   termMs,
-} from "./table.ts";
+} from "./statements.ts";
 export type { Pinned } from "./pins.ts";
 export { windowOptions } from "./window.ts";
 export {
   maxWatches,
-  type TableEffect,
-  type TableInput,
+  type WindowPodEffect,
+  type WindowPodInput,
   WindowPod,
   type WindowPodComponents,
 } from "./window-pod.ts";

@@ -1,6 +1,6 @@
 /** Decides which lanes are scanned and loaded next. window.ts explains it. */
 import type { Paging } from "../queue/paging.ts";
-import { type Lane, pageLanes, type Row, type Statement, type ScannedLane } from "./table.ts";
+import { type Lane, pageLanes, type Row, type Statement, type ScannedLane } from "./statements.ts";
 
 /** The lanes of one priority share this many jobs, or fewer if they are large. */
 const levelJobs = 1_000;

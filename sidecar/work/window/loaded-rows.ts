@@ -12,7 +12,7 @@ import {
   rowIdOf,
   type StateChange,
   type Statement,
-} from "./table.ts";
+} from "./statements.ts";
 
 /** A job that must wait for longer leaves the window. */
 const maxDelayMs = 1_000;
@@ -42,7 +42,7 @@ export class LoadedRows {
   readonly #bySequence = new ChurnMap<number, Entry>();
   readonly #byId = new ChurnMap<number, Entry>();
   readonly #byKey = new ChurnMap<string, readonly Entry[]>();
-  /** The ids of the rows that may be ready in the table. */
+  /** The ids of the rows that may be ready in the database. */
   readonly #openIds = new Set<number>();
   /** The recent outcomes, the oldest first. */
   readonly #ended = new Set<Entry>();
@@ -55,7 +55,7 @@ export class LoadedRows {
 
   constructor(queue: DemandQueue) {
     this.#queue = queue;
-    // A redriven job must take its place in the table first.
+    // A redriven job must take its place in the database first.
     queue.paging.parkRedriven();
   }
 
@@ -75,7 +75,7 @@ export class LoadedRows {
     return this.#bySequence.get(sequence)?.rowId;
   }
 
-  /** Whether the queue has the row, and no add in the table can change it. */
+  /** Whether the queue has the row, and no add in the database can change it. */
   isCurrent(rowId: number): boolean {
     const entry = this.#byId.get(rowId);
     return entry !== undefined && entry.key === undefined;
@@ -186,7 +186,7 @@ export class LoadedRows {
 
   /**
    * Drops the rows that need not stay. Call it only while no statement reads rows.
-   * @param maxAgeMs the table deletes outcomes after this time.
+   * @param maxAgeMs the database deletes outcomes after this time.
    * @returns whether a ready row has left, which a scan must find again.
    */
   review(maxAgeMs: number, room: Room, nowMs: number): boolean {

@@ -1,15 +1,15 @@
 /**
- * Unique keys in a table. ../jobs/unique-keys.ts has their rules, and the engine applies them.
+ * Unique keys in PostgreSQL. ../jobs/unique-keys.ts has their rules, and the engine applies them.
  *
  * **Problem.** An add that updated the job of its key would lock that row until the application's
  * transaction ends, and the primary could not write it. So each add inserts a row of its own, which
  * is *unmerged*. No lane has it, whatever its delay. Each scan names the oldest of these rows,
  * without a cursor, so a late commit is found like any other.
  *
- * **Merging.** The engine decides, because it knows of starts and ends that the table does not have
- * yet. It takes the adds of a key in the order of their row ids, so one that was committed before
- * another began comes first. An add becomes a job, or it is *merged* into the last job of its
- * key. Its row then points to that job. A job is never merged, so pointers form no chains.
+ * **Merging.** The engine decides, because it knows of starts and ends that the database does not
+ * have yet. It takes the adds of a key in the order of their row ids, so one that was committed
+ * before another began comes first. An add becomes a job, or it is *merged* into the last job of
+ * its key. Its row then points to that job. A job is never merged, so pointers form no chains.
  *
  * An add is merged some time after it was made. It does not replace a job that has had a lease in
  * that time. Otherwise a job that adds its next run and then fails would lose its retries.
@@ -28,7 +28,7 @@
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { LoadCause, LoadedRows } from "./loaded-rows.ts";
-import type { Merge, ReadRows, Row, RowName } from "./table.ts";
+import type { Merge, ReadRows, Row, RowName } from "./statements.ts";
 
 export class Merges {
   readonly #queue: DemandQueue;

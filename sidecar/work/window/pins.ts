@@ -5,7 +5,7 @@ import type { ForwardedAdds } from "../replication/index.ts";
 import type { LoadedRows } from "./loaded-rows.ts";
 import type { Merges } from "./merges.ts";
 import type { StatementSize } from "./statement-size.ts";
-import { type ResultOf, type Row, rowIdOf, type Statement } from "./table.ts";
+import { type ResultOf, type Row, rowIdOf, type Statement } from "./statements.ts";
 
 /** The most rows that one statement fetches. */
 const maxFetchedRows = 1_000;

@@ -1,4 +1,4 @@
-/** Decides when the table is scanned. window.ts explains it. */
+/** Decides when the database is scanned. window.ts explains it. */
 
 const poll = { busyMs: 100, idleMs: 1_000, idleAfterMs: 60_000 } as const;
 

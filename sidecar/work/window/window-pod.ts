@@ -1,5 +1,5 @@
 /**
- * What each pod of a Demand runs if its queue is a table. window.ts explains the queue.
+ * What each pod of a Demand runs if its queue is in PostgreSQL. window.ts explains the queue.
  *
  * Each pod *claims* the term every second. For the primary that is a renewal. The others learn the
  * term from it, and take it once it has expired. A pod that drains commits its last changes and
@@ -12,7 +12,7 @@
  * longest, because the workers may not reach it. No running term is moved.
  *
  * Pods send each other only the job ids whose outcomes they await (../replication/forwarder.ts).
- * Such a message also makes the primary scan the table, so a sidecar sends one after its adds.
+ * Such a message also makes the primary scan the database, so a sidecar sends one after its adds.
  */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { isSameMember, type Member, type PodReport, type Term } from "../../terms/queue-term.ts";
@@ -30,7 +30,7 @@ import {
 import { leastRoom, roomIn } from "./room.ts";
 import { StatementSizes } from "./statement-size.ts";
 import { nextMultipleMs } from "./scans.ts";
-import type { EndedStatement, Statement } from "./table.ts";
+import type { EndedStatement, Statement } from "./statements.ts";
 import type { Pinned } from "./pins.ts";
 import { Window } from "./window.ts";
 
@@ -49,7 +49,7 @@ export const maxWatches = 50_000;
 /** The most messages that wait for the result of a claim. */
 const maxEarlyMessages = 10_000;
 
-export type TableInput =
+export type WindowPodInput =
   | ({ readonly type: "statementEnded" } & EndedStatement)
   /** This pod has inserted rows. */
   | { readonly type: "added" }
@@ -58,11 +58,13 @@ export type TableInput =
   | { readonly type: "unpin"; readonly pin: number };
 
 /** Each statement must be followed by its `statementEnded`. */
-export type TableEffect = Pinned | { readonly type: "statement"; readonly statement: Statement };
+export type WindowPodEffect =
+  | Pinned
+  | { readonly type: "statement"; readonly statement: Statement };
 
 export interface WindowPodComponents extends ForwarderComponents {
   readonly self: Member;
-  /** The number of the pod's other Demands in tables, and of those whose primary it is. */
+  /** The number of the pod's other Demands in PostgreSQL, and of those whose primary it is. */
   readonly others: () => { readonly demands: number; readonly terms: number };
   /** Whether the pod is new, and kept unready until it reaches its queues. @default false */
   readonly isHeld?: (() => boolean) | undefined;
@@ -80,7 +82,7 @@ export class WindowPod {
   readonly #sizes = new StatementSizes();
   /** When each running statement began. It may end after its term. */
   readonly #startsMs = new Map<Statement, number>();
-  #effects: TableEffect[] = [];
+  #effects: WindowPodEffect[] = [];
   #term: Term | undefined;
   #window: Window | undefined;
   /** The running claim or resignation. */
@@ -168,7 +170,7 @@ export class WindowPod {
     this.#window?.begin(nowMs);
   }
 
-  take(input: QueuePodInput | TableInput, nowMs: number): void {
+  take(input: QueuePodInput | WindowPodInput, nowMs: number): void {
     switch (input.type) {
       case "statementEnded":
         return this.#statementEnded(input, nowMs);
@@ -210,7 +212,7 @@ export class WindowPod {
     }
   }
 
-  finish(nowMs: number): (QueuePodEffect | TableEffect)[] {
+  finish(nowMs: number): (QueuePodEffect | WindowPodEffect)[] {
     const primary = this.#term?.primary.nodeId;
     if (primary !== undefined) {
       for (const value of this.#forwarder.flush()) {

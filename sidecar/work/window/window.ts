@@ -1,8 +1,8 @@
 /**
- * A queue whose jobs are the rows of a table (`durability: Postgres`). The table replaces the
+ * A queue whose jobs are rows in PostgreSQL (`durability: Postgres`). The database replaces the
  * backup, the disk and the authority. The one engine, `DemandQueue`, has a *window* of the rows.
- * Statements (table.ts) only select and store them: grants, retries, limits and outcomes are the
- * engine's.
+ * Statements (statements.ts) only select and store them: grants, retries, limits and outcomes are
+ * the engine's.
  *
  * **Adds** are inserts, by a program or by its sidecar. None enters the engine directly, because
  * two paths would disagree about order and keys. So adds need no primary. The exception is the job
@@ -36,7 +36,7 @@
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
  *
  * **Unserved kinds.** When workers only give the jobs of a kind back, these stay delayed in the
- * table, because each try costs three writes. One row a second probes whether that has changed.
+ * database, because each try costs three writes. One row a second probes whether that has changed.
  *
  * **Ordering keys.** Only the first open row of a key is loaded. A load marks the others as
  * blocked, and the write that ends the first frees the next. Producers never decide this, so there
@@ -49,7 +49,7 @@
  * so that it is not granted. The engine then cancels, redrives or expires it like any other job. It
  * leaves when it is unpinned and written (pins.ts).
  *
- * **Batches** have their records in the table alone, because pages are adds, and need no primary
+ * **Batches** have their records in the database alone, because pages are adds, and need no primary
  * (../postgres/sql/batches.sql). The engine sees only the label of a job.
  */
 import type { Charge } from "../core/memory-charge.ts";
@@ -77,7 +77,7 @@ import {
   type Row,
   type RowName,
   type Statement,
-} from "./table.ts";
+} from "./statements.ts";
 import { type Pinned, Pins } from "./pins.ts";
 
 const mebibyte = 1_048_576;
@@ -175,7 +175,7 @@ export class Window {
     return this.#startedWrites === this.#finishedWrites && !this.#needsWrite;
   }
 
-  /** Since when it has waited for the table, or Infinity. */
+  /** Since when it has waited for the database, or Infinity. */
   get waitsSinceMs(): number {
     return this.#running?.sinceMs ?? Infinity;
   }

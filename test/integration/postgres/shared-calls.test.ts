@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
 import { blankRecord } from "../../../sidecar/work/jobs/state-records.ts";
-import { Adds, Database, DemandTable } from "../../../sidecar/work/postgres/index.ts";
+import { Adds, Database, DemandRows } from "../../../sidecar/work/postgres/index.ts";
 import type { RowChange } from "../../../sidecar/work/window/index.ts";
 import type { Json } from "../../support/manifests.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
@@ -17,7 +17,7 @@ async function sql(text: string, ...values: unknown[]): Promise<Json[]> {
 }
 
 async function newPrimary(database: Database) {
-  const table = new DemandTable(`demand-${(lastDemand += 1)}`, {
+  const demand = new DemandRows(`demand-${(lastDemand += 1)}`, {
     database,
     self: { nodeId: "a", incarnation: 1 },
     clock: realClock,
@@ -25,22 +25,22 @@ async function newPrimary(database: Database) {
     readRequest: (request) => ({ request, contractTag: 0 }),
     deadlineMs: () => undefined,
   });
-  const claimed = await table.run<"claim">({ name: "claim", term: 0, mayTake: true });
-  const [term, adds] = [claimed.result?.term?.number ?? 0, new Adds(table, time)];
+  const claimed = await demand.run<"claim">({ name: "claim", term: 0, mayTake: true });
+  const [term, adds] = [claimed.result?.term?.number ?? 0, new Adds(demand, time)];
   const lanes = [{ priority: 4, key: "", fromUs: 0, count: 10 }];
   const load = async (maxBytes = 1_000) => {
     const limits = { knownRowIds: [], followers: 0, maxBytes };
-    return (await table.run<"load">({ name: "load", term, lanes, ...limits })).result?.rows ?? [];
+    return (await demand.run<"load">({ name: "load", term, lanes, ...limits })).result?.rows ?? [];
   };
-  const add = (text = table.name, options = {}) =>
+  const add = (text = demand.name, options = {}) =>
     adds.add({ request: Buffer.from(text), options, contractTag: 0 }, undefined);
   /** Ends the job of a row. @returns whether the write was committed. */
   const write = async (rowId: number, record = blankRecord("", "done")) => {
     const rows = [{ rowId, sequence: 1, record } as RowChange];
-    const ended = await table.run({ name: "write", term, rows, merges: [], states: [] });
+    const ended = await demand.run({ name: "write", term, rows, merges: [], states: [] });
     return ended.result !== undefined;
   };
-  return { table, id: (await table.registration()).id, add, load, write };
+  return { demand, id: (await demand.registration()).id, add, load, write };
 }
 
 /** It is the primary of three Demands, each with one row. */
@@ -83,7 +83,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     const loaded = await Promise.all(all.map((it) => it.load()));
     expect(statements).toHaveLength(1);
     const texts = loaded.flat().map(({ job }) => new TextDecoder().decode(job?.record.request));
-    expect(texts).toEqual(all.map(({ table }) => table.name));
+    expect(texts).toEqual(all.map(({ demand }) => demand.name));
     expect(await Promise.all(writeAll())).toEqual([true, true, true]);
     expect(await transactions()).toBe(1);
   });
@@ -101,7 +101,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
 
   test("large adds have statements of their own", async () => {
     const { all } = await newPod();
-    const statements = vi.spyOn(all[0].table.database.adds, "queryLate");
+    const statements = vi.spyOn(all[0].demand.database.adds, "queryLate");
     await Promise.all(all.map((it) => it.add("1".repeat(4_200_000))));
     expect(statements).toHaveBeenCalledTimes(3);
   });
@@ -129,7 +129,7 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
   test("an add whose key an open transaction has is refused alone, after the others", async () => {
     const { all } = await newPod();
     await inOpenTransaction(
-      `select spillway.add('${all[0].table.name}', '1', idempotency_key => 'k')`,
+      `select spillway.add('${all[0].demand.name}', '1', idempotency_key => 'k')`,
     );
     const ends: boolean[] = [];
     const options = { idempotencyKey: "k" };

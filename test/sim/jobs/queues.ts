@@ -6,8 +6,8 @@ import { ConnectedPod } from "../replication/connected-pod.ts";
 import type { Dependencies, JobWorker } from "../replication/dependencies.ts";
 import type { SimDemand } from "../replication/sim-demand.ts";
 import { SimPod } from "../replication/sim-pod.ts";
-import type { TableRun } from "../table/scenario.ts";
-import { databaseId } from "../table/table-pod.ts";
+import type { PostgresRun } from "../postgres/scenario.ts";
+import { databaseId } from "../postgres/postgres-pod.ts";
 import { Violation } from "../work/observed.ts";
 import type { BatchCalls } from "./attempt.ts";
 import { type Member, requestOf } from "./families.ts";
@@ -71,10 +71,10 @@ export class ReplicatedQueue implements JobsQueue {
   }
 }
 
-export class TableQueue implements JobsQueue {
-  readonly #run: TableRun;
+export class PostgresQueue implements JobsQueue {
+  readonly #run: PostgresRun;
 
-  constructor(run: TableRun) {
+  constructor(run: PostgresRun) {
     this.#run = run;
   }
 
@@ -84,25 +84,25 @@ export class TableQueue implements JobsQueue {
 
   add(parent: Member): void {
     const row = { request: requestOf(parent), priority: 4, key: "", kind: parent.fate };
-    this.#run.dependencies.table.insert(row).commit();
+    this.#run.dependencies.database.insert(row).commit();
   }
 
   batch(from: JobWorker, call: BatchCall, respond: Respond): void {
-    const { network, table, world } = this.#run.dependencies;
+    const { network, database, world } = this.#run.dependencies;
     const once = withTimeout(from, respond);
     world.after(network.delayMs(), () => {
       if (network.isCut(from.id, databaseId)) return;
-      const batch = table.batch(call);
+      const batch = database.batch(call);
       world.after(network.delayMs(), () => once({ kind: "batch", batch }));
     });
   }
 
   /** The primary pins the rows that the filter finds, and its queue tests them again. */
   bulk(_: JobWorker, bulk: Bulk): void {
-    const { table } = this.#run.dependencies;
+    const { database } = this.#run.dependencies;
     const { action, filter } = bulk;
-    if (action === "cancel" && filter.batch !== undefined) table.cancelBatch(filter.batch);
-    for (const { rowId, jobId: id } of table.find(filter, action === "cancel")) {
+    if (action === "cancel" && filter.batch !== undefined) database.cancelBatch(filter.batch);
+    for (const { rowId, jobId: id } of database.find(filter, action === "cancel")) {
       const input = {
         type: "bulk",
         bulk: { action, filter: { ...filter, ids: [id] } },

@@ -1,8 +1,8 @@
 /**
  * One run of the simulation of jobs: parents save, sleep and add nested batches for 40 s, while
  * an administrator cancels, redrives, discards and pauses. The pods and their faults are those of
- * the simulations `queues`, `dedicated` and `table`. Parents and children share one queue, so they
- * compete for its room and its slots.
+ * the simulations `queues`, `dedicated` and `postgres`. Parents and children share one queue, so
+ * they compete for its room and its slots.
  */
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
@@ -12,12 +12,12 @@ import type { Dependencies, JobWorker } from "../replication/dependencies.ts";
 import { CutNetwork } from "../replication/partitioned-network.ts";
 import { SimDemand } from "../replication/sim-demand.ts";
 import { type SimResult, violationOf } from "../result.ts";
-import { TableRun } from "../table/scenario.ts";
+import { PostgresRun } from "../postgres/scenario.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { Attempt, maxRuntimeMs } from "./attempt.ts";
 import { Families } from "./families.ts";
-import { type JobsQueue, ReplicatedQueue, TableQueue } from "./queues.ts";
+import { type JobsQueue, ReplicatedQueue, PostgresQueue } from "./queues.ts";
 
 const busyUntilMs = 40_000;
 const endAtMs = 600_000;
@@ -69,7 +69,7 @@ class JobsRun {
     this.#families = families;
     this.#queue =
       seed % 3 === 0
-        ? new TableQueue(new TableRun(seed, shared))
+        ? new PostgresQueue(new PostgresRun(seed, shared))
         : replicated(seed, random, shared);
     // The first fault comes after 10 s.
     this.world.after(7_000, () => this.#addParents());

@@ -26,7 +26,7 @@ const agedCounters = [
   aged("sidecar/work/api/grpc/work-stream.ts", "#lastDelivery = 0"),
   aged("sidecar/work/core/job-id.ts", "#counter = { last: 0 }"),
   aged("sidecar/work/host/pending-calls.ts", "#lastCall = 0"),
-  aged("sidecar/work/host/table-store.ts", "#lastPin = 0"),
+  aged("sidecar/work/host/postgres-store.ts", "#lastPin = 0"),
   aged("sidecar/work/jobs/job-store.ts", "#lastOrder = 0", "#lastOutcome = 0"),
   aged("sidecar/work/pods/queue-client.ts", "#lastNumber = 0"),
   aged("sidecar/work/postgres/adds.ts", "#lastNumber = 0"),

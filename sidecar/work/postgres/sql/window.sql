@@ -1,5 +1,5 @@
 
--- The statements of a primary. sidecar/work/window/table.ts says what each does.
+-- The statements of a primary. sidecar/work/window/statements.ts says what each does.
 
 -- A row as a primary reads it. Its durations count from `age_ms` ago. A volatile function such as
 -- clock_timestamp() would keep the planner from using the order of an index through this view.

@@ -4,20 +4,20 @@ import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_p
 import {
   BatchCalls,
   DatabaseError,
-  type DemandTable,
+  type DemandRows,
 } from "../../../../../sidecar/work/postgres/index.ts";
 
 test("pages that wait for a silent database are limited in their size and in their time", async () => {
   const silence = Promise.withResolvers<never>();
   let [nowMs, statements] = [0, 0];
-  const table = {
+  const demand = {
     registration() {
       statements += 1;
       return silence.promise;
     },
     forgetRegistration() {},
   };
-  const calls = new BatchCalls(table as unknown as DemandTable, { nowMs: () => nowMs });
+  const calls = new BatchCalls(demand as unknown as DemandRows, { nowMs: () => nowMs });
   const jobs = [{ request: new Uint8Array(15 * 1_048_576) }];
   const call = create(BatchCallSchema, { id: "1.parent.0.send", page: { jobs } });
   const send = () => calls.call(call, 0).then((it) => it.ok || it.refusal.code);

@@ -4,8 +4,8 @@ import { queueOptions } from "../../../../support/engine-options.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 function newUpkeep(time: FakeTime, shared: object, grantCount: () => number | undefined) {
-  const table = { registration: () => Promise.resolve({ id: 1 }), database: { shared } };
-  return new Upkeep(table as never, {
+  const demand = { registration: () => Promise.resolve({ id: 1 }), database: { shared } };
+  return new Upkeep(demand as never, {
     clock: time,
     timers: time,
     random: { next: () => 0.25 },

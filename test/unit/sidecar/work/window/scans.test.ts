@@ -9,7 +9,7 @@ function scan(scans: Scans, nowMs: number, hasFoundRows = false): number {
   return scans.dueAtMs(false);
 }
 
-test("a table is polled every 100 ms, and every second after a minute without work", () => {
+test("the database is polled every 100 ms, and every second after a minute without work", () => {
   const scans = new Scans(1_000);
   expect([scan(scans, 60_030), scan(scans, 61_030)]).toEqual([60_100, 62_000]);
   expect(scan(scans, 62_000, true)).toBe(62_100);

@@ -1,4 +1,4 @@
-/** The claims and the memory of a pod. test/sim/table.test.ts has several pods under faults. */
+/** The claims and the memory of a pod. test/sim/postgres.test.ts has several pods under faults. */
 import { expect, test } from "vitest";
 import { addCharges, chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
@@ -241,7 +241,7 @@ test("a primary that drains resigns its term, and claims no other", () => {
 const mebibyte = 1_048_576;
 let lastId = 0;
 
-/** Ends a scan, and then each load, as a table with an endless backlog would. */
+/** Ends a scan, and then each load, as the database with an endless backlog would. */
 function fill({ running, tick, end }: Rig, request: Uint8Array, nowMs: number): void {
   const lane = { priority: 4, key: "", fromUs: 0 };
   tick(nowMs);

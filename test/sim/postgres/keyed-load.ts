@@ -8,13 +8,13 @@ import {
   type KeyedRun,
 } from "../../support/unique-key-history.ts";
 import { Violation } from "../work/observed.ts";
-import type { TableDependencies, TablePod } from "./table-pod.ts";
+import type { PostgresDependencies, PostgresPod } from "./postgres-pod.ts";
 
-type Worker = NonNullable<TableDependencies["program"]>["workers"][number];
+type Worker = NonNullable<PostgresDependencies["program"]>["workers"][number];
 
 interface Run {
-  readonly dependencies: TableDependencies;
-  readonly alive: readonly TablePod[];
+  readonly dependencies: PostgresDependencies;
+  readonly alive: readonly PostgresPod[];
 }
 
 const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
@@ -31,14 +31,14 @@ export class KeyedLoad {
 
   /** One transaction, which may commit late or never. */
   add(): void {
-    const { random, table, world, requestBytes } = this.#run.dependencies;
+    const { random, database, world, requestBytes } = this.#run.dependencies;
     const [kind, uniqueKey] = [random.pick(["one", "one", "other"]), random.pick(["u", "v"])];
     const [key, keeps] = [`${kind} ${uniqueKey}`, random.chance(0.3)];
     const request = Buffer.alloc(requestBytes);
     request.writeUInt16BE(this.#adds.length);
     const lane = { priority: random.pick([4, 7]), key: random.pick(["", "x"]) };
     const delayMs = random.pick([0, 0, 0, 300, 3_000]);
-    const row = table.insert({ request, ...lane, kind, uniqueKey, keeps, delayMs });
+    const row = database.insert({ request, ...lane, kind, uniqueKey, keeps, delayMs });
     const times = { beganAtMs: world.nowMs, commitFromMs: Infinity, commitByMs: Infinity };
     const add: KeyedAdd = { key, keeps, id: row.jobId, ...times };
     this.#adds.push(add);
@@ -81,7 +81,7 @@ export class KeyedLoad {
 
   /** Call it when every row has ended. */
   check(): void {
-    const jobOf = (id: string) => this.#run.dependencies.table.endOf(rowIdOf(id) ?? 0);
+    const jobOf = (id: string) => this.#run.dependencies.database.endOf(rowIdOf(id) ?? 0);
     const [broken] = brokenKeyPromises({ adds: this.#adds, runs: this.#runs, jobOf });
     if (broken !== undefined) throw new Violation(...broken);
   }

@@ -1,6 +1,6 @@
 /**
  * The store of a queue whose jobs are rows. It runs the statements of its `WindowPod`, inserts
- * adds and pages, and has the upkeep of the table while the pod is the primary.
+ * adds and pages, and has the upkeep of the database while the pod is the primary.
  * ../window/window.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
@@ -19,7 +19,7 @@ import {
   DatabaseError,
   type LabelCounts,
   type RowCounts,
-  DemandTable,
+  DemandRows,
   Upkeep,
 } from "../postgres/index.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
@@ -30,7 +30,7 @@ import {
   rowIdOf,
   rowJobIds,
   type Statement,
-  type TableEffect,
+  type WindowPodEffect,
   type Pinned,
   WindowPod,
   windowOptions,
@@ -38,10 +38,10 @@ import {
 import type { HostComponents } from "./host-components.ts";
 import { primaryAway } from "./queue-away.ts";
 import type { Action, Store, StoreHost } from "./store.ts";
-import { bulkOfRows, listRows, type Rows, type PinnedAction } from "./table-calls.ts";
+import { bulkOfRows, listRows, type Rows, type PinnedAction } from "./postgres-calls.ts";
 import { jobStates } from "../core/job.ts";
 
-type TableFields =
+type PostgresFields =
   | "counts"
   | "failing"
   | "database"
@@ -58,13 +58,13 @@ const noRow: Refusal = {
     "ended and is no longer retained.",
 };
 
-export class TableStore implements Store, Rows {
+export class PostgresStore implements Store, Rows {
   readonly pod: WindowPod;
   readonly isExternal = true;
   readonly exposure = { unsavedJobs: 0, isOnDisk: false };
   readonly #components: HostComponents;
   readonly #parts: StoreHost;
-  readonly #table: DemandTable;
+  readonly #demand: DemandRows;
   readonly #adds: Adds;
   readonly #batches: BatchCalls;
   readonly #pins = new Map<number, (sequences: Pinned["sequences"]) => void>();
@@ -79,7 +79,7 @@ export class TableStore implements Store, Rows {
     const options = () => parts.prepared().options;
     this.#components = components;
     this.#parts = parts;
-    this.#table = new DemandTable(name, {
+    this.#demand = new DemandRows(name, {
       database: database(),
       self,
       clock,
@@ -87,8 +87,8 @@ export class TableStore implements Store, Rows {
       readRequest: (json) => this.#readRequest(json),
       deadlineMs: () => options().queue.deadlineMs,
     });
-    this.#adds = new Adds(this.#table, components);
-    this.#batches = new BatchCalls(this.#table, clock);
+    this.#adds = new Adds(this.#demand, components);
+    this.#batches = new BatchCalls(this.#demand, clock);
     this.pod = new WindowPod({
       self,
       random,
@@ -97,7 +97,7 @@ export class TableStore implements Store, Rows {
       memory: () => parts.ledger.memoryFor(name),
       isHeld: components.isHeld,
       others: () => {
-        const all = parts.stores().filter((it) => it !== this && it instanceof TableStore);
+        const all = parts.stores().filter((it) => it !== this && it instanceof PostgresStore);
         const terms = all.filter(({ pod }) => pod.queue !== undefined).length;
         return { demands: all.length, terms };
       },
@@ -112,7 +112,7 @@ export class TableStore implements Store, Rows {
   }
 
   get problem(): string | undefined {
-    return this.#table.problem;
+    return this.#demand.problem;
   }
 
   /** Undefined unless this pod is the primary. */
@@ -264,7 +264,7 @@ export class TableStore implements Store, Rows {
     }
   }
 
-  perform(effect: TableEffect): void {
+  perform(effect: WindowPodEffect): void {
     if (effect.type === "statement") void this.#run(effect.statement);
     else {
       this.#pins.get(effect.pin)?.(effect.sequences);
@@ -284,12 +284,12 @@ export class TableStore implements Store, Rows {
     const merge = (rowIds: readonly number[]) =>
       this.withFirstPinned(rowIds, () => ({ ok: true, value: {} }));
     const components = { clock, timers, random, options, blockedKeys, kinds, grantCount, merge };
-    const upkeep = queue && new Upkeep(this.#table, components);
+    const upkeep = queue && new Upkeep(this.#demand, components);
     this.#served = queue && upkeep && { queue, upkeep };
   }
 
   /** What replaces the numbers of the window in its report. */
-  report(own: DemandReport): Pick<DemandReport, TableFields> {
+  report(own: DemandReport): Pick<DemandReport, PostgresFields> {
     const nowMs = this.#components.clock.nowMs();
     const { queue, upkeep } = this.#served ?? {};
     const rows = { ...upkeep?.waiting?.counts, ...(upkeep?.ended?.counts ?? endedOf(own.counts)) };
@@ -352,7 +352,7 @@ export class TableStore implements Store, Rows {
   async #run(statement: Statement): Promise<void> {
     const { clock } = this.#components;
     const startMs = clock.nowMs();
-    const ended = await this.#table.run(statement);
+    const ended = await this.#demand.run(statement);
     if (ended.name === "scan" && ended.result !== undefined) {
       void this.upkeep?.scanned(clock.nowMs() - startMs);
       if (ended.result.lanes.length > 0) this.upkeep?.changed();
@@ -385,7 +385,7 @@ function endedOf({ done, dead, cancelled, expired }: JobCounts): RowCounts {
   return { done, dead, cancelled, expired };
 }
 
-/** The jobs of the table, as of its last counts. The window's own numbers are newer. */
+/** The jobs of the database, as of its last counts. The window's own numbers are newer. */
 function countsOf(own: JobCounts, rows: RowCounts): JobCounts {
   const { ready = 0, blocked = 0, delayed = 0 } = rows;
   const { done = 0, dead = 0, cancelled = 0, expired = 0 } = rows;
@@ -398,7 +398,7 @@ function countsOf(own: JobCounts, rows: RowCounts): JobCounts {
     cancelled,
     expired,
   };
-  // A table has no limit, but a report has 32 bits for each count.
+  // The database has no limit, but a report has 32 bits for each count.
   for (const state of jobStates) counts[state] = Math.min(counts[state], 2 ** 32 - 1);
   return counts;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { TableStore } from "../../../../../sidecar/work/host/table-store.ts";
+import { PostgresStore } from "../../../../../sidecar/work/host/postgres-store.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
@@ -25,7 +25,7 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
     ids: { of: () => undefined },
   };
   const prepared = { name: "thumbs", options: queueOptions(options) };
-  const host = new TableStore(components as never, { prepared: () => prepared } as never);
+  const host = new PostgresStore(components as never, { prepared: () => prepared } as never);
   vi.spyOn(host.pod, "queue", "get").mockReturnValue(rig.queue);
   rig.queue.advance(rig.nowMs);
   prepare?.(rig);

@@ -2,8 +2,8 @@ import type { SourceBreak } from "./install-break.ts";
 
 const folder = "sidecar/work/window/";
 
-/** Each takes a rule of the queue in a table away, and names the checker that has to notice. */
-export const tableBreaks: readonly SourceBreak[] = [
+/** Each takes a rule of the queue in PostgreSQL away, and names the checker that has to notice. */
+export const postgresBreaks: readonly SourceBreak[] = [
   {
     name: "effects-do-not-wait-for-the-commit",
     checker: "grant-after-result",
@@ -15,7 +15,7 @@ export const tableBreaks: readonly SourceBreak[] = [
     name: "writes-are-not-fenced",
     checker: "stuck",
     firstSeed: 88,
-    file: "test/sim/table/table-model.ts",
+    file: "test/sim/postgres/database-model.ts",
     from: 'name !== "claim" && !this.#holds(term)',
     to: 'name === "resign" && !this.#holds(term)',
   },
@@ -29,7 +29,7 @@ export const tableBreaks: readonly SourceBreak[] = [
   {
     name: "every-row-of-a-key-is-loaded",
     checker: "order",
-    file: "test/sim/table/table-model.ts",
+    file: "test/sim/postgres/database-model.ts",
     from: "this.#firstOf(row.orderingKey) === row",
     to: "true",
   },
@@ -50,7 +50,7 @@ export const tableBreaks: readonly SourceBreak[] = [
   {
     name: "an-insert-forgets-the-unique-key",
     checker: "one-lease",
-    file: "test/sim/table/table-model.ts",
+    file: "test/sim/postgres/database-model.ts",
     from: 'row.state = "unmerged";',
     to: "Object.assign(row, { uniqueKey: undefined });",
   },
@@ -63,8 +63,8 @@ export const tableBreaks: readonly SourceBreak[] = [
   },
 ];
 
-/** These show that the settings of `extreme-table` do not excuse every wait. */
-export const extremeTableBreaks: readonly SourceBreak[] = [
+/** These show that the settings of `extreme-postgres` do not excuse every wait. */
+export const extremePostgresBreaks: readonly SourceBreak[] = [
   {
     name: "a-small-window-is-always-full",
     checker: "liveness",

@@ -1,5 +1,5 @@
 /**
- * One run of the simulation of a queue in a table: a minute of transactions that commit out of
+ * One run of the simulation of a queue in PostgreSQL: a minute of transactions that commit out of
  * order, through rollouts and faults, and then quiet until every row has ended. The checkers are
  * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
  * Every second seed also has adds with unique keys (keyed-load.ts).
@@ -16,8 +16,8 @@ import { type SimResult, violationOf } from "../result.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { KeyedLoad } from "./keyed-load.ts";
-import { TableModel } from "./table-model.ts";
-import { databaseId, type TableDependencies, TablePod } from "./table-pod.ts";
+import { DatabaseModel } from "./database-model.ts";
+import { databaseId, type PostgresDependencies, PostgresPod } from "./postgres-pod.ts";
 
 const busyUntilMs = 60_000;
 /** Some jobs take 40 s, and those of one ordering key run one after the other. */
@@ -27,16 +27,16 @@ const hourMs = 3_600_000;
 /** The application, which adds in SQL and awaits no outcome. */
 const application = { id: "application", isAlive: false, hurtUntilMs: Infinity };
 
-export function runTableSimulation(seed: number): SimResult<TableRun["counts"]> {
-  return resultOf(seed, new TableRun(seed));
+export function runPostgresSimulation(seed: number): SimResult<PostgresRun["counts"]> {
+  return resultOf(seed, new PostgresRun(seed));
 }
 
 /** Runs one seed with settings from the ends of their ranges. */
-export function runExtremeTableSimulation(seed: number): SimResult<TableRun["counts"]> {
-  return resultOf(seed, new TableRun(seed, undefined, extremeOptions(seed)));
+export function runExtremePostgresSimulation(seed: number): SimResult<PostgresRun["counts"]> {
+  return resultOf(seed, new PostgresRun(seed, undefined, extremeOptions(seed)));
 }
 
-function resultOf(seed: number, run: TableRun): SimResult<TableRun["counts"]> {
+function resultOf(seed: number, run: PostgresRun): SimResult<PostgresRun["counts"]> {
   let violation: SimResult["violation"];
   try {
     run.toEnd();
@@ -46,11 +46,11 @@ function resultOf(seed: number, run: TableRun): SimResult<TableRun["counts"]> {
   return { seed, events: run.world.eventCount, facts: run.counts, violation };
 }
 
-export class TableRun {
+export class PostgresRun {
   readonly world: World;
   readonly counts = { adds: 0, faults: 0, terms: 0, cancels: 0 };
-  readonly dependencies: TableDependencies;
-  readonly #pods: TablePod[] = [];
+  readonly dependencies: PostgresDependencies;
+  readonly #pods: PostgresPod[] = [];
   readonly #workers: SimWorker[];
   readonly #keyed = new KeyedLoad(this);
   #term: Term | undefined;
@@ -58,7 +58,7 @@ export class TableRun {
   /** @param jobs the parts of the simulation `jobs`, which adds its own jobs. */
   constructor(
     seed: number,
-    jobs?: Pick<TableDependencies, "world" | "options" | "program">,
+    jobs?: Pick<PostgresDependencies, "world" | "options" | "program">,
     extremes?: ReturnType<typeof extremeOptions>,
   ) {
     this.world = jobs?.world ?? new World();
@@ -79,7 +79,7 @@ export class TableRun {
     promises.isExtreme = extremes !== undefined;
     promises.mayInterrupt = promises.mayCountLapses = !isCalm || promises.isExtreme;
     this.dependencies = {
-      ...{ world, random, promises, options, ...extremes, table: new TableModel(world) },
+      ...{ world, random, promises, options, ...extremes, database: new DatabaseModel(world) },
       network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
       gatherMs: random.pick([0, 2, 20]),
       ...{ requestBytes: 200, isEncoded: seed % 32 === 1, watchesLate: true, isCrowded: false },
@@ -98,16 +98,18 @@ export class TableRun {
   }
 
   toEnd(): void {
-    const { world, promises, table } = this.dependencies;
+    const { world, promises, database } = this.dependencies;
     world.run(busyUntilMs, () => false);
-    const stateOf = (id: string) => table.stateOf(rowIdOf(id) ?? 0);
+    const stateOf = (id: string) => database.stateOf(rowIdOf(id) ?? 0);
     const unfinished = () =>
       promises.missing() ??
-      (table.openRows > 0 ? new Violation("stuck", `${table.openRows} rows are open`) : undefined);
+      (database.openRows > 0
+        ? new Violation("stuck", `${database.openRows} rows are open`)
+        : undefined);
     const missing = promises.isExtreme
       ? () => missingAtExtremes(this.dependencies, stateOf)
       : unfinished;
-    // The schedule goes on adding, so the table is empty only between its times.
+    // The schedule goes on adding, so the database is empty only between its times.
     while (world.nowMs < endAtMs && missing()) world.run(world.nowMs + 1_300, () => false);
     promises.checkRate();
     const violation = missing();
@@ -115,7 +117,7 @@ export class TableRun {
     this.#keyed.check();
   }
 
-  get alive(): TablePod[] {
+  get alive(): PostgresPod[] {
     return this.#pods.filter(({ isAlive }) => isAlive);
   }
 
@@ -129,7 +131,7 @@ export class TableRun {
 
   #startPod(): void {
     const self = { nodeId: `pod-${this.#pods.length}`, incarnation: 1 };
-    const pod = new TablePod(self, this.dependencies);
+    const pod = new PostgresPod(self, this.dependencies);
     this.#pods.push(pod);
     this.dependencies.network.add(pod);
   }
@@ -147,7 +149,7 @@ export class TableRun {
 
   /** One transaction. Some of the jobs wait for an hour, and are cancelled or expire before. */
   #add(key: string): void {
-    const { random, promises, table, world } = this.dependencies;
+    const { random, promises, database, world } = this.dependencies;
     const orderingKey = random.chance(0.6) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const job = promises.newJob({ orderingKey, idempotencyKey: undefined, producerId: undefined });
     const request = new Uint8Array(this.dependencies.requestBytes);
@@ -156,7 +158,7 @@ export class TableRun {
     const delayMs = fate === "run" ? random.pick([0, 0, 0, 0, 500, 3_000]) : hourMs;
     const deadlineMs = fate === "expire" ? 4_000 : this.dependencies.options.queue.deadlineMs;
     const priority = key.startsWith("tenant") ? 4 : random.pick([4, 4, 4, 7]);
-    const row = table.insert({ request, priority, key, orderingKey, delayMs, deadlineMs });
+    const row = database.insert({ request, priority, key, orderingKey, delayMs, deadlineMs });
     if (fate !== "run") Object.assign(job, { isDone: true, minAttempt: Infinity });
     world.after(random.chance(0.2) ? random.integer(1, 3_000) : 1, () => {
       row.commit();
@@ -176,16 +178,16 @@ export class TableRun {
 
   /** A cancellation is repeated until it is committed. */
   #pin(rowId: number, cancels: boolean): void {
-    const { random, table } = this.dependencies;
+    const { random, database } = this.dependencies;
     this.world.after(random.integer(1, 2_000), () => {
       const cancel = (sequence: number) => ({ type: "cancel", sequence }) as const;
       for (const pod of this.alive) pod.run(() => pod.pin(rowId, cancels ? cancel : undefined));
-      if (cancels && table.stateOf(rowId) === "cancelled") this.counts.cancels += 1;
-      else if (cancels && table.stateOf(rowId) !== "expired") this.#pin(rowId, cancels);
+      if (cancels && database.stateOf(rowId) === "cancelled") this.counts.cancels += 1;
+      else if (cancels && database.stateOf(rowId) !== "expired") this.#pin(rowId, cancels);
     });
   }
 
-  get #primary(): TablePod | undefined {
+  get #primary(): PostgresPod | undefined {
     return this.alive.find(({ id }) => id === this.#term?.primary.nodeId) ?? this.alive[0];
   }
 
@@ -198,11 +200,11 @@ export class TableRun {
   }
 
   #hurt(): void {
-    const { random, network, table, world } = this.dependencies;
+    const { random, network, database, world } = this.dependencies;
     const [pod, forMs] = [this.#primary, random.pick([500, 4_000, 7_000, 13_000, 40_000])];
     const cut = (isCut: (from: string, to: string) => boolean) => () =>
       network.cut(isCut, world.nowMs + forMs);
-    const kill = (victims: readonly TablePod[]) => () => {
+    const kill = (victims: readonly PostgresPod[]) => () => {
       for (const victim of victims) {
         victim.end(random.chance(0.5) ? () => 1 : network.timeoutMs);
         world.after(random.integer(1, forMs), () => this.#startPod());
@@ -219,7 +221,7 @@ export class TableRun {
         return ends.includes(pod?.id ?? "") && !ends.includes(databaseId);
       }),
       "sees the database restart": () => {
-        table.restart();
+        database.restart();
         cut((...ends) => ends.includes(databaseId))();
       },
     };

@@ -1,6 +1,6 @@
 /**
- * The lists and bulk changes of a queue in a table. The table selects, and the engine acts. It
- * tests the filter again, because a job may have changed since. Cursors are ids of rows.
+ * The lists and bulk changes of a queue in PostgreSQL. The database selects, and the engine acts.
+ * It tests the filter again, because a job may have changed since. Cursors are ids of rows.
  */
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
@@ -42,7 +42,7 @@ const maxCountedRows = 2 ** 30;
 /** One page of jobs. Its `sequence` is the id of a job's row. */
 export async function listRows(
   host: StoreHost,
-  table: Rows,
+  store: Rows,
   filter: JobFilter,
   page: { limit: number; after: number; nowMs: () => number },
 ): Promise<Result<JobsPage>> {
@@ -51,13 +51,13 @@ export async function listRows(
   let [after, bytes] = [page.after, 0];
   for (;;) {
     const range = { after };
-    const found = await table.find((upkeep) => upkeep.list(filter, range, limit + 1));
+    const found = await store.find((upkeep) => upkeep.list(filter, range, limit + 1));
     if (!found.ok) return found;
     const rowIds = found.value.slice(0, limit);
     let pinned = 0;
     // The payloads of a whole page could exceed the memory.
     while (pinned < rowIds.length && bytes <= apiLimits.pageResultBytes) {
-      const result = await table.withFirstPinned(rowIds.slice(pinned), (sequences) => {
+      const result = await store.withFirstPinned(rowIds.slice(pinned), (sequences) => {
         pinned += sequences.length;
         const own = narrowed(host, filter, sequences);
         const listed = host.queue().list(own, { limit, after: 0 }, page.nowMs());
@@ -78,14 +78,14 @@ export async function listRows(
 /** Counts or changes one slice. */
 export async function bulkOfRows(
   host: StoreHost,
-  table: Rows,
+  store: Rows,
   bulk: Bulk,
 ): Promise<Result<BulkResult>> {
   const { action, filter, restart, limit = Infinity, cursor } = bulk;
   const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
   if (after === undefined) return refused(invalidCursor);
   const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedJobs);
-  const found = await table.find(async (upkeep) => {
+  const found = await store.find(async (upkeep) => {
     // The slices must cover every page that has come before the seal.
     const sealed = batchToSeal(bulk);
     if (sealed !== undefined) await upkeep.cancelBatch(sealed);
@@ -100,7 +100,7 @@ export async function bulkOfRows(
     slice.counts.ready += rows.blocked ?? 0;
   }
   if (rowIds.length === 0) return { ok: true, value: slice };
-  return table.withPinned(rowIds, async (sequences) => {
+  return store.withPinned(rowIds, async (sequences) => {
     const own = narrowed(host, filter, sequences);
     const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
     if (!result.ok) return result;
@@ -120,7 +120,9 @@ function rowFilterOf({ action, filter }: Bulk): RowFilter {
     : { ...filter, states: ["dead"] };
 }
 
-/** Limits a filter to the rows of a pin. The table has checked the secrets of its own job ids. */
+/**
+ * Limits a filter to the rows of a pin. The database has checked the secrets of its own job ids.
+ */
 function narrowed(
   host: StoreHost,
   filter: JobFilter,

@@ -2,7 +2,7 @@ import type { Json } from "../../support/manifests.ts";
 import type { Queue } from "./queue.ts";
 
 /** A Demand in a scenario's database that has no pod, so that only the scenario changes it. */
-export class BareTable {
+export class BareDemand {
   readonly name: string;
   readonly id: number;
   readonly #queue: Queue;
@@ -13,9 +13,9 @@ export class BareTable {
     this.name = name;
   }
 
-  static async register(queue: Queue): Promise<BareTable> {
+  static async register(queue: Queue): Promise<BareDemand> {
     const text = "select * from spillway.register($1, 'shop', null)";
-    return new BareTable(queue, (await queue.sql(text, `bare-${queue.name}`))[0]);
+    return new BareDemand(queue, (await queue.sql(text, `bare-${queue.name}`))[0]);
   }
 
   /** Calls a function of the schema, with the Demand as its first argument. */

@@ -1,4 +1,6 @@
-/** A pod whose queue is in the model of a table: a `WindowPod`, and its way to the database. */
+/**
+ * A pod whose queue is in the model of the database: a `WindowPod`, and its way to the database.
+ */
 import type { Member, Term } from "../../../sidecar/terms/queue-term.ts";
 import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
@@ -7,8 +9,8 @@ import {
   type EndedStatement,
   rowJobIds,
   type Statement,
-  type TableEffect,
-  type TableInput,
+  type WindowPodEffect,
+  type WindowPodInput,
   WindowPod,
   windowOptions,
 } from "../../../sidecar/work/window/index.ts";
@@ -16,7 +18,7 @@ import type { CallInput } from "../../support/demand-rig.ts";
 import { ConnectedPod, skewedSchedule } from "../replication/connected-pod.ts";
 import { contract, demandName, type Dependencies } from "../replication/dependencies.ts";
 import { Ticker } from "../replication/ticker.ts";
-import type { TableModel } from "./table-model.ts";
+import type { DatabaseModel } from "./database-model.ts";
 
 /** The id of the database in the network. */
 export const databaseId = "database";
@@ -24,21 +26,21 @@ export const databaseId = "database";
 const timeoutMs = 10_000;
 const resendMs = 300;
 
-export interface TableDependencies extends Dependencies {
-  readonly table: TableModel;
+export interface PostgresDependencies extends Dependencies {
+  readonly database: DatabaseModel;
   /** Tells the workers of a primary. */
   readonly announce: (term: Term) => void;
 }
 
-export class TablePod extends ConnectedPod {
+export class PostgresPod extends ConnectedPod {
   readonly engine: WindowPod;
   readonly hurtUntilMs = Infinity;
-  readonly #dependencies: TableDependencies;
-  readonly #ticker: Ticker<QueuePodInput | TableInput, QueuePodEffect | TableEffect>;
+  readonly #dependencies: PostgresDependencies;
+  readonly #ticker: Ticker<QueuePodInput | WindowPodInput, QueuePodEffect | WindowPodEffect>;
   readonly #pins = new Map<number, (sequence: number) => void>();
   #lastNumber = 0;
 
-  constructor(self: Member, dependencies: TableDependencies) {
+  constructor(self: Member, dependencies: PostgresDependencies) {
     super(self, dependencies);
     this.#dependencies = dependencies;
     const { calendar, schedules } = skewedSchedule(dependencies);
@@ -69,7 +71,7 @@ export class TablePod extends ConnectedPod {
     this.handle({ type: "added" });
   }
 
-  handle(input: QueuePodInput | TableInput): void {
+  handle(input: QueuePodInput | WindowPodInput): void {
     this.#ticker.handle(input);
   }
 
@@ -90,7 +92,7 @@ export class TablePod extends ConnectedPod {
     this.handle({ type: "pin", pin, rowIds: [rowId] });
   }
 
-  #perform(effect: QueuePodEffect | TableEffect): void {
+  #perform(effect: QueuePodEffect | WindowPodEffect): void {
     if (effect.type === "statement") {
       if (effect.statement.name === "poll") this.#poll(effect.statement);
       else this.#send(effect.statement);
@@ -107,14 +109,14 @@ export class TablePod extends ConnectedPod {
 
   /** This poll never ends early, so nothing may depend on that. */
   #poll(statement: Statement<"poll">): void {
-    const { table } = this.#dependencies;
-    const look = () => (table.hasWork ? this.#send(statement) : this.#poll(statement));
+    const { database } = this.#dependencies;
+    const look = () => (database.hasWork ? this.#send(statement) : this.#poll(statement));
     this.world.after(statement.periodMs, () => this.run(look));
   }
 
   /** A statement that is held up may arrive after its timeout, and is then still committed. */
   #send(statement: Statement): void {
-    const { table } = this.#dependencies;
+    const { database } = this.#dependencies;
     let hasEnded = false;
     const end = (ended: EndedStatement): void => {
       if (hasEnded) return;
@@ -125,7 +127,7 @@ export class TablePod extends ConnectedPod {
     const cancelTimeout = this.world.after(timeoutMs, () => end(failed(statement)));
     this.#travel(this.id, databaseId, () => {
       const ended =
-        statement.name === "claim" ? table.claim(this.self, statement) : table.run(statement);
+        statement.name === "claim" ? database.claim(this.self, statement) : database.run(statement);
       if (statement.name === "write") {
         const { term, rows } = statement;
         const changes = () =>

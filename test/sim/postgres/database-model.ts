@@ -1,5 +1,5 @@
 /**
- * A model of the table of one Demand. Each method stands for a function of
+ * A model of the rows of one Demand. Each method stands for a function of
  * sidecar/work/postgres/sql/, and is one transaction. Rows go through the sidecar's own conversion.
  */
 import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
@@ -67,7 +67,7 @@ const isOfKey = (row: StoredRow): boolean =>
 const keyOf = ({ kind = "", uniqueKey }: StoredRow): string => `${kind} ${uniqueKey}`;
 const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, fromUs });
 
-export class TableModel {
+export class DatabaseModel {
   readonly #world: World;
   readonly #idIssuer = new RowJobIdIssuer(demandName);
   readonly #rows = new Map<number, StoredRow>();

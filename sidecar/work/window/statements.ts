@@ -1,6 +1,6 @@
 /**
- * The statements that a pod runs on the table of one Demand, and their results. Each makes its
- * changes in one transaction. ../postgres/sql/ has them, and test/sim/table/ has a model.
+ * The statements that a pod runs on the rows of one Demand, and their results. Each makes its
+ * changes in one transaction. ../postgres/sql/ has them, and test/sim/postgres/ has a model.
  */
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Term } from "../../terms/queue-term.ts";

@@ -1,14 +1,14 @@
 /**
- * The small size of the simulation of a queue in a table. The real size:
- * `npm run sim -- table --seeds 3000`.
+ * The small size of the simulation of a queue in PostgreSQL. The real size:
+ * `npm run sim -- postgres --seeds 3000`.
  */
 import { expect, test } from "vitest";
-import { runTableSimulation } from "./table/scenario.ts";
+import { runPostgresSimulation } from "./postgres/scenario.ts";
 
-test("a queue in a table survives the rollouts, faults and late commits of 15 seeds", () => {
+test("a queue in PostgreSQL survives the rollouts, faults and late commits of 15 seeds", () => {
   const totals = { adds: 0, faults: 0, terms: 0, cancels: 0 };
   for (let seed = 1; seed <= 15; seed++) {
-    const { violation, facts } = runTableSimulation(seed);
+    const { violation, facts } = runPostgresSimulation(seed);
     expect(violation, `seed ${String(seed)}`).toBeUndefined();
     for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += facts[name];
   }

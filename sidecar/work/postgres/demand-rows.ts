@@ -49,7 +49,7 @@ interface Started {
   readonly states: readonly { sequence: number; ageMs: number; record: string }[];
 }
 
-export interface DemandTableComponents {
+export interface DemandRowsComponents {
   readonly database: Database;
   readonly self: Member;
   readonly clock: Clock;
@@ -59,11 +59,11 @@ export interface DemandTableComponents {
   readonly deadlineMs: () => number | undefined;
 }
 
-export class DemandTable {
+export class DemandRows {
   readonly name: string;
   readonly database: Database;
   readonly idIssuer: RowJobIdIssuer;
-  readonly #components: DemandTableComponents;
+  readonly #components: DemandRowsComponents;
   #registration:
     | { readonly deadlineMs: number | undefined; readonly row: Promise<Registration> }
     | undefined;
@@ -73,7 +73,7 @@ export class DemandTable {
   /** This many claims in a row could not take the term, although it had expired. */
   #lockedClaims = 0;
 
-  constructor(name: string, components: DemandTableComponents) {
+  constructor(name: string, components: DemandRowsComponents) {
     this.name = name;
     this.database = components.database;
     this.idIssuer = new RowJobIdIssuer(name);
