@@ -72,7 +72,8 @@ export function injectManifests(
 /** The pods in a manifest, or in the items of a List. */
 function podsIn(manifest: Json, path: FoundPod["path"]): FoundPod[] {
   const fields = stringsAt(manifest, []);
-  const [kind = "", apiVersion = ""] = [fields.get("kind"), fields.get("apiVersion")];
+  const kind = fields.get("kind") ?? "";
+  const apiVersion = fields.get("apiVersion") ?? "";
   if (kind === "List") {
     return listAt(manifest, ["items"]).flatMap((item, index) =>
       podsIn(item, [...path, "items", index]),

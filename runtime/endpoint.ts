@@ -3,6 +3,7 @@ export function parseEndpoint(
   text: string,
 ): { readonly host: string; readonly port: number } | undefined {
   const [, name, ipv6, digits] = /^(?:([-\w.]+)|\[([\da-f:.]+)\]):(\d{1,5})$/i.exec(text) ?? [];
-  const [host, port] = [name ?? ipv6, Number(digits)];
+  const host = name ?? ipv6;
+  const port = Number(digits);
   return host === undefined || port > 65_535 ? undefined : { host, port };
 }

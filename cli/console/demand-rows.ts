@@ -154,7 +154,8 @@ export function workerRows(
   );
   const pods = new Map(sidecars.map((sidecar) => [sidecar.nodeId, sidecar]));
   const rows = [...new Set([...queues.keys(), ...counted.keys()])].flatMap((demand) => {
-    const [reported, lists = []] = [withQueue(queues.get(demand) ?? []), counted.get(demand)];
+    const reported = withQueue(queues.get(demand) ?? []);
+    const lists = counted.get(demand) ?? [];
     const leases = Map.groupBy(
       reported.flatMap(({ workers }) => workers),
       ({ id }) => id,
@@ -166,7 +167,8 @@ export function workerRows(
     const isComplete =
       lists.length >= reported.length && lists.every((it) => it.workers.length < maxCountedWorkers);
     return [...new Set([...leases.keys(), ...totals.keys()])].map((id): WorkerRow => {
-      const [pod, own = []] = [pods.get(id), totals.get(id)];
+      const pod = pods.get(id);
+      const own = totals.get(id) ?? [];
       const none = isComplete ? 0 : null;
       const attempts = sumOf(own, (it) => it.attempts) ?? none;
       const runMs = sumOf(own, (it) => it.runMs);

@@ -64,7 +64,8 @@ export async function cancelParent(
   const problems: string[] = [];
   for (const step of checkpoint?.steps ?? []) {
     if (step.type !== "batch" || !step.isAwaited) continue;
-    const [{ demand, id: batch }, before] = [step, changed];
+    const { demand, id: batch } = step;
+    const before = changed;
     const count = (jobs: number): void => onProgress((changed = before + jobs));
     count(0);
     const left = await changeMatching(source, { action: "cancel", demand, batch }, count).then(

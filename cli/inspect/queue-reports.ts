@@ -252,7 +252,8 @@ export function changeJobs(
   action: "cancel" | "redrive" | "restart" | "discard",
   ids: readonly string[],
 ): Promise<Fetched<ReportedChanges>> {
-  const [path, body] = ["/v1/queues/changes", JSON.stringify({ action, ids })];
+  const path = "/v1/queues/changes";
+  const body = JSON.stringify({ action, ids });
   return fetchParsed(endpoint, { method: "POST", path, body, needsToken: true }, jobChanges);
 }
 

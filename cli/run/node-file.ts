@@ -113,7 +113,8 @@ const needsAuthority = {
 function tierResource(tier: SessionTier, { roles, zone }: NodeFile, front: boolean) {
   const { name } = tier.metadata;
   if (tier.spec.relief === undefined) return front ? [sidecarResource(tier, { name })] : [];
-  const [relief, relay] = [roles.includes("relief"), roles.includes("relay")];
+  const relief = roles.includes("relief");
+  const relay = roles.includes("relay");
   const { certificates = { fronts: ["*"], relief: ["*"], relays: ["*"] } } = tier.spec;
   const ring = { front, relief, relay, zone, certificates };
   return front || relief || relay ? [sidecarResource(tier, { name, ring })] : [];

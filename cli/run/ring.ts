@@ -54,7 +54,8 @@ export async function changeRing(
     const text = `${endpoint.name} stores ${tiers.join(", ")}, and each has its own ring`;
     throw new InspectError("ARGUMENT_INVALID", text, "Name one with --tier.");
   }
-  const [path, body] = [`/v1/rings/${tiers.join()}/changes`, JSON.stringify(change)];
+  const path = `/v1/rings/${tiers.join()}/changes`;
+  const body = JSON.stringify(change);
   const result = z.object({ ring, problem: z.string().optional() });
   return request(endpoint, { method: "POST", path, body, timeoutMs: changeTimeoutMs }, result);
 }

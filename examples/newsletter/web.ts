@@ -7,7 +7,8 @@ const newsletters = new Demand<Newsletter>("newsletters");
 
 async function respondTo(method = "", url = ""): Promise<[status: number, text: string]> {
   const query = new URLSearchParams(url.split("?")[1]);
-  const [id, readers] = [query.get("id"), Number(query.get("readers") ?? Number.NaN)];
+  const id = query.get("id");
+  const readers = Number(query.get("readers") ?? Number.NaN);
   if (method === "POST" && Number.isInteger(readers) && readers >= 0) {
     return [202, (await newsletters.add({ title: "News of the month", readers })).id];
   }

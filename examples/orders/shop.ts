@@ -33,7 +33,8 @@ async function placeOrder(email: string, apples: number): Promise<number | undef
 
 async function respondTo(method = "", url = ""): Promise<[status: number, text: string]> {
   const query = new URLSearchParams(url.split("?")[1]);
-  const [email, apples] = [query.get("email"), Number(query.get("apples"))];
+  const email = query.get("email");
+  const apples = Number(query.get("apples"));
   if (method !== "POST" || !email || !Number.isInteger(apples) || apples < 1) {
     return [method === "GET" ? 200 : 400, "Send POST /?email=ann@example.com&apples=3"];
   }

@@ -138,7 +138,8 @@ function celList(values: readonly string[]): string {
 
 /** CEL: a field is unchanged, or absent if the object is new. */
 function isUnchanged(field: string): string {
-  const [after, before] = [`object.${field}`, `oldObject.${field}`];
+  const after = `object.${field}`;
+  const before = `oldObject.${field}`;
   const was = `oldObject != null && has(${before})`;
   return `(has(${after}) ? ${was} && ${after} == ${before} : !(${was}))`;
 }

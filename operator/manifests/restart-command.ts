@@ -3,7 +3,8 @@ import { dnsName, type OwnedPod, workloadOf } from "./rollouts.ts";
 
 /** The command that restarts a pod's workload, or a hint if there is no such command. */
 export function restartCommand(pod: OwnedPod): string {
-  const [{ name, namespace = "" }, workload] = [pod, workloadOf(pod)];
+  const { name, namespace = "" } = pod;
+  const workload = workloadOf(pod);
   if (workload === undefined || workload.startsWith("replicaset/")) {
     return `create pod ${namespace}/${name} again`;
   }

@@ -86,6 +86,7 @@ export function isOperator({ namespace, serviceAccount }: OperatorIdentity) {
 
 /** CEL: an update leaves an optional metadata field unchanged. */
 export function sameOptional(field: string): string {
-  const [after, before] = [`object.metadata.${field}`, `oldObject.metadata.${field}`];
+  const after = `object.metadata.${field}`;
+  const before = `oldObject.metadata.${field}`;
   return `has(${after}) == has(${before}) && (!has(${after}) || ${after} == ${before})`;
 }

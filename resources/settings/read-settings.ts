@@ -180,7 +180,8 @@ function enforceNotBelow(
   if (!("notBelow" in field)) return;
   const low = fields.find(({ name }) => name === field.notBelow);
   if (low === undefined) return;
-  const [lowValue, value] = [group[keyOf(low)], group[keyOf(field)]];
+  const lowValue = group[keyOf(low)];
+  const value = group[keyOf(field)];
   if (typeof lowValue !== "number" || typeof value !== "number" || lowValue <= value) return;
   const name = nameOf(field, state);
   if ((input[name] ?? undefined) === undefined) {

@@ -63,7 +63,8 @@ const aboveLimit = (name: string): RuleMessage => ({
 });
 
 function withinLimitRule(name: "cpu" | "memory", format: StringFormat) {
-  const [request, limit] = [`self.requests.${name}`, `self.limits.${name}`];
+  const request = `self.requests.${name}`;
+  const limit = `self.limits.${name}`;
   const areSet = `has(self.requests) && has(${request}) && has(self.limits) && has(${limit})`;
   const areValid = `${matchesExpression(format, request)} && ${matchesExpression(format, limit)}`;
   const isAbove = `quantity(${request}).isGreaterThan(quantity(${limit}))`;

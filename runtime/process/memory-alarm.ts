@@ -115,7 +115,8 @@ export class MemoryMonitor implements MemoryAlarm {
 
   #schedule(waitMs: number, maxSkipMs: number): void {
     const { clock, timers, activeMs } = this.#components;
-    const [untilMs, activeBeforeMs] = [clock.nowMs() + maxSkipMs, activeMs()];
+    const untilMs = clock.nowMs() + maxSkipMs;
+    const activeBeforeMs = activeMs();
     const check = (): void => {
       const usedMs = activeMs() - activeBeforeMs;
       if (usedMs >= waitMs * skipping.maxShare || clock.nowMs() >= untilMs) this.#sample();

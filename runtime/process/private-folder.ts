@@ -36,7 +36,8 @@ export function whyNotPrivate(path: string): string | undefined {
 export function whyOthersCanChange(path: string): string | undefined {
   const link = lstatSync(path, { throwIfNoEntry: false });
   if (link === undefined) return undefined;
-  const [real, uid] = [statSync(path), process.getuid?.()];
+  const real = statSync(path);
+  const uid = process.getuid?.();
   if (uid === undefined) return undefined;
   if (real.uid !== uid) return `it belongs to user ${real.uid}`;
   if (![0, uid].includes(link.uid)) return `it is a link of user ${link.uid}`;

@@ -92,7 +92,8 @@ class Decoder {
   }
 
   #single(field: WireField, spans: Spans, depth: number): void {
-    const [payload, output] = [this.#payload, this.#output];
+    const payload = this.#payload;
+    const output = this.#output;
     if (field.message !== undefined) return this.message(field.message(), spans, depth);
     if (field.wireType !== WireType.LengthDelimited) {
       return output.write(numberJson(field, payload.number(field, spans)));
@@ -155,7 +156,8 @@ class Decoder {
 
   /** Paths in snake_case become one string of paths in lowerCamelCase. */
   #fieldMask(paths: Spans): void {
-    const [{ bytes }, output] = [this.#payload, this.#output];
+    const { bytes } = this.#payload;
+    const output = this.#output;
     output.write('"');
     for (let span = 0; span < paths.length; span += 2) {
       const end = paths[span + 1] ?? 0;

@@ -26,7 +26,8 @@ class Canonicalizer {
   }
 
   message(layout: WireLayout, spans: Spans, outerDepth: number): void {
-    const [payload, writer] = [this.#payload, this.#writer];
+    const payload = this.#payload;
+    const writer = this.#writer;
     const unknown: number[] = [];
     const found = payload.fields(layout, spans, unknown);
     const depth = outerDepth + levelsOf(layout);
@@ -45,7 +46,8 @@ class Canonicalizer {
   }
 
   #field(found: FoundField, depth: number): void {
-    const [payload, writer] = [this.#payload, this.#writer];
+    const payload = this.#payload;
+    const writer = this.#writer;
     const { field } = found;
     if (field.kind === "single") {
       this.#single(field, found.spans, depth);
@@ -69,7 +71,8 @@ class Canonicalizer {
   }
 
   #single(field: WireField, spans: Spans, depth: number): void {
-    const [payload, writer] = [this.#payload, this.#writer];
+    const payload = this.#payload;
+    const writer = this.#writer;
     writer.tag(field.number, field.wireType);
     if (field.message === undefined) {
       const isNumber = field.wireType !== WireType.LengthDelimited;

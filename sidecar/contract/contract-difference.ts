@@ -132,7 +132,8 @@ function fieldDifference([ours, theirs]: FieldPair, sides: Sides): string | unde
     return `${name} is required by ${requirer} and not by ${other}`;
   }
   if (ours === undefined || theirs === undefined) return undefined;
-  const [wanted, given] = [typeOf(ours), typeOf(theirs)];
+  const wanted = typeOf(ours);
+  const given = typeOf(theirs);
   if (wanted.kind === given.kind) return undefined;
   const [left, right] = sides;
   return `${name} (${ours.number}) is ${wanted.text} in ${left}, ${given.text} in ${right}`;

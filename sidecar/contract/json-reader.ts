@@ -6,7 +6,10 @@ import { PayloadError } from "./payload-rules.ts";
 export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "null";
 
 const literal = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)$/;
-const [quote, comma, colon, backslash] = [0x22, 0x2c, 0x3a, 0x5c];
+const quote = 0x22;
+const comma = 0x2c;
+const colon = 0x3a;
+const backslash = 0x5c;
 
 const escapedCharacters = new Set(Buffer.from('"\\/bfnrt'));
 const unicodeEscape = /^u[0-9a-fA-F]{4}$/;

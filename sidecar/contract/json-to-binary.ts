@@ -122,7 +122,8 @@ class Encoder {
   }
 
   #list(field: WireField): void {
-    const [json, writer] = [this.#json, this.#writer];
+    const json = this.#json;
+    const writer = this.#writer;
     if (json.kind() !== "array") throw wrongKind(json, "array");
     const length = json.array((index) => {
       try {
@@ -137,9 +138,11 @@ class Encoder {
   }
 
   #map(number: number, entry: WireLayout): void {
-    const [json, writer] = [this.#json, this.#writer];
+    const json = this.#json;
+    const writer = this.#writer;
     if (json.kind() !== "object") throw wrongKind(json, "object");
-    const [keyField, valueField] = [fieldOf(entry, 1), fieldOf(entry, 2)];
+    const keyField = fieldOf(entry, 1);
+    const valueField = fieldOf(entry, 2);
     json.object((key) => {
       try {
         writer.tag(number, WireType.LengthDelimited).fork().tag(1, keyField.wireType);

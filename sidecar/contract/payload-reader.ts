@@ -271,7 +271,8 @@ export class PayloadReader {
   #compare(field: WireField, a: Spans, b: Spans): number {
     if (field.scalar === ScalarType.STRING)
       return this.bytes.compare(this.bytes, b[0], b[1], a[0], a[1]);
-    const [first, second] = [this.number(field, a), this.number(field, b)];
+    const first = this.number(field, a);
+    const second = this.number(field, b);
     return Number(first > second) - Number(first < second);
   }
 }

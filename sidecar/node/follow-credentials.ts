@@ -20,7 +20,9 @@ const periodMs = 2_000;
 /** @returns a function that stops it. */
 export function followCredentials(files: Identity, components: FollowComponents): () => void {
   const { update, notAfterMs, health, logger } = components;
-  let [applied, lastFailure, reported] = ["", "", ""];
+  let applied = "";
+  let lastFailure = "";
+  let reported = "";
   let isStopped = false;
   const renew = async (): Promise<void> => {
     const names = [files.certificateFile, files.privateKeyFile, files.caFile];

@@ -244,7 +244,8 @@ function latestFirst(one: Term, other: Term): number {
 
 /** The newest replica comes first, and then the pod that will stay longest. */
 function byFitness(one: DemandReview["pods"][number], other: DemandReview["pods"][number]): number {
-  const [left, right] = [one.report, other.report];
+  const left = one.report;
+  const right = other.report;
   return (
     Number(right?.isCurrent) - Number(left?.isCurrent) ||
     (right?.replica?.primarySince ?? 0) - (left?.replica?.primarySince ?? 0) ||

@@ -341,7 +341,8 @@ function setReplication(handles: NodeHandles, name: string, view: ReplicationRep
 }
 
 function setDatabase(handles: NodeHandles, name: string, view: DatabaseReport): void {
-  const [labels, { problem, countsAgeSeconds }] = [{ demand: name }, view];
+  const labels = { demand: name };
+  const { problem, countsAgeSeconds } = view;
   handles.databaseUp.set(labels, Number(problem === undefined));
   if (countsAgeSeconds !== undefined) handles.countsAge.set(labels, countsAgeSeconds);
 }
@@ -382,7 +383,8 @@ function count(handles: NodeHandles, name: string, now: Counted, before: Counted
   }
   const earlier = new Map(before?.kinds?.map((it) => [it.name, it]));
   for (const { name: kind, doneJobs, failedAttempts } of now.kinds ?? []) {
-    const [labels, last] = [{ demand: name, kind }, earlier.get(kind)];
+    const labels = { demand: name, kind };
+    const last = earlier.get(kind);
     handles.kindDone.inc(labels, increaseOf(doneJobs, last?.doneJobs));
     handles.kindFailed.inc(labels, increaseOf(failedAttempts, last?.failedAttempts));
   }

@@ -58,7 +58,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   removeAbandoned();
   const folder = mkdtempSync(join(tmpdir(), `${folderPrefix}${process.pid}-`));
   const authority = await TinyCA.create("test-cluster");
-  const [etcdPort, port] = [await reservePort(), await reservePort()];
+  const etcdPort = await reservePort();
+  const port = await reservePort();
   const plan: Omit<ControlPlanePlan, "isReady"> = {
     folder,
     programs,

@@ -92,7 +92,8 @@ async function startAgent(pod: Pod): Promise<Agent> {
   mkdirSync(folder);
   const tokenFile = join(folder, "token");
   writeFileSync(tokenFile, await podToken(cluster.admin.api, pod), { mode: 0o600 });
-  const [port, adminPort] = [await reservePort(), await reservePort()];
+  const port = await reservePort();
+  const adminPort = await reservePort();
   const url = `http://127.0.0.1:${adminPort}`;
   const server = new ServerProcess({
     name: pod.name,

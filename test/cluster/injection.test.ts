@@ -128,10 +128,8 @@ describe("the policy, the webhook and spillway inject", () => {
   test("do not change a pod that already has its sidecar", async () => {
     for (const { pod } of podShapes) {
       const once = injectedPod(pod, injectionSettings);
-      const [again, before] = [
-        await injecting.tryPod("labelled", once),
-        await injecting.tryPod("plain", once),
-      ];
+      const again = await injecting.tryPod("labelled", once);
+      const before = await injecting.tryPod("plain", once);
       expect(comparable(again)).toEqual(comparable(before));
     }
   });

@@ -118,7 +118,8 @@ export async function startOperator(
   { program = compiled, args = [] }: OperatorStart = {},
 ): Promise<OperatorProcess> {
   const folder = await createServiceAccountFolder(cluster, name);
-  const [controlPort, healthPort] = [await reservePort(), await reservePort()];
+  const controlPort = await reservePort();
+  const healthPort = await reservePort();
   const healthUrl = `http://127.0.0.1:${healthPort}`;
   const server = new ServerProcess({
     name,

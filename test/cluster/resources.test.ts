@@ -107,10 +107,8 @@ describe("manifests", () => {
 
   test("show the defaults that depend on no other field, and change nothing when applied again", async () => {
     await cluster.admin.kubectl(["apply", ...exampleFiles]);
-    const [first, second] = [
-      await cluster.admin.api.get(`${demandsPath}/thumbnails`),
-      await cluster.admin.api.get(`${capabilitiesPath}/thumbnails`),
-    ];
+    const first = await cluster.admin.api.get(`${demandsPath}/thumbnails`);
+    const second = await cluster.admin.api.get(`${capabilitiesPath}/thumbnails`);
     const read = [storedKinds.Demand.read(first), storedKinds.Capability.read(second)];
     const [demandRead, capabilityRead] = read.map((it) => it.ok && it.resource.spec);
     expect(capabilityRead).toEqual(second["spec"]);
@@ -200,7 +198,8 @@ describe("manifests", () => {
       await cluster.admin.api.create(tiers, { ...tier, metadata: { name } });
       return cluster.admin.api.merge(`${tiers}/${name}`, { spec: { table } });
     };
-    const [seed, other] = [{ hashSeed: "5f3a09c2d41b7e86" }, { hashSeed: "0123456789abcdef" }];
+    const seed = { hashSeed: "5f3a09c2d41b7e86" };
+    const other = { hashSeed: "0123456789abcdef" };
     const seeded = { relief: {}, table: seed };
     const refused = /spec\.table\.hashSeed: .*cannot be changed/;
     await expect(change("gets-seed", { relief: {} }, seed)).rejects.toThrow(refused);

@@ -255,7 +255,8 @@ describe.each(Object.keys(backends))("a program %s", (name) => {
   });
 
   test("cancels no shared job by giving up on an add that has no id yet", async () => {
-    const [queue, options] = [demand(), { idempotencyKey: "order-1" }];
+    const queue = demand();
+    const options = { idempotencyKey: "order-1" };
     const acknowledged = queue.addWorkItem({ value: "a" }, options);
     await acknowledged.id;
     const givenUp = queue.addWorkItem({ value: "a" }, options);

@@ -42,8 +42,11 @@ test("a user stays signed in at both replicas through a kill, until signing out 
     const port = programs.find((it) => it.name === "shop" && it.replica === replica)?.port;
     return { url: `http://127.0.0.1:${String(port)}` };
   };
-  const [first, second] = [siteOf(0), siteOf(1)];
-  const [laptop, phone, other] = [new Visitor(), new Visitor(), new Visitor()];
+  const first = siteOf(0);
+  const second = siteOf(1);
+  const laptop = new Visitor();
+  const phone = new Visitor();
+  const other = new Visitor();
   expect(await eventually(() => look(laptop, second))).toBe("Nobody is signed in.");
   await press(laptop, first, "/sign-in", "Ann");
   await press(laptop, first, "/add");

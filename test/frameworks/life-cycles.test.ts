@@ -125,7 +125,8 @@ function testLocks(): void {
 
 function testRevocation({ locks = false, reusesIds = false }: Framework): void {
   test("signing out everywhere revokes a user's sessions, and a late save restores none", async () => {
-    const [laptop, other] = [await signIn(), await signIn()];
+    const laptop = await signIn();
+    const other = await signIn();
     const phone = await signIn(laptop.id);
     const status = await laptop.browser.addSlowly(first, async () => {
       expect(await shop.revoke(laptop.id)).toBe(2);

@@ -10,7 +10,8 @@ import { blocksOf } from "../tidy/page-rules.ts";
 
 test("the example in the apps.yaml docs responds as documented", async () => {
   const page = readFileSync(join(repository, "docs/reference/apps.md"), "utf8");
-  const [port, folder] = [await reservePort(), temporaryFolder()];
+  const port = await reservePort();
+  const folder = temporaryFolder();
   const textOf = (wanted: string): string =>
     blocksOf(page).find(({ language }) => language === wanted)?.text ?? "";
   writeFileSync(join(folder, "apps.yaml"), textOf("yaml").replace("8080", String(port)));

@@ -11,7 +11,8 @@ async function reserveAsNewProcess(): Promise<number> {
 }
 
 test("two processes never get the same ports, although nobody listens on them", async () => {
-  const [one, other] = [await reserveAsNewProcess(), await reserveAsNewProcess()];
+  const one = await reserveAsNewProcess();
+  const other = await reserveAsNewProcess();
   expect(Math.abs(one - other)).toBeGreaterThanOrEqual(portsPerBlock);
 });
 

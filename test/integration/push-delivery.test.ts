@@ -27,7 +27,8 @@ createServer((request, response) => {
 `;
 
 async function start() {
-  const [webPort, workerPort] = [await reservePort(), await reservePort()];
+  const webPort = await reservePort();
+  const workerPort = await reservePort();
   const folder = writeFolder(temporaryFolder(), {
     capability: capabilityManifest((manifest) => {
       manifest.spec.deliver = { port: workerPort, path: "/work" };

@@ -219,7 +219,8 @@ withRedis("a connection to Valkey", () => {
 /** @returns the arguments for a further port with TLS, and a Secret that has the certificate. */
 function tlsSetup() {
   const secrets = temporaryFolder();
-  const [certificate, key] = [join(secrets, "ca.crt"), join(secrets, "key")];
+  const certificate = join(secrets, "ca.crt");
+  const key = join(secrets, "key");
   const subject = ["-subj", "/CN=valkey", "-addext", "subjectAltName=IP:127.0.0.1"];
   const files = ["-nodes", "-keyout", key, "-out", certificate];
   execFileSync("openssl", ["req", "-x509", "-newkey", "rsa:2048", ...subject, ...files], {
@@ -242,7 +243,8 @@ function statusesOf(settings: ValkeySettings, secrets: string): readonly StoreSt
 
 withRedis("Valkey with TLS", () => {
   test("the password of a Secret is sent only to the address in that Secret", async () => {
-    const [{ secrets, argsFor }, port] = [tlsSetup(), await reservePort()];
+    const { secrets, argsFor } = tlsSetup();
+    const port = await reservePort();
     const { client } = await startValkey(argsFor(port));
     await client.config("SET", "requirepass", "sesame");
     const settings = { address: `valkeys://127.0.0.1:${port}`, cluster: false };
@@ -257,7 +259,8 @@ withRedis("Valkey with TLS", () => {
 
   test("connections to a sentinel and to its master are both encrypted", async () => {
     const { secrets, argsFor } = tlsSetup();
-    const [masterPort, port] = [await reservePort(), await reservePort()];
+    const masterPort = await reservePort();
+    const port = await reservePort();
     await startValkey(argsFor(masterPort));
     const sentinel = `sentinel monitor shop 127.0.0.1 ${masterPort} 1\n`;
     await startValkey(argsFor(port), { sentinel });

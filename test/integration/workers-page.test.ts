@@ -27,7 +27,8 @@ const server = "http.createServer((_, it) => it.end()).listen(process.env.PORT, 
 const helloHash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
 
 async function startPage(): Promise<RunningFolder> {
-  const [port, pushPort] = [await reservePort(), await reservePort()];
+  const port = await reservePort();
+  const pushPort = await reservePort();
   const [worker = "", batchLoop = "", webWorker = ""] = textsOf("python");
   const [pulled = "", pushed = ""] = textsOf("yaml");
   const schema = { configMapRef: { name: "digests", key: "digests.binpb" } };

@@ -93,7 +93,8 @@ function extend(
   ended: bigint,
 ): Configuration[] {
   const queue = [...from];
-  const [visited, found] = [new Frontier(), new Frontier()];
+  const visited = new Frontier();
+  const found = new Frontier();
   for (const configuration of queue) {
     if (!visited.add(configuration)) continue;
     const { running } = configuration;

@@ -42,7 +42,8 @@ function randomHistory(random: SeededRandom): Operation[] {
   const states: (string | null)[] = [null];
   return Array.from({ length: 14 }, (_, index) => {
     const state = (random.chance(0.25) ? random.pick(states) : states.at(-1)) ?? null;
-    const [value, expected] = [`v${index}`, random.pick(states.slice(-2))];
+    const value = `v${index}`;
+    const expected = random.pick(states.slice(-2));
     const action = random.pick<Action>([
       { kind: "get", value: state },
       { kind: "get", value: state },
@@ -63,7 +64,8 @@ function randomHistory(random: SeededRandom): Operation[] {
 /** Overlapping saves and revocations, whose results are guessed. */
 function randomRenewals(random: SeededRandom): Operation[] {
   return Array.from({ length: 8 }, (_, index) => {
-    const [isTagged, renews] = [random.chance(0.4), random.chance(0.3)];
+    const isTagged = random.chance(0.4);
+    const renews = random.chance(0.3);
     const succeeded = index < 4 || random.chance(0.7);
     const save = { kind: "save", value: `v${index}`, isTagged, renews, succeeded } as const;
     const read = { kind: "get", value: `v${index - 1}` } as const;

@@ -122,7 +122,9 @@ class Recorder {
     if (random.chance(0.2)) {
       return this.#write(key, { kind: "bar" }, () => own.revoke({ tag: key }).then(() => ({})));
     }
-    const [value, isTagged, renews] = [this.#nextValue(), random.chance(0.3), random.chance(0.25)];
+    const value = this.#nextValue();
+    const isTagged = random.chance(0.3);
+    const renews = random.chance(0.25);
     return this.#write(key, { kind: "save", value, isTagged, renews, succeeded: false }, () =>
       own.set(key, value, { tags: isTagged ? [key] : [], renew: renews }).then(
         () => ({ succeeded: true }),
@@ -162,7 +164,8 @@ class Recorder {
   async #readAndSwap(key: string): Promise<void> {
     const read = await this.#get(key);
     if (read === undefined) return;
-    const [expected, value] = [read.entry?.value.toString() ?? null, this.#nextValue()];
+    const expected = read.entry?.value.toString() ?? null;
+    const value = this.#nextValue();
     await this.#write(key, { kind: "cas", expected, value, succeeded: false }, async () => ({
       succeeded: (await own.compareAndSet(key, read.entry?.version, value)) !== undefined,
     }));

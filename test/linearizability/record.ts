@@ -115,14 +115,16 @@ export class HistoryRecorder {
     const planned = planFaults(this.#tier, this.#usualReliefs, random);
     const keys = Array.from({ length: keysOfHistory }, (_, index) => `${seed}-${index}`);
     const fileOf = (front: string) => join(dirname(this.#tier.logFile), `${front}.jsonl`);
-    const [originMs, startedAtEpochMs] = [machineNowMs(), Date.now()];
+    const originMs = machineNowMs();
+    const startedAtEpochMs = Date.now();
     const faults: RecordedFault[] = [];
     const failures: string[] = [];
     const noteFailure = (error: unknown): void => void failures.push(errorMessage(error));
     const begin = (suffix: string): void => {
       for (const [front, program] of this.#programs) {
         const keyOnlyRead = keys[this.#tier.fronts.indexOf(front)];
-        const [client, file] = [front + suffix, fileOf(front)];
+        const client = front + suffix;
+        const file = fileOf(front);
         program.begin({ client, keys, keyOnlyRead, seed: random.fork().seed, file, originMs });
       }
     };

@@ -63,7 +63,8 @@ function contractOf(situation: string, field = "string text = 1;"): Part {
   const descriptorSet =
     known.get(proto) ?? Buffer.from(compileProto({ "broken.proto": proto })).toString("base64");
   known.set(proto, descriptorSet);
-  const [request, response] = [`broken.v1.${name}Request`, `broken.v1.${name}Response`];
+  const request = `broken.v1.${name}Request`;
+  const response = `broken.v1.${name}Response`;
   return { request, response, schema: { descriptorSet } };
 }
 
@@ -191,7 +192,8 @@ export const firstObjects: readonly object[] = [
 
 /** The rows that depend on where pods run. `walled` gets its worker in `secondObjects`. */
 export function placedObjects(near: string, far: string): readonly object[] {
-  const [run, queue] = [["facts.ts", "stay"], { durability: "Replicated", standbys: false }];
+  const run = ["facts.ts", "stay"];
+  const queue = { durability: "Replicated", standbys: false };
   const pairOf = (...values: string[]) => ({
     matchExpressions: [{ key: "app", operator: "In", values }],
   });

@@ -176,10 +176,8 @@ test("sessions are listed and revoked by tag or query, without exposing ids or v
   await eventually(async () =>
     expect((await client.read("tiers", {})).tiers).toMatchObject([stored]),
   );
-  const [byTag, byQuery] = [
-    { tier, tag: "ann" },
-    { tier, index: "users", query: "@user:{ann}" },
-  ];
+  const byTag = { tier, tag: "ann" };
+  const byQuery = { tier, index: "users", query: "@user:{ann}" };
   const lists = [await client.read("sessions", byTag), await client.read("sessions", byQuery)];
   expect(lists.map(({ total }) => total)).toEqual([3, 3]);
   expect(JSON.stringify(lists)).not.toMatch(/secret|"ann"/);

@@ -24,7 +24,8 @@ async function signedIn(more: (signOutEverywhere: () => Promise<unknown>) => Rou
     "/me": ({ data }) => data.user,
     ...more(() => sessions.revoke({ tag: "ann" })),
   };
-  const [url, browser] = [await startFastify({ sessions }, routes), new Browser()];
+  const url = await startFastify({ sessions }, routes);
+  const browser = new Browser();
   await browser.get(`${url}/sign-in`);
   return (path: string) => browser.get(url + path);
 }

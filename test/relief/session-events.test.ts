@@ -52,9 +52,12 @@ async function startProgram() {
 }
 
 test("a WebSocket at one pod closes after a sign-out at another", async () => {
-  const [connect, other] = [await startProgram(), managerAt("web-1")];
+  const connect = await startProgram();
+  const other = managerAt("web-1");
   for (const id of ["ann", "bea", "cleo"]) await other.set(id, id, { tags: [id] });
-  const [ann, bea, cleo] = [await connect("ann"), await connect("bea"), await connect("cleo")];
+  const ann = await connect("ann");
+  const bea = await connect("bea");
+  const cleo = await connect("cleo");
   for (const [user, signOut] of [
     [ann, () => other.delete("ann")],
     [bea, () => other.revoke({ tag: "bea" })],
@@ -72,8 +75,11 @@ test("a WebSocket at one pod closes after a sign-out at another", async () => {
 });
 
 test("each `missed` listener is called on subscription, and events name sessions by handle", async () => {
-  const [here, other] = [managerAt("web-0"), managerAt("web-1")];
-  const [first, second, arrive] = [vi.fn<() => void>(), vi.fn<() => void>(), vi.fn<() => void>()];
+  const here = managerAt("web-0");
+  const other = managerAt("web-1");
+  const first = vi.fn<() => void>();
+  const second = vi.fn<() => void>();
+  const arrive = vi.fn<() => void>();
   here.on("arrive", arrive, scope);
   for (const missed of [first, second]) {
     here.on("missed", missed, scope);

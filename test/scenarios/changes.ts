@@ -8,7 +8,10 @@ changes.scenario("cancelMany ends the open jobs of its filter, the oldest first"
   await queue.addEnded({ reject }, { kind: "mail" });
   await queue.pause();
   const add = () => queue.add({}, { kind: "mail" });
-  const [first, second, third, fourth] = [await add(), await add(), await add(), await add()];
+  const first = await add();
+  const second = await add();
+  const third = await add();
+  const fourth = await add();
   const delayed = await queue.add({}, { delayMs: hourMs });
   await queue.add();
   expect(await queue.cancelMany({ kind: "mail" }, { limit: 0 })).toEqual({ changed: 0 });

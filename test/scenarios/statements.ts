@@ -190,7 +190,8 @@ timedRule(
 rule("adds keep their order among repeats, keys and conflicts in one call", async (bare) => {
   for (const isCareful of [false, true]) {
     const keyed = (digest: string) => ({ digest, options: { idempotencyKey: `${isCareful}` } });
-    const [ordered, repeated] = [{ options: { orderingKey: "k" } }, { receipt: `${isCareful}` }];
+    const ordered = { options: { orderingKey: "k" } };
+    const repeated = { receipt: `${isCareful}` };
     const add = (...all: object[]) => bare.rows("add_all", described(...all), request, isCareful);
     const [old] = await add(repeated);
     const later = { options: { delayMs: hourMs, uniqueKey: "u" } };
@@ -212,7 +213,8 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
 });
 
 rule("a poll names a Demand exactly if a scan has something to do", async (bare, queue) => {
-  const [past, future] = [ago("1 s"), ago("-1 hour")];
+  const past = ago("1 s");
+  const future = ago("-1 hour");
   const id = await bare.add();
   await bare.add("priority => 9, delay => '1 hour'");
   const cases = {
@@ -258,7 +260,9 @@ rule("a new primary reads the leases, and the last outcomes that fit", async (ba
 rule("a load reads the first unknown rows of its lane, within its bytes", async (bare) => {
   for (const it of ["priority => 5", "fairness_key => 'other'"]) await bare.add(it);
   await bare.add("", since("delayed", "0"));
-  const [known, second, third] = [await bare.add(), await bare.add(), await bare.add()];
+  const known = await bare.add();
+  const second = await bare.add();
+  const third = await bare.add();
   await bare.add();
   const first = await bare.add("", `ready_at = ${ago("1 hour")}`);
   const load = (maxBytes: number) => bare.rows("load", [4], [""], [0], [3], [known], maxBytes);
@@ -268,8 +272,11 @@ rule("a load reads the first unknown rows of its lane, within its bytes", async 
 });
 
 rule("a load blocks the rest of an ordering key, and an end frees one row", async (bare, queue) => {
-  const [term, add] = [await bare.claim(), () => bare.add("ordering_key => 'account'")];
-  const [first, second, third] = [await add(), await add(), await add()];
+  const term = await bare.claim();
+  const add = () => bare.add("ordering_key => 'account'");
+  const first = await add();
+  const second = await add();
+  const third = await add();
   await bare.add("ordering_key => 'other'");
   const loaded = await bare.rows("load", [4], [""], [0], [2], [], 99);
   expect(loaded.map(({ state }) => state)).toEqual(["ready", "blocked"]);
@@ -285,8 +292,10 @@ rule("a load blocks the rest of an ordering key, and an end frees one row", asyn
 rule(
   "a row that is discarded before its death was written frees its ordering key",
   async (bare) => {
-    const [term, add] = [await bare.claim(), () => bare.add("ordering_key => 'account'")];
-    const [first, second] = [await add(), await add()];
+    const term = await bare.claim();
+    const add = () => bare.add("ordering_key => 'account'");
+    const first = await add();
+    const second = await add();
     await bare.call("block", term, [second], 0);
     await bare.write(term, [], [], { deleted: [first] });
     expect(await bare.column("jobs", "state")).toEqual(["ready"]);
@@ -322,7 +331,8 @@ rule("in a shared add or write, each Demand has its own rows and results", async
 rule("a write frees all next rows, but its response stays small", async (bare, queue) => {
   const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, bare.name);
-  const [term, ids] = [await bare.claim(), await bare.column("jobs", "row_id")];
+  const term = await bare.claim();
+  const ids = await bare.column("jobs", "row_id");
   await bare.call("block", term, ids.slice(70), 9);
   const ends = [ids.slice(0, 70), Array(70).fill("done")] as const;
   expect((await bare.write(term, ...ends)).freed).toHaveLength(64);

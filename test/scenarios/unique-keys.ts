@@ -197,7 +197,8 @@ uniqueKeys.scenario(
   "the row of a merged add stays as long as its job, and is then deleted",
   { needs: ["sql", "clock"], spec: { retention: { maxAge: "1s" } } },
   async (queue) => {
-    const [id, merged] = [await queue.addInSql({}, later), await queue.addInSql({}, later)];
+    const id = await queue.addInSql({}, later);
+    const merged = await queue.addInSql({}, later);
     await queue.wait(3_000);
     expect(await queue.lookup(merged)).toMatchObject({ id });
     expect(await queue.ids({ ids: [merged] })).toEqual([id]);

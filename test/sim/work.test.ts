@@ -39,6 +39,7 @@ test("work goes on with settings at the ends of their ranges", { tags: "slow" },
 });
 
 test("the same seed gives the same run", () => {
-  const [first, second] = [runWorkSimulation(7), runWorkSimulation(7)];
+  const first = runWorkSimulation(7);
+  const second = runWorkSimulation(7);
   expect(second).toEqual(first);
 });

@@ -150,7 +150,8 @@ describe("a signed-in user", () => {
   test("has a gallery of thumbnails that other users cannot see", async () => {
     const [sample] = samples;
     if (sample === undefined) expect.fail("no sample");
-    const [ann, bea] = [await call("/sign-in", "", "Ann"), await call("/sign-in", "", "Bea")];
+    const ann = await call("/sign-in", "", "Ann");
+    const bea = await call("/sign-in", "", "Bea");
     const url = `http://127.0.0.1:${running.port}`;
     const body = await drawPlain(sample);
     await fetch(`${url}/thumbnails?width=64&name=sun`, {

@@ -327,7 +327,8 @@ function refuse(response: ServerResponse, code: number, reason: string): void {
 /** `status.term` has its own field manager, so it and the other fields are patched separately. */
 function patchedStatus(old: unknown, body: unknown, query: URLSearchParams): object {
   type WithStatus = { readonly status?: { readonly term?: object } } | undefined;
-  const [before, patch] = [(old as WithStatus)?.status, (body as WithStatus)?.status];
+  const before = (old as WithStatus)?.status;
+  const patch = (body as WithStatus)?.status;
   if (query.get("fieldManager") !== fieldManagers.demandTerm) {
     return { ...patch, ...(before?.term && { term: before.term }) };
   }

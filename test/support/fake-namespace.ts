@@ -14,7 +14,8 @@ const podsPath = "/api/v1/namespaces/shop/pods";
 
 /** The operator has stored 7 waiting jobs for each Demand, and each sidecar reports 3. */
 export async function fakeNamespace(user: object = { token: "t" }) {
-  const [api, kubelet] = [await FakeApiServer.start(), await FakeKubelet.start()];
+  const api = await FakeApiServer.start();
+  const kubelet = await FakeKubelet.start();
   api.onUpgrade((request, socket, head) => kubelet.upgrade(request, socket, head));
   onTestFinished(async () => {
     await kubelet.close();

@@ -27,7 +27,8 @@ const idleServer = [
  * @param command listens at `PORT`, and responds to `GET /`.
  */
 export async function startMailQueue(folder: string, command = idleServer, env: object = {}) {
-  const [port, labels] = [await reservePort(), { app: "shop" }];
+  const port = await reservePort();
+  const labels = { app: "shop" };
   const forMails = (manifest: Json): void => {
     manifest.metadata.name = "mails";
     manifest.spec = { contract: { json: "mails" }, selector: { matchLabels: labels } };

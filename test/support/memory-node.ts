@@ -247,7 +247,10 @@ export class MemoryNode implements NodeService, WorkService {
     const job = this.#jobs.get(id);
     if (job === undefined) return this.job(id);
     if (job.state !== "dead") return refuse("INVALID_ARGUMENT");
-    if (restart) [job.checkpoint, job.generation] = [undefined, (job.generation ?? 0) + 1];
+    if (restart) {
+      job.checkpoint = undefined;
+      job.generation = (job.generation ?? 0) + 1;
+    }
     job.outcome = undefined;
     job.failed = 0;
     this.#requeue(job);

@@ -118,7 +118,8 @@ export class PostgresServer {
 
   /** Restarts it with TLS, and lets it listen at this address too. @returns its certificate. */
   async serveTls(address: string): Promise<string> {
-    const [key, certificate] = [this.writeFile("tls.key", ""), this.writeFile("tls.crt", "")];
+    const key = this.writeFile("tls.key", "");
+    const certificate = this.writeFile("tls.crt", "");
     const flags = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=db";
     const own = ["-addext", `subjectAltName=IP:${address}`, "-keyout", key, "-out", certificate];
     execFileSync("openssl", [...flags.split(" "), ...own], { stdio: "ignore" });

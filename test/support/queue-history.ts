@@ -104,7 +104,8 @@ export function maxConcurrentLeases(leases: readonly LeaseLine[]): number {
     ])
     // Within one millisecond the order is unknown, so an end counts before a start.
     .sort((a, b) => a.atMs - b.atMs || a.change - b.change);
-  let [valid, most] = [0, 0];
+  let valid = 0;
+  let most = 0;
   for (const { change } of steps) {
     valid += change;
     most = Math.max(most, valid);
@@ -130,7 +131,8 @@ export function excessGrants(
   { leases }: History,
   limit: { readonly perSecond: number; readonly burst: number; readonly slots: number },
 ): string[] {
-  let [excess, lastMs] = [0, 0];
+  let excess = 0;
+  let lastMs = 0;
   for (const { fromMs } of leases) {
     excess = Math.max(0, excess - ((fromMs - lastMs) * limit.perSecond) / 1_000) + 1;
     lastMs = fromMs;
@@ -141,7 +143,8 @@ export function excessGrants(
 
 /** It needs the leases of all jobs that the schedule has added until its last reading. */
 export function scheduleViolations({ schedule, leases }: History): string[] {
-  const [first, last] = [schedule[0], schedule.at(-1)];
+  const first = schedule[0];
+  const last = schedule.at(-1);
   if (first === undefined || last === undefined || first.lastMs === last.lastMs) {
     return ["the schedule has not had two times"];
   }

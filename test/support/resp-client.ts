@@ -75,7 +75,8 @@ export class RespClient {
 function endOfReply(text: string, first: number): number {
   const lineEnd = text.indexOf("\r\n", first);
   if (lineEnd < 0) return Infinity;
-  const [type, count] = [text.charAt(first), Number(text.slice(first + 1, lineEnd))];
+  const type = text.charAt(first);
+  const count = Number(text.slice(first + 1, lineEnd));
   let end = lineEnd + 2;
   if ("$=".includes(type)) return count < 0 ? end : end + count + 2;
   const items = type === "%" ? 2 * count : "*~>".includes(type) ? count : 0;

@@ -93,7 +93,8 @@ export function testRevocationRaces(start: StartApp, setUp: () => Setting, numRu
     });
     const order = fc.array(fc.nat(1), { maxLength: 40 });
     const property = fc.asyncProperty(tabs, order, fc.nat(16), async (tabs, order, revokeAt) => {
-      const [user, thief] = [randomUUID(), new Browser()];
+      const user = randomUUID();
+      const thief = new Browser();
       await thief.get(`${url}/sign-in?${user}`);
       const cookies = [thief.copy()];
       const parties = tabs.map((routes) => async () => {
@@ -119,7 +120,8 @@ export function testRevocationRaces(start: StartApp, setUp: () => Setting, numRu
     { revoke: _revoke, ...options }: Setting,
     route: (session: TestSession, user: string, signOut: () => Promise<unknown>) => Promise<void>,
   ): Promise<boolean> {
-    const [user, browser] = [randomUUID(), new Browser()];
+    const user = randomUUID();
+    const browser = new Browser();
     const url: string = await start(options, {
       "/me": ({ data }) => data.user,
       "/sign-in": ({ data }) => void (data.user = user),
@@ -177,7 +179,8 @@ export function testRevocationRaces(start: StartApp, setUp: () => Setting, numRu
 
   test("no renewal is refused because of an earlier revocation, or that of another tag", async () => {
     const { url, interleaving, revoke } = await startShop(start, setUp());
-    const [user, browser] = [randomUUID(), new Browser()];
+    const user = randomUUID();
+    const browser = new Browser();
     await browser.get(`${url}/sign-in?${user}`);
     await revoke(user);
     await browser.get(`${url}/sign-in?${user}`);

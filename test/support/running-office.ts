@@ -15,7 +15,8 @@ export async function startOffice() {
   mkdirSync(join(repository, "tmp"), { recursive: true });
   const folder = mkdtempSync(join(repository, "tmp/office-"));
   cpSync(join(import.meta.dirname, "office"), folder, { recursive: true });
-  const [apps, port] = [join(folder, "apps.yaml"), await reservePort()];
+  const apps = join(folder, "apps.yaml");
+  const port = await reservePort();
   writeFileSync(apps, readFileSync(apps, "utf8").replace("8080", String(port)));
   const running = await startFolder(relative(repository, folder), port, ["--console"]);
   const client = await eventually(() => new ConsoleClient(running.output()));

@@ -48,7 +48,8 @@ async function startSidecar(
 ) {
   const { clusterId, ca, ...issuer } = await (cluster ??= createTestCluster());
   const leaf = await issuer.leaf(nodeId);
-  const [folder, host] = [temporaryFolder(), "127.0.0.1"];
+  const folder = temporaryFolder();
+  const host = "127.0.0.1";
   const errors: string[] = [];
   const root = createLogger({ level: "error", destination: { write: (it) => errors.push(it) } });
   const config = create(NodeConfigSchema, {

@@ -369,7 +369,8 @@ export class TierProcesses {
       }
       this.#applyCuts();
       for (const pod of this.#pods.values()) {
-        const [file, text] = [join(pod.folder, "config"), JSON.stringify(this.#configOf(pod))];
+        const file = join(pod.folder, "config");
+        const text = JSON.stringify(this.#configOf(pod));
         if (fs.existsSync(file) && fs.readFileSync(file, "utf8") === text) continue;
         fs.writeFileSync(`${file}.new`, text);
         fs.renameSync(`${file}.new`, file);

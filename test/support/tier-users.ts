@@ -66,7 +66,8 @@ export class TierUsers {
     const wrong: string[] = [];
     await inParallel(ids, async (id) => {
       const value = await this.#repeat(() => this.at(front).get(id));
-      const [label, expected] = [value?.toString().trimEnd(), this.#acknowledged.get(id)];
+      const label = value?.toString().trimEnd();
+      const expected = this.#acknowledged.get(id);
       if (label === expected || (label?.startsWith(`${id} `) && this.#uncertain.has(label))) return;
       wrong.push(`${front} read ${label ?? "no session"} instead of ${expected ?? "no session"}`);
     });

@@ -21,7 +21,8 @@ export interface UpFolders {
 export function prepareUp(content: FolderContent = {}, atEnd: AtEnd = onTestFinished): UpFolders {
   const base = mkdtempSync(join(tmpdir(), "sw-"));
   atEnd(async () => rmSync(base, { recursive: true, force: true }));
-  const [folder, runtimeFolder] = [join(base, "shop"), join(base, "run")];
+  const folder = join(base, "shop");
+  const runtimeFolder = join(base, "run");
   mkdirSync(runtimeFolder);
   const files = { "program.mjs": exampleProgram, ...content.files };
   writeFolder(folder, { ...content, files });

@@ -35,7 +35,8 @@ function networkEnvironment(): NodeJS.ProcessEnv {
  * comes first in the PATH. No program may outlive the test.
  */
 export function usersTerminal(home: string, variables: NodeJS.ProcessEnv): Terminal {
-  const [folder, runtimeFolder] = [temporaryFolder(), temporaryFolder()];
+  const folder = temporaryFolder();
+  const runtimeFolder = temporaryFolder();
   for (const path of [folder, runtimeFolder]) chownSync(path, nobody, nobody);
   onTestFinished(async () => {
     await eventually(() => processesOf(runtimeFolder).length === 0, { what: "the end of all" });

@@ -33,7 +33,8 @@ const { positionals, values } = parseArgs({
     "without-fence": { type: "boolean", default: false },
   },
 });
-const [kills, seed] = [Number(values.kills ?? 30), Number(values.seed)];
+const kills = Number(values.kills ?? 30);
+const seed = Number(values.seed);
 const print = (line: string) => process.stdout.write(`${line}\n`);
 
 async function thumbnails(): Promise<boolean> {

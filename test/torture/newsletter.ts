@@ -86,8 +86,11 @@ export function judgeOutbox(
 ): string[] {
   const failed = Math.floor(readers / wrongEvery);
   const report = `To: editor@example.com  Report: ${readers - failed} sent, ${failed} failed`;
-  const [wrong, ids] = [new Set<string>(), new Map<string, string>()];
-  let [url, reports, mails] = ["", 0, 0];
+  const wrong = new Set<string>();
+  const ids = new Map<string, string>();
+  let url = "";
+  let reports = 0;
+  let mails = 0;
   for (const line of lines) {
     const [, to, link, id = ""] = /^To: (\S+) {2}Read (\S+) {2}Message-Id: (\S+)$/.exec(line) ?? [];
     if (line.includes("Proof of")) {

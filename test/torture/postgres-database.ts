@@ -94,7 +94,8 @@ export class TorturedDatabase {
 
   /** @returns its port. */
   async #startBouncer(serverPort: number): Promise<number> {
-    const [{ server }, port] = [this, await reservePort()];
+    const { server } = this;
+    const port = await reservePort();
     const settings = [
       `[databases]\n${name} = host=127.0.0.1 port=${serverPort}\n[pgbouncer]`,
       `listen_addr = 127.0.0.1\nlisten_port = ${port}\nunix_socket_dir =`,

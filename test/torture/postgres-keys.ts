@@ -94,13 +94,17 @@ export class KeyedLoad {
   }
 
   #next() {
-    const [random, number, beganAtMs] = [this.#random, this.adds.length, Date.now()];
-    const [kind, keeps] = [random.pick(["one", "one", "other"]), random.chance(0.3)];
+    const random = this.#random;
+    const number = this.adds.length;
+    const beganAtMs = Date.now();
+    const kind = random.pick(["one", "one", "other"]);
+    const keeps = random.chance(0.3);
     const uniqueKey = `key-${Math.floor(number / addsOfKey)}`;
     const times = { beganAtMs, commitFromMs: beganAtMs, commitByMs: Infinity };
     const add: KeyedAdd = { key: `${kind} ${uniqueKey}`, keeps, ...times };
     this.adds.push(add);
-    const [ifExists, wait] = [keeps ? "keep" : "replace", random.pick(["0s", "0s", "200ms", "2s"])];
+    const ifExists = keeps ? "keep" : "replace";
+    const wait = random.pick(["0s", "0s", "200ms", "2s"]);
     return { add, request: { keyed: number }, kind, uniqueKey, ifExists, wait };
   }
 }

@@ -116,7 +116,8 @@ export class Load {
       if (job === undefined) continue;
       const { id, lease, request } = job;
       this.#newestStartedMs = Math.max(this.#newestStartedMs, request.atMs ?? 0);
-      const [isWorked, untilMs] = [this.#random.chance(0.95), Date.now()];
+      const isWorked = this.#random.chance(0.95);
+      const untilMs = Date.now();
       const { state } = await call(`leases/${lease}/${isWorked ? "complete" : "fail"}`, {});
       if (state === "done" && !this.doneAtMs.has(id)) this.doneAtMs.set(id, Date.now());
       // A settlement that succeeds proves that the lease was valid when the call began.
@@ -155,7 +156,8 @@ export class Load {
     add: (key: string, orderingKey: string | null) => Promise<string | undefined>,
   ): Promise<void> {
     while (this.#isAdding) {
-      const [key, atMs] = [`order-${++this.#lastKey}`, Date.now()];
+      const key = `order-${++this.#lastKey}`;
+      const atMs = Date.now();
       const orderingKey = this.#random.pick([null, null, null, ..."abcdefgh"]);
       const id = await add(key, orderingKey).catch(() => undefined);
       const times = { atMs, notBeforeMs: atMs, tookMs: Date.now() - atMs };

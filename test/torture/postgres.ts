@@ -19,7 +19,9 @@ import { demand, Load } from "./postgres-load.ts";
 import { neighbours } from "./postgres-neighbours.ts";
 
 const workers = ["worker-1", "worker-2"];
-const [slots, maxRunning, leaseMs] = [4, 5, 8_000];
+const slots = 4;
+const maxRunning = 5;
+const leaseMs = 8_000;
 
 /** By then another pod has the term. */
 const beyondTermMs = 7_500;
@@ -172,7 +174,8 @@ async function inflict(
   await progress();
   for (let number = 0; number < plan.faults; number++) {
     const [name, fault] = all[number % all.length] ?? [];
-    const [primary, startMs] = [await nodes.primaryOf(demand), Date.now()];
+    const primary = await nodes.primaryOf(demand);
+    const startMs = Date.now();
     await fault?.({ ...parts, primary, proxy: proxies[primary], progress });
     const unlock = plan.hasLockedTerm ? await database.lockTerm("documents-0") : undefined;
     const standstillMs = await resumption(load).finally(unlock);

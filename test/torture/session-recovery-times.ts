@@ -80,7 +80,8 @@ class Load {
   #isStopped = false;
 
   constructor(users: TierUsers, { isOfFront }: Pick<Fault, "isOfFront">) {
-    const [writer, reader] = [users.at("web-0"), users.at("web-1")];
+    const writer = users.at("web-0");
+    const reader = users.at("web-1");
     this.#loops = [
       ...cachedKeys.flatMap((key) => [
         this.#loop(() => writer.set(key, "value"), gapMs.write, "cached"),

@@ -154,7 +154,8 @@ async function wander(tier: TierProcesses, users: TierUsers): Promise<ScenarioRe
   const expiryMs = async (): Promise<number> =>
     (await users.at("web-0").list({ tag: "ann" }))[0]?.expiresAtMs ?? Number.NaN;
   await users.write("web-0", ["ann"], { tags: ["ann"] });
-  let [lastExpiryMs, replicated] = [await expiryMs(), 0];
+  let lastExpiryMs = await expiryMs();
+  let replicated = 0;
   for (let request = 1; request <= 30; request += 1) {
     await delay(10_000);
     const front = tier.fronts[request % tier.fronts.length] ?? "";
@@ -164,7 +165,8 @@ async function wander(tier: TierProcesses, users: TierUsers): Promise<ScenarioRe
     // Only durations travel, so the same expiry is shown a little differently each time.
     if (gainMs < 1_000) continue;
     if (gainMs < 11_000) wrong.push(`a touch was replicated ${gainMs} ms after the one before`);
-    [lastExpiryMs, replicated] = [lastExpiryMs + gainMs, replicated + 1];
+    lastExpiryMs = lastExpiryMs + gainMs;
+    replicated = replicated + 1;
   }
   const name = `a user visits 20 fronts in 5 minutes: ${replicated} of 30 touches are replicated`;
   return { name, sessions: 1, slowestMs: users.slowestMs, wrong: [...wrong, ...tier.crashes] };

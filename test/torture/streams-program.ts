@@ -25,7 +25,8 @@ function log(entry: LogEntry): void {
 
 async function produce(name: string): Promise<void> {
   const demand = new Demand<string, string>({ name, json: name });
-  let [count, pending] = [0, 0];
+  let count = 0;
+  let pending = 0;
   demand.handler((payload, outcome, { id }) => {
     const end =
       outcome.kind === "result"
@@ -36,7 +37,8 @@ async function produce(name: string): Promise<void> {
   demand.announce();
   await demand.announced;
   const add = async (): Promise<void> => {
-    const [payload, sentAtMs] = [`${name}/${program}/${count++}`, Date.now()];
+    const payload = `${name}/${program}/${count++}`;
+    const sentAtMs = Date.now();
     pending += 1;
     // The handler logs a refusal.
     const id = await demand.addWorkItem(payload).id.catch(() => undefined);

@@ -71,7 +71,8 @@ class Campaign {
         for (const part of ["program", "sidecar"] as const) {
           const target = (part === "program" ? replica : replica.sidecar).process;
           if (target === undefined || this.#killed.size === count) continue;
-          const [key, victim] = [keyOf(target), `${replica.name} ${part}`];
+          const key = keyOf(target);
+          const victim = `${replica.name} ${part}`;
           if (!dueAtMs.has(key)) dueAtMs.set(key, Date.now() + this.#lifeMs(victim));
           if (this.#killed.has(key) || Date.now() < (dueAtMs.get(key) ?? 0)) continue;
           if (replica.name === "producer" && !(await this.#prepareKill(replica, part))) continue;

@@ -36,7 +36,8 @@ export function terminalPicture(): string {
         text.startsWith(`npx --no spillway ${command} `) &&
         blocks[index + 1]?.language === "text",
     );
-    const [typed, printed] = [blocks[at]?.text ?? "", blocks[at + 1]?.text ?? ""];
+    const typed = blocks[at]?.text ?? "";
+    const printed = blocks[at + 1]?.text ?? "";
     return [`$ ${typed}`, ...printed.split("\n"), ""].map(shortened);
   });
   const width = Math.ceil(Math.max(...lines.map((line) => line.length)) * letterWidth) + 2 * margin;

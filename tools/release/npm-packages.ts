@@ -45,7 +45,8 @@ const nativePackages = ["koffi", "lmdb"] as const;
  */
 function bundleDependency(folder: string, name: string, importer = import.meta.filename): object {
   const file = findPackageJSON(name, importer) ?? name;
-  const [source, target] = [dirname(file), join(folder, "node_modules", name)];
+  const source = dirname(file);
+  const target = join(folder, "node_modules", name);
   const needed = ["**/*.{js,cjs,mjs}", "**/{LICENSE,COPYRIGHT}*", "bin/buf"];
   // The scripts in a package's dist/ are for browsers.
   const exclude = ["node_modules", "**/test*", "dist/*.js"];

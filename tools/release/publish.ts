@@ -39,7 +39,8 @@ const logIn = `cosign login ${host} -u "$REGISTRY_USER" --password-stdin <<<"$RE
  * signature has the name, because it could otherwise be copied with one image over another.
  */
 function publishImage([target, archive]: readonly [string, string]): string[] {
-  const [source, image] = [`oci-archive:${file(archive)}`, `${registry}/spillway-${target}`];
+  const source = `oci-archive:${file(archive)}`;
+  const image = `${registry}/spillway-${target}`;
   return [
     `skopeo copy --all --preserve-digests ${source} docker://${image}:${version}`,
     `digest=$(skopeo inspect --raw ${source} | sha256sum | cut -d " " -f 1)`,

@@ -22,7 +22,8 @@ function differences(expected: unknown, found: unknown, ours: string): (string |
   if (typeof expected === "string" && typeof found === "string") {
     return [nameIn(expected, found, ours)];
   }
-  const [left, right] = [fieldsOf(expected), fieldsOf(found)];
+  const left = fieldsOf(expected);
+  const right = fieldsOf(found);
   if (left === undefined || right === undefined) return [undefined];
   const names = new Set([...Object.keys(left), ...Object.keys(right)]);
   return [...names].flatMap((name) => differences(left[name], right[name], ours));

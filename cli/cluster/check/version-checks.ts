@@ -119,7 +119,8 @@ function namesOf(versions: readonly PodVersion[]): string {
 export function compareVersions(version: string | undefined, reference: string): number {
   if (version === reference) return 0;
   if (version === undefined) return -1;
-  const [left, right] = [parseVersion(version), parseVersion(reference)];
+  const left = parseVersion(version);
+  const right = parseVersion(reference);
   if (left === undefined || right === undefined) return version < reference ? -1 : 1;
   for (const [index, number] of left.numbers.entries()) {
     const other = right.numbers[index] ?? 0;

@@ -182,7 +182,8 @@ export class TestRuntime implements TestMode {
     this.#configure(next);
     this.node.setWorking(false);
     await this.#settle();
-    const [old, movers] = [this.node, [...this.#movers]];
+    const old = this.node;
+    const movers = [...this.#movers];
     this.node = next;
     this.#configure();
     // The old streams stay until they have reported the end of their jobs.

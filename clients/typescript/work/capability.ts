@@ -196,7 +196,8 @@ export class Capability<Req = unknown, Res = unknown> {
     let steps: Steps | undefined;
     const stepsOf = () =>
       (steps ??= new Steps(attempt, execution, this.#program.testMode ?? realTime));
-    const [context, middleware] = [contextOf(attempt, stepsOf), this.#middleware];
+    const context = contextOf(attempt, stepsOf);
+    const middleware = this.#middleware;
     const ending = await execution.run<MessageInput<Res>>(
       () => work(job, context),
       middleware && ((next) => middleware(job, context, next)),
@@ -278,7 +279,8 @@ export class Capability<Req = unknown, Res = unknown> {
       this.#program.warn({ code: "ATTEMPT_FAILED", message: message + note, cause: thrown });
       this.#program.testMode?.reportError(thrown);
     }
-    const [delayMs, holdKeyMs] = [clampToUint32(asked?.delayMs), clampToUint32(asked?.holdKeyMs)];
+    const delayMs = clampToUint32(asked?.delayMs);
+    const holdKeyMs = clampToUint32(asked?.holdKeyMs);
     // A hold is not counted as an attempt, so even the last one goes on.
     const isFinal = finalBy === "lastAttempt" ? holdKeyMs === undefined : finalBy !== undefined;
     if (isRejection || isFinal) return { case: "reject", value: { ...error, retryable: false } };

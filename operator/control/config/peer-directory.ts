@@ -194,7 +194,8 @@ export class PeerDirectory {
     const { routes, parts: known } = group;
     const quota = demandQuota(group);
     const parts = new Map<ServingNode, PeerPart>();
-    let [demandCount, bytes] = [0, 0];
+    let demandCount = 0;
+    let bytes = 0;
     for (const nodeId of this.#nodeIdsOf(routes, quota)) {
       const server = this.#servers.get(nodeId);
       if (server === undefined) continue;

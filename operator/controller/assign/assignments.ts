@@ -83,14 +83,15 @@ export class Assignments {
     if (pod.hasTooManyLabels === true) return this.release(pod);
     const selecting = cluster.selecting(pod);
     const invalid = cluster.invalidIn(pod.metadata.namespace ?? "");
-    const [demands, capabilities, tiers] = [
-      this.demands.forPod(pod, { selecting: selecting.demands, invalid: invalid.demands }),
-      this.capabilities.forPod(pod, {
-        selecting: selecting.capabilities,
-        invalid: invalid.capabilities,
-      }),
-      this.tiers.forPod(pod, { selecting: selecting.tiers, invalid: invalid.tiers }),
-    ];
+    const demands = this.demands.forPod(pod, {
+      selecting: selecting.demands,
+      invalid: invalid.demands,
+    });
+    const capabilities = this.capabilities.forPod(pod, {
+      selecting: selecting.capabilities,
+      invalid: invalid.capabilities,
+    });
+    const tiers = this.tiers.forPod(pod, { selecting: selecting.tiers, invalid: invalid.tiers });
     if (demands === undefined || capabilities === undefined || tiers === undefined) return;
     const unreadUids = [demands, capabilities, tiers].flatMap((it) => it.unreadUids);
     if (unreadUids.length > maxInvalid) return;

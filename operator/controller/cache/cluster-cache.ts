@@ -506,18 +506,21 @@ export class ClusterCache extends Caches {
   }
 
   #unreported(cached: CachedPod): Omit<SelectedPod<never>, "report"> {
-    const [pod, restart] = [observedPod(cached), this.#restartOf(cached)];
+    const pod = observedPod(cached);
+    const restart = this.#restartOf(cached);
     return restart === undefined ? { pod } : { pod, restart };
   }
 
   /** The command that replaces a pod, if it stays and its sidecar trusts none of the CAs. */
   #restartOf(cached: CachedPod): string | undefined {
-    const [{ trust }, currentCas] = [cached, this.#currentCas()];
+    const { trust } = cached;
+    const currentCas = this.#currentCas();
     if (currentCas.length === 0 || trust?.cas.some((it) => currentCas.includes(it)) !== false) {
       return undefined;
     }
     // A sidecar that reports has got the CA from an earlier operator.
-    const [{ state }, { deleted, terminated }] = [this.#podState(cached), observedPod(cached)];
+    const { state } = this.#podState(cached);
+    const { deleted, terminated } = observedPod(cached);
     return deleted || terminated || (state && hasReported(state)) ? undefined : trust.restart;
   }
 

@@ -119,7 +119,8 @@ function parseRing(text: string): Ring | undefined {
   const found = ringPattern.exec(text);
   if (found === null) return undefined;
   const [, epoch = 0, members = 0, next = 0, pods = 0] = found.map(Number);
-  const [places, nextPlaces] = [found[5]?.split(","), found[6]?.split(",")];
+  const places = found[5]?.split(",");
+  const nextPlaces = found[6]?.split(",");
   return Math.min(members, next) === 0 || pods < Math.max(members, next)
     ? undefined
     : { epoch, members, next, pods, places, nextPlaces };
@@ -189,7 +190,8 @@ export class Workloads {
   async reconcileDemand(demand: CachedDemand): Promise<ReconcileResult> {
     const { metadata, cachedSpec } = demand;
     const { client, cluster } = this.#components;
-    const [queue, settings] = [cachedSpec?.summary?.dedicated, this.#settings];
+    const queue = cachedSpec?.summary?.dedicated;
+    const settings = this.#settings;
     if (queue === undefined) return {};
     if (settings === undefined) return { requeueAfterMs: settingsRetryMs };
     const isRolloutHeld = cluster.hasDedicatedPodOfOldCa(demand);

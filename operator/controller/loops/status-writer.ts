@@ -308,7 +308,8 @@ function keyOf(object: { readonly namespace: string; readonly name: string }): s
 /** The versions of one object are increasing numbers. Source: Kubernetes, KEP-5504. */
 export function isNewer(version: string, than: string | undefined): boolean {
   if (than === undefined) return true;
-  const [left, right] = [Number(version), Number(than)];
+  const left = Number(version);
+  const right = Number(than);
   return Number.isNaN(left) || Number.isNaN(right) ? version !== than : left > right;
 }
 

@@ -200,7 +200,8 @@ export class TermLoop {
 
   /** Takes what the API server has returned. A term of this leader gets its events now. */
   #learn({ metadata }: CachedDemand, queue: Queue, stored: TermVersion): void {
-    const [before, after] = [queue.stored.term, stored.term];
+    const before = queue.stored.term;
+    const after = stored.term;
     queue.stored = stored;
     queue.authority.stored(after && termFromStored(after));
     const { attempt, report } = queue;

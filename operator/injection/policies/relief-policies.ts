@@ -177,7 +177,8 @@ function fieldsMatchSamples(target: string, all: readonly JsonObject[], old?: st
   const fields = names
     .filter((name) => !freeFields.includes(name))
     .map((name) => {
-      const [key, parts] = [literal(name), partsAt(all, name)];
+      const key = literal(name);
+      const parts = partsAt(all, name);
       const like = matchesSamples(`o[${key}]`, parts, old && `${old}[?${key}]`);
       return `(${key} in o ? ${like} : ${parts.length < all.length})`;
     });

@@ -76,7 +76,8 @@ export function effectiveMembers(places: Places): number {
 function limitOfSmallest(domains: readonly number[]): number {
   const sizes = [...Map.groupBy(domains, (it) => it).values()].map(({ length }) => length);
   const smallest = Math.min(...sizes);
-  let [candidates, shareWithout] = [domains.length, 1];
+  let candidates = domains.length;
+  let shareWithout = 1;
   for (const size of sizes.sort((left, right) => right - left).slice(0, replicationFactor)) {
     shareWithout *= 1 - smallest / candidates;
     candidates -= size;

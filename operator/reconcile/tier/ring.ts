@@ -195,7 +195,8 @@ function placesAfterJoin(ring: Ring, reliefPods: readonly ReliefPod[]): Places {
   const { members } = ring;
   const { current } = recordedPlaces(ring);
   const observed = placesOf(reliefPods.slice(0, members + 1));
-  const [ofMembers, own = ""] = [observed.slice(0, members), observed[members]];
+  const ofMembers = observed.slice(0, members);
+  const own = observed[members] ?? "";
   const isFree = members <= replicationFactor || isSameLayout(current, ofMembers);
   const kept = isFree ? ofMembers : current;
   const wanted = [...kept, own];

@@ -192,7 +192,7 @@ export class FrontHost {
   call(call: Call, sessionId?: string): Promise<RouterResult> {
     if (this.#isClosed) return Promise.resolve({ type: "unavailable" });
     return new Promise((resolve) => {
-      const id = (this.#lastCall += 1);
+      const id = ++this.#lastCall;
       this.#callers.set(id, { resolve, sessionId });
       this.#handle({ type: "call", id, call, failsFast: this.isUnavailable });
     });

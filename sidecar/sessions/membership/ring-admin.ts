@@ -179,7 +179,8 @@ function sentenceOf(
   const lost = members.find((it) => it.state === "unreachable" && change.type === "remove");
   // No node can be added while a member is dead.
   const more = lost === undefined ? "Add another first" : `Start ${lost.name} again. ${startAgain}`;
-  const [them, count] = [list(names), String(names.length)];
+  const them = list(names);
+  const count = String(names.length);
   const sentences: Readonly<Record<ChangeRefusal["reason"], string>> = {
     EXISTS: `the ring exists already, with ${them}. Add or remove members instead`,
     NO_RING: "there is no ring yet. Make it with `spillway ring init`",

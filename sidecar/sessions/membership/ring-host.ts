@@ -117,7 +117,8 @@ export class RingHost {
     this.#part = part;
     this.#file = join(stateFolder, "rings", `${tier}.json`);
     if (part.relief) {
-      const [zone, saved] = [part.zone || undefined, readAcceptorFile(this.#file)];
+      const zone = part.zone || undefined;
+      const saved = readAcceptorFile(this.#file);
       const { nodeId, incarnation } = self;
       this.consensus = new Consensus({ self: nodeId, incarnation, zone, saved }, random);
       const perform = ({ state }: ConsensusEffect): void => this.#save(state);
@@ -256,7 +257,8 @@ export class RingHost {
 
   #chooseSources(): ReadonlySet<NodeId> {
     if (this.#part.relief || this.#part.relay) return new Set(this.candidates);
-    const [relays, nowMs] = [this.#nodesAs("relays"), this.#components.clock.nowMs()];
+    const relays = this.#nodesAs("relays");
+    const nowMs = this.#components.clock.nowMs();
     // Without the policy it has dialled none yet.
     const isPatient = this.#policy === undefined || relays.length === 0;
     if (isPatient || relays.some((it) => this.reaches(it))) this.#relayedAtMs = nowMs;

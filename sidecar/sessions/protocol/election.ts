@@ -332,7 +332,9 @@ export class Election {
     const { terms } = this.#owner;
     const mayVote = this.#ready(nowMs) | this.#roles.ownedNext;
     const free = this.#free(nowMs);
-    let [granted, superseded, led] = [0n, 0n, 0n];
+    let granted = 0n;
+    let superseded = 0n;
+    let led = 0n;
     for (const { partitions, term, isWon } of claims) {
       if (isWon) led |= partitions;
       superseded |= above(terms, term, partitions);
@@ -453,8 +455,10 @@ function rolesOf(self: NodeId, epoch: Epoch, all: PartitionSet): Roles {
     const order = byPreference(owners);
     return order.includes(self) ? order.slice(0, order.indexOf(self)) : order;
   });
-  const [current, next] = [votersOf("current"), votersOf("next")];
-  const [owned = 0n, ownedNext = 0n] = [current.owned.get(self), next.owned.get(self)];
+  const current = votersOf("current");
+  const next = votersOf("next");
+  const owned = current.owned.get(self) ?? 0n;
+  const ownedNext = next.owned.get(self) ?? 0n;
   return { epoch, current, next, earlier, owned, ownedNext };
 }
 

@@ -259,7 +259,8 @@ function perform(
       return { outcome: { value: sum, isHash: false }, record: write({ value: sum, ttl: "keep" }) };
     }
     case "addToField": {
-      const [fields, name] = [decodeHash(before?.value ?? noBytes), latin1Of(operand)];
+      const fields = decodeHash(before?.value ?? noBytes);
+      const name = latin1Of(operand);
       const sum = sumOf(fields.get(name), value);
       if (typeof sum === "string") return { outcome: sum === "overflow" ? sum : "notIntegerField" };
       const record = write({ value: encodeHash(fields.set(name, sum)), isHash: true, ttl: "keep" });
@@ -283,7 +284,8 @@ function perform(
 
 /** A missing number counts as 0. */
 function sumOf(old: Uint8Array | undefined, more: Uint8Array) {
-  const [first, second] = [old === undefined ? 0n : parseInteger(old), parseInteger(more)];
+  const first = old === undefined ? 0n : parseInteger(old);
+  const second = parseInteger(more);
   if (first === undefined || second === undefined) return "notInteger";
   if (BigInt.asIntN(64, first + second) !== first + second) return "overflow";
   return Uint8Array.from(String(first + second), (digit) => digit.charCodeAt(0));

@@ -395,7 +395,7 @@ export class Router {
   }
 
   #request(channel: Channel, pending: PendingCall | undefined, nowMs: number): number {
-    const id = (this.#lastRequest += 1);
+    const id = ++this.#lastRequest;
     // On an idle channel the call itself renews the lease.
     if (nextRenewalMs(channel) === Infinity) channel.renewAtMs = nowMs + renewMs;
     channel.requests.set(id, { sentAtMs: nowMs, pending });

@@ -112,7 +112,8 @@ function jsonText(bytes: Uint8Array, at: number): string | undefined {
  * with a printable name, and have this form up to its last byte.
  */
 function phpSessionVariable(bytes: Uint8Array, name: string): number {
-  let [at, found] = [0, nowhere];
+  let at = 0;
+  let found = nowhere;
   while (at < bytes.length) {
     const start = after(bytes, at, "|");
     const variable = textOf(bytes, at, start - 1);
@@ -136,7 +137,8 @@ function phpMember(bytes: Uint8Array, start: number, step: string): number {
 }
 
 function phpEnd(bytes: Uint8Array, start: number): number {
-  let [at, depth] = [start, 0];
+  let at = start;
+  let depth = 0;
   do {
     if (isAnyOf(bytes, at, "aO")) depth += 1;
     else if (isAnyOf(bytes, at, "}")) depth -= 1;

@@ -144,7 +144,8 @@ export class Relief {
   #start(): void {
     const { nodeId } = this.#location;
     const { clock } = this.#components;
-    const [tier, path] = [this.#tier, this.#path];
+    const tier = this.#tier;
+    const path = this.#path;
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     this.#preparing ??= prepareFile(path, { pod: nodeId });
     if (this.#preparing.next().done !== true) {
@@ -223,7 +224,8 @@ export class Relief {
 
   #reviewDisk(): void {
     const { clock, logger } = this.#components;
-    const [tier, reason] = [this.#tier.name, this.#running?.host.diskProblem];
+    const tier = this.#tier.name;
+    const reason = this.#running?.host.diskProblem;
     if (reason !== undefined && !this.#wasDiskSlow) logger.warn({ tier, reason }, "a disk is slow");
     this.#wasDiskSlow = reason !== undefined;
     if (clock.nowMs() - (this.#damageAtMs ?? Infinity) < lossShownMs) return;
@@ -262,7 +264,8 @@ export class Relief {
 
   /** @returns whether the pod is healthy. */
   #reportHealth(): boolean {
-    const [{ name }, problem] = [this.#tier, this.#problem];
+    const { name } = this.#tier;
+    const problem = this.#problem;
     this.#components.health.set(`relief ${name}`, problem && `SessionTier ${name}: ${problem}`);
     return problem === undefined;
   }

@@ -224,7 +224,8 @@ export class Consensus {
 
   /** The state of a node that is choosing the same epoch as this one. */
   #inInstance(nodeId: NodeId): NodeState | undefined {
-    const [state, own] = [this.stateOf(nodeId), this.#state.epoch];
+    const state = this.stateOf(nodeId);
+    const own = this.#state.epoch;
     const isSame = state?.epoch?.number === own?.number && state?.epoch?.ringId === own?.ringId;
     return isSame ? state : undefined;
   }
@@ -281,7 +282,8 @@ export class Consensus {
 
   #vote(): void {
     const states = this.#instanceStates();
-    const [promised, accepted] = [highestPromise(states), highestAccepted(states)];
+    const promised = highestPromise(states);
+    const accepted = highestAccepted(states);
     if (compareBallots(promised, this.#state.promised) > 0) this.#update({ promised });
     const isNew = compareBallots(accepted?.ballot, this.#state.accepted?.ballot) > 0;
     if (isNew && compareBallots(accepted?.ballot, promised) >= 0) this.#update({ accepted });
@@ -406,7 +408,8 @@ function namesOf(members: Epoch["members"] = []): NodeId[] {
 
 /** Undefined is lower than any ballot. */
 function compareBallots(one: Ballot | undefined, other: Ballot | undefined): number {
-  const [left = "", right = ""] = [one?.proposer, other?.proposer];
+  const left = one?.proposer ?? "";
+  const right = other?.proposer ?? "";
   return (one?.round ?? 0) - (other?.round ?? 0) || Number(left > right) - Number(left < right);
 }
 

@@ -66,7 +66,8 @@ class Snapshot {
 
   constructor(fd: number) {
     this.#fd = fd;
-    const [one, other] = [this.#read(0, 1), this.#read(1, 1)];
+    const one = this.#read(0, 1);
+    const other = this.#read(1, 1);
     for (const it of [one, other]) {
       const isMeta = it[page.flags] === pageKind.meta && it.readUInt32LE(meta.magic) === magic;
       ensure(isMeta, "it does not begin like a store");
@@ -89,7 +90,8 @@ class Snapshot {
       const entry = Number(list.readBigInt64LE(8 * index));
       if (entry === 0) continue;
       if (entry < 0) index += 1;
-      const [first, length] = [u64(list, 8 * index), Math.max(1, -entry)];
+      const first = u64(list, 8 * index);
+      const length = Math.max(1, -entry);
       const pages = this.#isUsed.subarray(first, first + length);
       ensure(pages.length === length && !pages.includes(1), "a page is both used and free");
     }
@@ -110,7 +112,8 @@ class Snapshot {
       yield;
     }
     const bytes = this.#page(number, depth > 1 ? pageKind.branch : pageKind.leaf, 1);
-    const [lower, upper] = [bytes.readUInt16LE(page.lower), bytes.readUInt16LE(page.upper)];
+    const lower = bytes.readUInt16LE(page.lower);
+    const upper = bytes.readUInt16LE(page.upper);
     const body = bytes.subarray(page.headerBytes);
     const offsets = Array.from({ length: lower / 2 }, (_, index) => body.readUInt16LE(2 * index));
     ensure(lower % 2 === 0 && upper === Math.min(...offsets), "a page has a wrong offset");

@@ -112,7 +112,8 @@ function textOf(path: string): string {
 }
 
 function metaPagesOf(file: string): Buffer {
-  const [fd, bytes] = [openSync(file, "r"), Buffer.alloc(2 * pageBytes)];
+  const fd = openSync(file, "r");
+  const bytes = Buffer.alloc(2 * pageBytes);
   try {
     return bytes.subarray(0, readSync(fd, bytes));
   } finally {

@@ -231,7 +231,8 @@ export class RecordFile<State> implements RecordStore {
 
   #writePending(): void {
     if (this.#pending.size === 0 && this.#pendingTerms.size === 0) return;
-    const [terms, changes] = [[...this.#pendingTerms], [...this.#pending.values()]];
+    const terms = [...this.#pendingTerms];
+    const changes = [...this.#pending.values()];
     this.#pendingTerms.clear();
     this.#pending.clear();
     this.#pendingBytes = 0;

@@ -122,7 +122,8 @@ export class Transactions {
       const moreBytes = costOf(change);
       if (costBytes + moreBytes > this.#budgetBytes) {
         if (batch.length > 0) this.#run(costBytes, () => batch.forEach(apply));
-        [batch, costBytes] = [[], transactionBytes];
+        batch = [];
+        costBytes = transactionBytes;
         this.measure();
         if (costBytes + moreBytes > this.#budgetBytes) this.#reclaim();
       }

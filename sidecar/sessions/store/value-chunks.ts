@@ -48,7 +48,8 @@ export function writeChunks(
   formerBytes: number,
 ) {
   for (let first = 0; first < Math.max(value.length, formerBytes); first += chunkBytes) {
-    const [key, chunk] = [chunkKeyOf(dbKey, first), value.subarray(first, first + chunkBytes)];
+    const key = chunkKeyOf(dbKey, first);
+    const chunk = value.subarray(first, first + chunkBytes);
     if (chunk.length === 0) {
       table.remove(key);
       continue;

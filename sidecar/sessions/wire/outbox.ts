@@ -32,14 +32,17 @@ export class Outbox<Target, Message> {
     const all = this.#messages;
     this.#messages = new Map();
     for (const [target, messages] of all) {
-      let [first, end, sizeBytes] = [0, 0, 0];
+      let first = 0;
+      let end = 0;
+      let sizeBytes = 0;
       for (const message of messages) {
         end += 1;
         sizeBytes += estimateSize(message);
         if (sizeBytes < batchBytes && end < messages.length) continue;
         const batch = messages.slice(first, end);
         send(target, () => encode(batch));
-        [first, sizeBytes] = [end, 0];
+        first = end;
+        sizeBytes = 0;
       }
     }
   }

@@ -137,7 +137,8 @@ function readMessage(message: wire.PeerMessage): WireMessage {
       const decoded = decodeAd(valid.value(it.ad, adLimits.maxAdBytes));
       const { epochMs, isDiskSlow, isDiskStalled } = it;
       if (!decoded.ok || !(epochMs >= 0 && epochMs <= maxEpochMs)) malformed();
-      const [sentAtMs, growthBytes] = [valid.number(it.sentAtMs), valid.number(it.growthBytes)];
+      const sentAtMs = valid.number(it.sentAtMs);
+      const growthBytes = valid.number(it.growthBytes);
       return { type, sentAtMs, epochMs, growthBytes, isDiskSlow, isDiskStalled, ad: decoded.ad };
     }
     case "heartbeat":
@@ -204,7 +205,8 @@ function readSet(bytes: Uint8Array): PartitionSet {
 
 function readRequest(message: wire.PeerMessage): RingRequest {
   const { case: type, value: it } = message.kind;
-  const [call, view] = [valid.integer(message.call), readView(message.view)];
+  const call = valid.integer(message.call);
+  const view = readView(message.view);
   switch (type) {
     case "write": {
       const term = it.term === undefined ? undefined : valid.integer(it.term);
@@ -306,7 +308,8 @@ function viewOf(view: wire.View): View {
     ...(host !== 0 && { host }),
   });
   const number = valid.integer(view.number);
-  const [members, next] = [view.members.map(memberOf), view.next.map(memberOf)];
+  const members = view.members.map(memberOf);
+  const next = view.next.map(memberOf);
   if (members.length === 0 || Math.max(members.length, next.length) > maxMembers) malformed();
   return {
     epoch: next.length === 0 ? { number, members } : { number, members, next },

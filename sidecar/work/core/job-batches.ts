@@ -42,8 +42,10 @@ export function batchesBytes(batches: readonly JobBatch[] = []): number {
 }
 
 function batchOf(entry: unknown): JobBatch | undefined {
-  const [name, batch] = [memberOf(entry, "name"), memberOf(entry, "batch")];
-  const [demand, id] = [memberOf(batch, "demand"), memberOf(batch, "id")];
+  const name = memberOf(entry, "name");
+  const batch = memberOf(entry, "batch");
+  const demand = memberOf(batch, "demand");
+  const id = memberOf(batch, "id");
   const isValid = isText(name) && isText(demand) && isText(id) && parseBatchId(id) !== undefined;
   return isValid ? { name, demand, id } : undefined;
 }

@@ -438,7 +438,8 @@ export class DemandHost implements ChannelHandler {
         digestOf: (request) => this.contract.resolved.request.digest(request),
       },
     );
-    const [nowMs, untilMs] = [this.#components.clock.nowMs(), this.#removedUntilMs];
+    const nowMs = this.#components.clock.nowMs();
+    const untilMs = this.#removedUntilMs;
     queue.take({ type: "memory", isShort: this.#isShortOfMemory, dropBytes: 0 }, nowMs);
     if (untilMs !== Infinity) queue.take({ type: "remove", untilMs }, nowMs);
     return queue;

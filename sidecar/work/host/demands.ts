@@ -205,7 +205,8 @@ export class Demands {
   /** Waits if the outcome of a job at the primary will arrive at this pod. */
   async waitForAdded(id: string, waitMs: number, signal?: AbortSignal) {
     const { waiters } = this.#components;
-    const [host, waiter] = [this.#hostOf(id), {}];
+    const host = this.#hostOf(id);
+    const waiter = {};
     if (waiters.isFull || host?.joinWatch(id, waiter) !== true) return undefined;
     const ended = await waiters.wait(id, waitMs, signal);
     if (ended === undefined) host.unwatch(id, waiter);
@@ -396,7 +397,8 @@ export function noBatchesIn(demand: string): ReturnType<typeof refusal> {
 function isContinuedBy(host: DemandHost, demand: PreparedDemand): boolean {
   const { removedUntilMs, contract, options } = host;
   if (options.queue.durability !== demand.options.queue.durability) return false;
-  const [before, now] = [contract.work, demand.contract.work];
+  const before = contract.work;
+  const now = demand.contract.work;
   const hasSameRoute = before.request === now.request && before.response === now.response;
   return removedUntilMs === Infinity || hasSameRoute;
 }

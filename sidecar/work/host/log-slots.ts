@@ -118,7 +118,9 @@ export class LogSlots {
     for (const { sequence, job } of records) {
       if (isFill && sizeBytes >= partBytes) {
         yield { slot, jobs, isSnapshot };
-        [jobs, sizeBytes, isSnapshot] = [[], 0, false];
+        jobs = [];
+        sizeBytes = 0;
+        isSnapshot = false;
       }
       const bytes = job && encodeJob(job);
       jobs.push({ key: String(sequence), bytes });

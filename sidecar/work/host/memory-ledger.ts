@@ -66,7 +66,8 @@ export class MemoryLedger {
   memoryFor(demand: string): (PodMemory & { readonly isCritical: boolean }) | undefined {
     const { self, memory } = this.#components;
     if (memory === undefined) return undefined;
-    const [limit, others] = [chargeLimit(memory.limits), this.#beside(demand)];
+    const limit = chargeLimit(memory.limits);
+    const others = this.#beside(demand);
     return { nodeId: self.nodeId, limit, others, isCritical: memory.level === "critical" };
   }
 

@@ -129,16 +129,15 @@ export class OwnQueues implements OwnQueueService {
       found.push(...rowIds.value.map((rowId) => ({ host, rowId })));
     }
     const page = found.sort((one, other) => other.rowId - one.rowId).slice(0, limit);
-    const [entries, isMatch, offsetMs] = [
-      new Array<SourceEntry>(),
-      matcherOf(search, this.#components.clock.nowMs()),
-      this.#offsetMs(),
-    ];
+    const entries = new Array<SourceEntry>();
+    const isMatch = matcherOf(search, this.#components.clock.nowMs());
+    const offsetMs = this.#offsetMs();
     for (const [host, own] of Map.groupBy(page, (it) => it.host)) {
       const rowIds = own.map(({ rowId }) => rowId);
       const pinned = await host.store.withPinned([...rowIds], (sequences) => {
         for (const sequence of sequences) {
-          const [rowId = 0, job] = [rowIds.shift(), host.queue.paging.get(sequence ?? 0)];
+          const rowId = rowIds.shift() ?? 0;
+          const job = host.queue.paging.get(sequence ?? 0);
           if (job === undefined) continue;
           const isFound = isMatch(job, host.queue);
           const row = isFound

@@ -48,7 +48,8 @@ export async function listRows(
 ): Promise<Result<JobsPage>> {
   const jobs: JobInfo[] = [];
   const { limit } = page;
-  let [after, bytes] = [page.after, 0];
+  let after = page.after;
+  let bytes = 0;
   for (;;) {
     const range = { after };
     const found = await store.find((upkeep) => upkeep.list(filter, range, limit + 1));

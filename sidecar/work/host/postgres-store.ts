@@ -154,7 +154,8 @@ export class PostgresStore implements Store, Rows {
   async batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>> {
     const { queue } = windowOptions(this.#parts.prepared().options);
     const nowEpochMs = this.#components.wallClock.nowEpochMs();
-    const [{ page }, look] = [call, { ...call, page: undefined }];
+    const { page } = call;
+    const look = { ...call, page: undefined };
     const invalid = validateBatchCall(look, queue, nowEpochMs);
     if (invalid !== undefined) return refused(invalid);
     const problem = validateBatchCall(call, queue, nowEpochMs) ?? closed;
@@ -242,7 +243,8 @@ export class PostgresStore implements Store, Rows {
   }
 
   async withFirstPinned<T>(rowIds: readonly number[], act: PinnedAction<T>): Promise<Result<T>> {
-    const [{ queue }, pin] = [this.pod, (this.#lastPin += 1)];
+    const { queue } = this.pod;
+    const pin = ++this.#lastPin;
     const sequences = await new Promise<Pinned["sequences"]>((resolve) => {
       this.#pins.set(pin, resolve);
       this.#parts.later({ type: "pin", pin, rowIds });

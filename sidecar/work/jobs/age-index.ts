@@ -63,7 +63,8 @@ export class AgeIndex<T extends Age> {
 
   /** The first page that has a member which is not older, or the number of pages. */
   #pageOf(age: Age): number {
-    let [low, high] = [0, this.#pages.length];
+    let low = 0;
+    let high = this.#pages.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (isOlder(this.#pages[middle]?.at(-1) ?? age, age)) low = middle + 1;
@@ -75,7 +76,8 @@ export class AgeIndex<T extends Age> {
 
 /** The number of members that are older. */
 function slotOf(page: readonly Age[], age: Age): number {
-  let [low, high] = [0, page.length];
+  let low = 0;
+  let high = page.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (isOlder(page[middle] ?? age, age)) low = middle + 1;

@@ -245,7 +245,8 @@ export class Batches {
   /** Counts a job that has become open (1), or is no longer open (-1). */
   countOpen({ batch: id, request, fairnessKey }: Job, change: 1 | -1): void {
     if (id === undefined) return;
-    const [batch, usage] = [this.#batch(id), this.usageOf(id)];
+    const batch = this.#batch(id);
+    const usage = this.usageOf(id);
     batch.state.open += change;
     usage.jobs += change;
     usage.bytes += change * request.length;

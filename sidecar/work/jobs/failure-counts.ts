@@ -156,10 +156,14 @@ export class WorkerCounts {
 
   /** Drops an idle worker, or else one with the fewest failures. People look for the others. */
   #evict(nowMs: number): void {
-    let [evicted, least] = ["", Infinity];
+    let evicted = "";
+    let least = Infinity;
     for (const { id, failed, lastAtMs } of this.#rows.values()) {
       const rank = nowMs - lastAtMs >= workerIdleMs ? -1 : failed;
-      if (rank < least) [evicted, least] = [id, rank];
+      if (rank < least) {
+        evicted = id;
+        least = rank;
+      }
     }
     this.#rows.delete(evicted);
   }

@@ -142,7 +142,8 @@ export class JobStore {
 
   /** See core/memory-charge.ts. */
   get charge(): Charge {
-    const [outcomes, dead] = [this.#outcomes, this.#dead];
+    const outcomes = this.#outcomes;
+    const dead = this.#dead;
     const payloadBytes = outcomes.payloadBytes + dead.payloadBytes;
     const records = Math.max(0, this.records.size - this.batches.size);
     const heapBytes =

@@ -105,7 +105,10 @@ export class QueueHistory {
   #advance(nowEpochMs: number): void {
     const now = Math.floor(nowEpochMs / stepMs);
     // A clock that was set back a little stays in its step. Otherwise the history begins again.
-    if (now < this.#step - 1) [this.#sinceEpochMs, this.#step] = [nowEpochMs, now - 1];
+    if (now < this.#step - 1) {
+      this.#sinceEpochMs = nowEpochMs;
+      this.#step = now - 1;
+    }
     for (let step = Math.max(this.#step, now - maxSteps) + 1; step <= now; step++) {
       this.#cells.fill(0, offsetOf(step), offsetOf(step) + cellsPerStep);
       this.#writeDepths(step);

@@ -543,7 +543,8 @@ export function readQueues(
 export function unknownFormatIn(folder: string): string | undefined {
   try {
     for (const name of readdirSync(folder).filter((it) => segmentName.test(it))) {
-      const [path, head] = [join(folder, name), Buffer.alloc(16)];
+      const path = join(folder, name);
+      const head = Buffer.alloc(16);
       const fd = openSync(path, "r");
       try {
         readSync(fd, head);
@@ -572,12 +573,14 @@ class Mutex {
 
 /** Splits changes into the contents of frames. It yields at least one, which may be empty. */
 function* splitIntoFrames(jobs: Changes["jobs"]): Iterable<Changes["jobs"]> {
-  let [first, sizeBytes] = [0, 0];
+  let first = 0;
+  let sizeBytes = 0;
   for (const [index, { bytes }] of jobs.entries()) {
     sizeBytes += bytes?.length ?? 0;
     if (sizeBytes < frameBytes) continue;
     yield jobs.slice(first, index + 1);
-    [first, sizeBytes] = [index + 1, 0];
+    first = index + 1;
+    sizeBytes = 0;
   }
   if (first < jobs.length || jobs.length === 0) yield jobs.slice(first);
 }

@@ -41,7 +41,8 @@ export class BatchCalls {
 
   /** The caller has validated the call. */
   async call(call: BatchCall, contractTag: number): Promise<WorkResult<Batch>> {
-    const [pending, sizeBytes] = [this.#pending, pageBytes(call.page?.jobs ?? [])];
+    const pending = this.#pending;
+    const sizeBytes = pageBytes(call.page?.jobs ?? []);
     if (pending.calls >= pendingLimits.calls || pending.bytes + sizeBytes > pendingLimits.bytes) {
       return refused(tooMany(pending.calls));
     }

@@ -30,7 +30,8 @@ export class Polls {
   /** Resolves when a scan of the Demand may find something. Never rejects. */
   wait(id: number, periodMs: number): Promise<void> {
     const nowMs = this.#connection.time.clock.nowMs();
-    const [dueAtMs, endsAtMs] = [nextMultipleMs(periodMs, nowMs), nextMultipleMs(longestMs, nowMs)];
+    const dueAtMs = nextMultipleMs(periodMs, nowMs);
+    const endsAtMs = nextMultipleMs(longestMs, nowMs);
     this.#plan(dueAtMs);
     return new Promise((end) => void this.#polls.add({ id, periodMs, dueAtMs, endsAtMs, end }));
   }

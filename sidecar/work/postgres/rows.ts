@@ -93,8 +93,10 @@ export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: R
   if (request !== null) {
     const read =
       contract_tag === null ? readRequest(request) : { request, contractTag: contract_tag };
-    if ("problem" in read) [problem, record.request] = [read.problem, request];
-    else Object.assign(record, read);
+    if ("problem" in read) {
+      problem = read.problem;
+      record.request = request;
+    } else Object.assign(record, read);
     // A small buffer is a slice of Node's pool, and would keep all the garbage around it alive.
     if (record.request.length < Buffer.poolSize) record.request = new Uint8Array(record.request);
   }

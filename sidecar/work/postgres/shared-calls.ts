@@ -111,7 +111,8 @@ export class SharedCalls<Input, Result> {
     const isRepeat = ({ lockMs }: Waiting<Input, Result>): boolean => lockMs > lockTimeoutMs.first;
     // Repeats may wait long, so the other calls have a turn after each.
     if (this.#wasRepeat) this.#waiting.sort((one, other) => +isRepeat(one) - +isRepeat(other));
-    let [count, filled] = [0, 0];
+    let count = 0;
+    let filled = 0;
     for (const { share } of this.#waiting) {
       if (count > 0 && (count === this.#maxCalls || filled + share >= 1)) break;
       count += 1;

@@ -127,13 +127,15 @@ export class Upkeep {
 
   /** For how long rows have been free to run while the window has granted nothing. */
   get standstillSeconds(): number | undefined {
-    const [first, last] = [this.#standstill, this.waiting];
+    const first = this.#standstill;
+    const last = this.waiting;
     if (first === undefined || first.grantCount !== this.#components.grantCount()) return undefined;
     return last && (last.atMs - first.atMs) / 1_000;
   }
 
   #reviewStandstill(): void {
-    const [grantCount, last] = [this.#components.grantCount(), this.waiting];
+    const grantCount = this.#components.grantCount();
+    const last = this.waiting;
     if (grantCount === undefined || !last?.counts.free) this.#standstill = undefined;
     else if (grantCount !== this.#standstill?.grantCount) {
       this.#standstill = { atMs: last.atMs, grantCount };
@@ -252,7 +254,8 @@ export class Upkeep {
   async #keepCounting(count: (share: number) => Promise<Counted<unknown> | undefined>) {
     const { clock } = this.#components;
     for (let last: Counted<unknown> | undefined; !this.#isClosed; ) {
-      const [changes, earlierMs] = [this.#changes, last?.tookMs];
+      const changes = this.#changes;
+      const earlierMs = last?.tookMs;
       last = await count((earlierMs ?? Infinity) < slowCountMs ? 0 : 1).catch(() => undefined);
       if (last === undefined) {
         await this.#sleepAfterFailure();
@@ -268,7 +271,8 @@ export class Upkeep {
   async #keepSweeping(): Promise<void> {
     const { clock, options } = this.#components;
     for (let swept: number | undefined; !this.#isClosed; ) {
-      const [startMs, { retention, deadLetter }] = [clock.nowMs(), options()];
+      const startMs = clock.nowMs();
+      const { retention, deadLetter } = options();
       const agesMs = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
       const isShared = swept === 0;
       const maxRows = this.#sweepSize.of(isShared ? sweptRows.shared : sweptRows.alone);

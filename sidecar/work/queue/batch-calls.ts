@@ -73,9 +73,11 @@ export function recordRefusal(state: DemandState, id: string): WorkRefusal | und
 
 /** Whether the level of a batch has room for more jobs. */
 export function fitsShare(state: DemandState, id: string, growth: BatchGrowth): boolean {
-  const [usage, share] = [state.store.batches.usageOf(id), shareOf(id)];
+  const usage = state.store.batches.usageOf(id);
+  const share = shareOf(id);
   const { maxJobs, maxBytes, maxJobsPerKey = Infinity } = state.options.queue;
-  const [jobs, bytes] = [usage.jobs + growth.jobs, usage.bytes + growth.bytes];
+  const jobs = usage.jobs + growth.jobs;
+  const bytes = usage.bytes + growth.bytes;
   if (jobs > partOf(maxJobs, share) || bytes > partOf(maxBytes, share)) return false;
   for (const [key, count] of growth.byKey) {
     if ((usage.byKey.get(key) ?? 0) + count > partOf(maxJobsPerKey, share)) return false;

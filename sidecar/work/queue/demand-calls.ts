@@ -311,13 +311,15 @@ export class DemandCalls {
   }
 
   #canAdd(add: WaitingAdd): boolean {
-    const [state, growth] = [this.#state, this.#growthOf(add)];
+    const state = this.#state;
+    const growth = this.#growthOf(add);
     return isWithin(state, growth, state.options.queue) && hasMemory(state, growth);
   }
 
   /** The growth of an add that only memory keeps out. */
   #lackOf(add: WaitingAdd | undefined): Growth | undefined {
-    const [state, growth] = [this.#state, add && this.#growthOf(add)];
+    const state = this.#state;
+    const growth = add && this.#growthOf(add);
     if (growth === undefined || !isWithin(state, growth, state.options.queue)) return undefined;
     return hasMemory(state, growth) ? undefined : growth;
   }

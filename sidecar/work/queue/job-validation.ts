@@ -162,7 +162,8 @@ function validateDuration(
   if (valueMs === undefined || !(valueMs > maxMs)) {
     return validateNumber(`${field} in ms`, valueMs, minMs, maxMs);
   }
-  const [value, bound] = [formatDurationMs(valueMs), formatDurationMs(maxMs)];
+  const value = formatDurationMs(valueMs);
+  const bound = formatDurationMs(maxMs);
   const detail = `${field} is ${value}. It may be ${bound} at most.`;
   return { code: "INVALID_ARGUMENT", detail, bound, value };
 }
@@ -173,7 +174,8 @@ function validateDelay(
   { delayMs = 0, deadlineMs }: AddOptions,
 ): WorkRefusal | undefined {
   if (deadlineMs === undefined || delayMs < deadlineMs) return undefined;
-  const [value, bound] = [formatDurationMs(delayMs), formatDurationMs(deadlineMs)];
+  const value = formatDurationMs(delayMs);
+  const bound = formatDurationMs(deadlineMs);
   const detail =
     `${name} is ${value} and deadline is ${bound}, so the job would expire before it could ` +
     "start. Both count from now. Use a deadline that is longer than the delay.";

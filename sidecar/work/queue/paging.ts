@@ -108,7 +108,8 @@ export class Paging {
 
   /** The jobs that would be granted, if this one had not begun with their ordering key. */
   heldBackBy(sequence: number): Job[] {
-    const [{ ready }, job] = [this.#state.store, this.get(sequence)];
+    const { ready } = this.#state.store;
+    const job = this.get(sequence);
     if (!(job instanceof Job) || job.orderingKey === undefined) return [];
     if (job.delivery === 0 || this.isParked(sequence)) return [];
     const all = ready.ofOrderingKey(job.orderingKey, Infinity) ?? [];

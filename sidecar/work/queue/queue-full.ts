@@ -95,7 +95,8 @@ export function memoryRefusal(state: DemandState, growth: Growth): [WorkRefusal,
         : { bound: exemptLimits.maxBytes, value: pendingBytes };
     return [fullRefusal(state, { advice, ...usage }), advice];
   }
-  const [bound, value] = [pod.limit[part], charge[part] + pod.others[part]];
+  const bound = pod.limit[part];
+  const value = charge[part] + pod.others[part];
   const where = `${pod.nodeId === self ? "primary" : "backup"} ${pod.nodeId}`;
   const amount = `${String(value)} bytes of ${part === "heapBytes" ? "heap" : "memory"}`;
   const advice =

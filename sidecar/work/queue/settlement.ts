@@ -146,7 +146,8 @@ export class Settler {
     if (attempt.error !== undefined) {
       this.#endWithError(job, attempt.error, at.nowMs);
     } else {
-      const [failed, allowed] = [allFailures(job), allFailures(job) + attemptsLeft(job, retry)];
+      const failed = allFailures(job);
+      const allowed = allFailures(job) + attemptsLeft(job, retry);
       const message = `${String(failed)} of ${String(allowed)} attempts failed; the last: ${attempt.reason}`;
       this.#endWithSystemError(job, "dead", { code: "ATTEMPTS_EXHAUSTED", message }, at.nowMs);
     }

@@ -317,7 +317,8 @@ export class Primary {
    * stopping too, the backup stays, because either of them may be the one that finishes the work.
    */
   #hasWaitedInVain(good: BackupStream | undefined, nowMs: number): boolean {
-    const [witnesses, self] = [this.#witnesses, this.#term.primary];
+    const witnesses = this.#witnesses;
+    const self = this.#term.primary;
     const isWaiting = good === undefined && !this.isAlone && witnesses.isStaying(self);
     const isInVain = isWaiting && !witnesses.expectsSuccessor;
     this.#unreplacedSinceMs = isInVain ? (this.#unreplacedSinceMs ?? nowMs) : undefined;

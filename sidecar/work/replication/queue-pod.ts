@@ -506,7 +506,8 @@ export class QueuePod {
   /** A quiescent primary asks for no confirmation, so it would never make room in this pod. */
   #reportMemory(nowMs: number): void {
     if (this.#phase.name !== "backup" || !this.isQuiescent || this.#term === undefined) return;
-    const [memory, value] = [this.#components.memory?.(), this.#replica.confirmation];
+    const memory = this.#components.memory?.();
+    const value = this.#replica.confirmation;
     if (memory === undefined || value === undefined || this.charge.endedBytes === 0) return;
     value.limit = chargeToMessage(memory.limit);
     value.others = chargeToMessage(memory.others);
@@ -577,7 +578,8 @@ export class QueuePod {
       this.#outbox.decline(from.nodeId, changes, nowMs);
       return;
     }
-    const [hadReplica, wasFilling] = [this.#replica.version !== undefined, this.#replica.isFilling];
+    const hadReplica = this.#replica.version !== undefined;
+    const wasFilling = this.#replica.isFilling;
     const value = this.#replica.receive(changes, term, nowMs);
     if (value === undefined) return;
     const hasRecords = changes.records?.records.length !== 0;
@@ -676,12 +678,15 @@ export class QueuePod {
     const { sliceRecords = defaultSliceRecords } = this.#components;
     const isGroupOfOne = this.#ownTerm !== undefined;
     this.#replica.convert(isGroupOfOne ? Infinity : sliceRecords);
-    const [phase, term] = [this.#phase, this.#term];
+    const phase = this.#phase;
+    const term = this.#term;
     if (phase.name !== "restoring" || this.#replica.isConverting || term === undefined) return;
     const { queue, base, deferred } = phase;
     if (base !== undefined) queue.resume(nowMs);
     const memory = () => this.#components.memory?.();
-    const [witnesses, log, budget] = [this.#witnesses, this.#log, this.#fills.budget];
+    const witnesses = this.#witnesses;
+    const log = this.#log;
+    const budget = this.#fills.budget;
     const components = { witnesses, log, memory, budget, isGroupOfOne };
     const primary = new Primary(queue, components, { term, base, nowMs });
     this.#phase = { name: "primary", primary, hasPaused: false };

@@ -83,13 +83,15 @@ export class Replica {
 
   /** The number of records, including those of a replica that is being filled. */
   get size(): number {
-    const [complete, filling] = [this.#snapshot?.jobs, this.#stream?.jobs];
+    const complete = this.#snapshot?.jobs;
+    const filling = this.#stream?.jobs;
     return (complete?.size ?? 0) + (filling === complete ? 0 : (filling?.size ?? 0));
   }
 
   /** A charge allows for each record twice, so a second replica adds only payloads. */
   get charge(): Charge {
-    const [old, fill] = [this.#snapshot?.charge ?? noCharge, this.#fill];
+    const old = this.#snapshot?.charge ?? noCharge;
+    const fill = this.#fill;
     if (fill === undefined) return old;
     const payloadBytes = Math.max(payloadOf(fill.charge), payloadOf(old) + fill.ownBytes);
     const heapBytes = Math.max(old.heapBytes, fill.charge.heapBytes);
@@ -300,7 +302,8 @@ function estimate({ jobs }: StoredReplica): Charge {
  * @returns the bytes of its payloads that are not shared.
  */
 function share(sequence: number, old: Snapshot["jobs"], jobs: Snapshot["jobs"]): number {
-  const [before, record] = [old.get(sequence), jobs.get(sequence)?.record];
+  const before = old.get(sequence);
+  const record = jobs.get(sequence)?.record;
   if (record === undefined) return 0;
   const { request, outcome } = record;
   const otherBytes =

@@ -109,13 +109,15 @@ export class Witnesses {
 
   /** How poor a backup the member would be for this pod. */
   drawbackOf({ nodeId }: Member): number {
-    const [pod, self] = [this.#pods.get(nodeId), this.#pods.get(this.#self)];
+    const pod = this.#pods.get(nodeId);
+    const self = this.#pods.get(this.#self);
     return pod && self ? drawbackOf(pod, self) : 0;
   }
 
   /** Whether this pod should leave the queue to that one, as a standby does to a producer. */
   yieldsTo({ nodeId }: Member): boolean {
-    const [pod, self] = [this.#pods.get(nodeId), this.#pods.get(this.#self)];
+    const pod = this.#pods.get(nodeId);
+    const self = this.#pods.get(this.#self);
     return pod !== undefined && self !== undefined && tierOf(pod) < tierOf(self);
   }
 

@@ -129,7 +129,8 @@ export class LoadedRows {
 
   /** The changes for the next write, as they are now. */
   takeChanges(nowMs: number): Pick<Statement<"write">, "rows" | "states"> {
-    const [rows, states]: [RowChange[], StateChange[]] = [[], []];
+    const rows: RowChange[] = [];
+    const states: StateChange[] = [];
     for (const sequence of this.#unwritten) {
       const record = this.#queue.record(sequence, nowMs);
       const job = this.#queue.paging.get(sequence);
@@ -140,7 +141,8 @@ export class LoadedRows {
         states.push({ sequence, record });
         continue;
       }
-      const [run, holds] = [record?.run ?? entry.run, record?.holds ?? 0];
+      const run = record?.run ?? entry.run;
+      const holds = record?.holds ?? 0;
       const sleeps = job?.state === "delayed" && job.order === 0;
       if (entry.key !== undefined) this.#updateBlocks(entry);
       const moves = {

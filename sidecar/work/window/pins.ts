@@ -80,12 +80,10 @@ export class Pins {
     const addRowIds = this.#addRowIds.slice(0, maxRows);
     const scanned = this.#overdueRowIds.length + addRowIds.length;
     if (this.#waiting.size + this.#watched.size + scanned === 0) return undefined;
-    const [pins, rowIds, ids, watchedRowIds]: [number[], number[], string[], number[]] = [
-      [],
-      [],
-      [],
-      [],
-    ];
+    const pins: number[] = [];
+    const rowIds: number[] = [];
+    const ids: string[] = [];
+    const watchedRowIds: number[] = [];
     for (const [pin, all] of this.#waiting) {
       const own = all.slice(0, maxRows);
       if (rowIds.length + own.length > maxRows) break;

@@ -371,7 +371,8 @@ export class Window {
     const size = this.#components.sizes.load;
     const lanes = wanted.map((it) => ({ ...it, count: size.of(it.count) }));
     const maxBytes = Math.max(0, Math.min(size.of(this.#loadBytes), max - used));
-    const [knownRowIds, followers] = [this.#rows.openIds, size.of(maxFollowers)];
+    const knownRowIds = this.#rows.openIds;
+    const followers = size.of(maxFollowers);
     return { name: "load", term: this.#term, lanes, knownRowIds, maxBytes, followers };
   }
 

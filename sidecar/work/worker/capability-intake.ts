@@ -115,7 +115,8 @@ export function handlePull(
       `${String(state.pulls.size)} pulls are already waiting. Pull less often.`,
     );
   } else {
-    const [untilMs, graceUntilMs] = [nowMs + waitMs, nowMs + graceMs];
+    const untilMs = nowMs + waitMs;
+    const graceUntilMs = nowMs + graceMs;
     const pull: WaitingPull = { call, max, untilMs, graceUntilMs, presence, timerIndex: -1 };
     state.lingerSlots = Math.max(0, state.lingerSlots - max);
     state.pulls.enqueue(pull);

@@ -74,7 +74,8 @@ class Rollout {
     const old = Array.from({ length: podCount }, () => this.#create());
     for (let index = 0; index < demandCount; index += 1) {
       const at = Math.floor((index * podCount) / demandCount);
-      const [primary, backup] = [old[at], old[(at + podCount / 2) % podCount]];
+      const primary = old[at];
+      const backup = old[(at + podCount / 2) % podCount];
       const demand = shopDemand(`d${index}`, (it) => {
         it.spec.queue = { durability: "Replicated" };
         it.status = { term: { number: 1, queueId: 1, primarySince: 1, primary, backup } };

@@ -93,7 +93,8 @@ async function startInstallation(checkout: string, stack: AsyncDisposableStack):
   stack.defer(() => sidecars.close());
   await writeSessions(sidecars.socketPaths[0] ?? "");
   const pidOf = (name: string) => sidecarPids(sidecars).get(name) ?? [];
-  const [front, sidecar] = [["front"].flatMap(pidOf), ["worker", ...producers].flatMap(pidOf)];
+  const front = ["front"].flatMap(pidOf);
+  const sidecar = ["worker", ...producers].flatMap(pidOf);
   const reliefs = sidecars.pids.filter((pid) => ![...front, ...sidecar].includes(pid));
   return { "relief pod": reliefs, front, sidecar };
 }

@@ -20,7 +20,8 @@ export function cpuSeconds(pid: number): number {
 
 /** Watches a process that has nothing to do. @returns share of one core, %. */
 export async function restingCpuPercent(pid: number, watchMs: number): Promise<number> {
-  const [begin, beginMs] = [cpuSeconds(pid), performance.now()];
+  const begin = cpuSeconds(pid);
+  const beginMs = performance.now();
   await delay(watchMs);
   return ((cpuSeconds(pid) - begin) / (performance.now() - beginMs)) * 100_000;
 }

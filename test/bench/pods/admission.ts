@@ -89,7 +89,8 @@ function adminClient(): ApiClient {
   const view = ["config", "view", "--minify", "--flatten", "--raw", "-o", "json"];
   const { clusters, users } = JSON.parse(kubectl(view)) as KubeConfig;
   const text = (base64 = ""): string => Buffer.from(base64, "base64").toString();
-  const [cluster, user] = [clusters[0]?.cluster, users[0]?.user];
+  const cluster = clusters[0]?.cluster;
+  const user = users[0]?.user;
   return new ApiClient(cluster?.server ?? "", text(cluster?.["certificate-authority-data"]), {
     certPem: text(user?.["client-certificate-data"]),
     keyPem: text(user?.["client-key-data"]),

@@ -89,7 +89,8 @@ async function measure(
   run: { readonly jobs: number; readonly forMs: number },
 ) {
   const { count: from } = await ask(worker);
-  const [startMs, databaseMs] = [performance.now(), server.cpuMs()];
+  const startMs = performance.now();
+  const databaseMs = server.cpuMs();
   const count = await workUntil(worker, from + run.jobs, run.forMs);
   const databaseUs = ((server.cpuMs() - databaseMs) * 1_000) / (count - from);
   return {
@@ -167,7 +168,8 @@ async function besideBacklog({ nodes, pool }: Rig, plan: Plan, figures: Figures)
       let { count, longestGapMs } = await ask(worker);
       for (const from = count; count < from + 20 * slots; await delay(50)) {
         const seen = await ask(worker);
-        [count, longestGapMs] = [seen.count, Math.max(longestGapMs, seen.longestGapMs)];
+        count = seen.count;
+        longestGapMs = Math.max(longestGapMs, seen.longestGapMs);
         if (longestGapMs > 60_000) throw new Error("the work has not resumed");
       }
       figures.add(name, "spillway", "s", longestGapMs / 1_000);

@@ -52,7 +52,8 @@ export const measureSearch: Part<Plan> = async ({ rounds, manySessions }, figure
   await fill(client, manySessions);
   const scan = `FT.SEARCH over ${manySessions.toLocaleString("en")} sessions`;
   const byTag = `${scan}, by one tag`;
-  const [during, without] = ["writes during that scan, p99", "writes without a scan, p99"];
+  const during = "writes during that scan, p99";
+  const without = "writes without a scan, p99";
   for (let round = 0; round < rounds; round += 1) {
     const scanning = timeSearch(client, "@visits:[99 +inf]", manySessions / 100);
     figures.add(during, system, "ms", await writeDuring(writer, scanning));

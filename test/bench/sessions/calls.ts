@@ -111,7 +111,9 @@ async function measureSignIns(
 ): Promise<void> {
   const [front = 0] = client.pids["fronts"] ?? [];
   const reliefs = client.pids["relief pods"] ?? [];
-  const [frontUs, reliefsUs, startMs] = [cpuTimeUs([front]), cpuTimeUs(reliefs), performance.now()];
+  const frontUs = cpuTimeUs([front]);
+  const reliefsUs = cpuTimeUs(reliefs);
+  const startMs = performance.now();
   for (let atMs = 20; atMs <= 2 * durationMs; atMs += 20) {
     await client.set(`${prefix}-${String(atMs)}`, sessionValue);
     await delay(Math.max(0, startMs + atMs - performance.now()));

@@ -12,8 +12,10 @@ import { type Part, sdkSystem } from "./part.ts";
 /** Counts stale reads, and races of conditional writes that have two winners. */
 export const measureConsistency: Part = async ({ tries }, figures) => {
   await using fleet = await Fleet.start({ fronts: 2 });
-  const [one, other] = [await fleet.connect(0), await fleet.connect(1)];
-  let [staleReads, twoWinners] = [0, 0];
+  const one = await fleet.connect(0);
+  const other = await fleet.connect(1);
+  let staleReads = 0;
+  let twoWinners = 0;
   for (let index = 0; index < tries; index += 1) {
     const id = `session-${String(index)}`;
     await one.set(id, "first");

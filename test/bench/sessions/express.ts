@@ -28,7 +28,8 @@ export async function startApps(stack: AsyncDisposableStack, warmCalls: number) 
   const sidecars = sdkClient(fleet, await fleet.connect(1)).pids;
   const redis = await startRedis((port, folder) => ["--port", String(port), "--dir", folder]);
   stack.defer(() => redis.close());
-  const [ours, theirs] = [stack.use(new App(sidecars)), stack.use(new App({ server: redis.pids }))];
+  const ours = stack.use(new App(sidecars));
+  const theirs = stack.use(new App({ server: redis.pids }));
   for (const { socketPath, tier } of [fleet.sidecarOf(0), fleet.sidecarOf(1)]) {
     await ours.addReplica(["spillway", socketPath, tier]);
     await theirs.addReplica(["redis", String(redis.setup.port)]);

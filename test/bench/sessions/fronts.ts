@@ -96,14 +96,16 @@ async function prepare(fleet: Fleet, warmCalls: number) {
 /** @returns a function that gives the CPU use since this call, in cores: means, and the sum. */
 function idleMeter(fleet: Fleet): () => { front: number; relief: number; all: number } {
   const meterOf = (pids: readonly number[]) => {
-    const [startUs, startMs] = [cpuTimeUs(pids), performance.now()];
+    const startUs = cpuTimeUs(pids);
+    const startMs = performance.now();
     return () => (cpuTimeUs(pids) - startUs) / ((performance.now() - startMs) * 1_000);
   };
   const idleFronts = fleet.frontPids.slice(1);
   const fronts = meterOf(idleFronts);
   const reliefs = meterOf(fleet.reliefPids);
   return () => {
-    const [front, relief] = [fronts() / idleFronts.length, reliefs() / fleet.reliefPids.length];
+    const front = fronts() / idleFronts.length;
+    const relief = reliefs() / fleet.reliefPids.length;
     return {
       front,
       relief,

@@ -22,7 +22,8 @@ export const measureOverload: Part = async ({ rounds, durationMs, warmCalls }, f
   using _limit = limitCpu(fleet.reliefPids, 100);
   for (let round = 0; round < rounds; round += 1) {
     for (const inFlight of [64, 1_000]) {
-      const [load, startMs] = [new WriteLoad(clients, { inFlight }), performance.now()];
+      const load = new WriteLoad(clients, { inFlight });
+      const startMs = performance.now();
       await delay(5 * durationMs);
       await load.stop();
       const perSecond = (1_000 * load.stored) / (performance.now() - startMs);

@@ -81,10 +81,8 @@ export const runBench: BenchRun = async (size, progress) => {
   }
   for (const part of parts) await part.end();
   progress("hit ratios");
-  const [plain, scanned] = [
-    await hitRatios(plan.requests, 0),
-    await hitRatios(plan.requests, 1_000),
-  ];
+  const plain = await hitRatios(plan.requests, 0);
+  const scanned = await hitRatios(plan.requests, 1_000);
   const hits = [
     { name: "hit ratio at 10 % of the keys, zipf", ...plain },
     { name: "the same with scans between", ...scanned },
@@ -229,7 +227,9 @@ async function processPart({ operations }: Plan): Promise<Part> {
     await once(child, "message");
     return child;
   };
-  const [first, second, apart] = [await start("one"), await start("one"), await start("other")];
+  const first = await start("one");
+  const second = await start("one");
+  const apart = await start("other");
   const run = async (does: "get" | "set", all: readonly ChildProcess[]): Promise<number> => {
     const answers = all.map((child) => once(child, "message"));
     for (const child of all) child.send(does);

@@ -57,7 +57,8 @@ export class Keys {
 }
 
 function firstAtLeast(sorted: Float64Array, wanted: number): number {
-  let [low, high] = [0, sorted.length - 1];
+  let low = 0;
+  let high = sorted.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((sorted[middle] ?? 0) < wanted) low = middle + 1;

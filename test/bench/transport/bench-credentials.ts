@@ -28,7 +28,8 @@ export async function makePems(): Promise<BenchPems> {
     const leaf = await cluster.leaf(nodeId);
     return { certificate: leaf.certificatePem, privateKey: leaf.privateKeyPem };
   };
-  const [server, client] = [await leafOf("server"), await leafOf("client")];
+  const server = await leafOf("server");
+  const client = await leafOf("client");
   return { authority: cluster.ca.certificatePem, server, client };
 }
 

@@ -45,7 +45,9 @@ function runner(client: EchoClient): (request: RunRequest) => Promise<RunAnswer>
     new Promise((resolve) => {
       const message = Buffer.alloc(sizeBytes, 1);
       const begin = performance.now();
-      let [count, sinceLook, waiting] = [0, 0, inFlight];
+      let count = 0;
+      let sinceLook = 0;
+      let waiting = inFlight;
       let over = false;
       onEcho = (length) => {
         if (length !== sizeBytes) throw new Error(`sent ${sizeBytes} bytes, got ${length} back`);

@@ -43,7 +43,8 @@ async function timeAdds(count: number, size: number): Promise<number[]> {
 
 async function drain(count: number, slots: number, jobMs: number): Promise<number> {
   const last = Promise.withResolvers<number>();
-  let [ended, firstMs] = [0, 0];
+  let ended = 0;
+  let firstMs = 0;
   const end = (): void => {
     if (++ended === count) last.resolve(performance.now() - firstMs);
   };

@@ -91,7 +91,8 @@ async function runRound(system: Running, jobs: number, figures: Figures): Promis
 }
 
 export async function measureBacklog(size: BenchSize, progress: Progress): Promise<BenchOutcome> {
-  const [{ warmRounds, rounds, jobs }, figures] = [plans[size], new Figures()];
+  const { warmRounds, rounds, jobs } = plans[size];
+  const figures = new Figures();
   await using stack = new AsyncDisposableStack();
   const all: Running[] = [];
   for (const [name, system] of Object.entries(backlogSystems)) {
@@ -116,7 +117,8 @@ export async function measureBacklog(size: BenchSize, progress: Progress): Promi
 }
 
 export async function measureRest(size: BenchSize, progress: Progress): Promise<BenchOutcome> {
-  const [{ warmRounds, jobs, restMs }, figures] = [plans[size], new Figures()];
+  const { warmRounds, jobs, restMs } = plans[size];
+  const figures = new Figures();
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), "spillway-before-")));
   const checkouts = { baseline: buildRevision(baseline, folder.path), [defaultQueue]: repository };

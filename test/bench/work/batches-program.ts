@@ -40,10 +40,8 @@ function work(type: "children" | "parents"): void {
 }
 
 async function flow(count: number): Promise<number> {
-  const [flows, events] = [
-    new FlowProducer({ connection }),
-    new QueueEvents("parents", { connection }),
-  ];
+  const flows = new FlowProducer({ connection });
+  const events = new QueueEvents("parents", { connection });
   await Promise.all([flows.waitUntilReady(), events.waitUntilReady()]);
   const child = { name: "child", queueName: "children", data: text };
   const tree = { name: "parent", queueName: "parents", children: Array(count).fill(child) };
@@ -53,7 +51,8 @@ async function flow(count: number): Promise<number> {
 }
 
 function trickle(until: "added" | "done"): () => Promise<number> {
-  let [isOver, longestMs] = [false, 0];
+  let isOver = false;
+  let longestMs = 0;
   const options = { priority: 9 };
   const add = () => (until === "done" ? children.addAndWait(text, options) : children.add(text));
   // An unhandled rejection ends the process: a refused add must not be taken for a quick one.

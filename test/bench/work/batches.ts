@@ -47,7 +47,8 @@ function ask(program: ChildProcess, command: Command | PlainCommand): Promise<nu
 }
 
 export async function measureBatches(size: BenchSize, progress: Progress): Promise<BenchOutcome> {
-  const [plan, figures] = [plans[size], new Figures()];
+  const plan = plans[size];
+  const figures = new Figures();
   const ratios = [
     ...(await measureFanOut(plan, figures, progress)),
     ...(await measureCancel(plan, figures)),
@@ -99,7 +100,8 @@ async function measureFanOut({ rounds, batch, large }: Plan, figures: Figures, p
       count,
       tookMs: await ask(web, { type, count }),
     }));
-    const [name, of] = [`a batch of ${named(count)}`, type === "flow" ? "bullmq, flow" : system];
+    const name = `a batch of ${named(count)}`;
+    const of = type === "flow" ? "bullmq, flow" : system;
     if (isCounted) figures.add(name, of, "jobs/s", (1_000 * count) / tookMs);
     if (isCounted) figures.add(`${name}, CPU`, of, "µs/job", cpuEachUs);
   };
@@ -114,7 +116,8 @@ async function measureFanOut({ rounds, batch, large }: Plan, figures: Figures, p
   const urgentMs = await ask(other, { type: "rest" });
   const status = readFileSync(`/proc/${parent.pid}/status`, "utf8");
   const peakMiB = Number(/VmHWM:\s+(\d+) kB/.exec(status)?.[1]) / 1_024;
-  const [few, many] = [`a batch of ${named(batch)}`, `a batch of ${named(large)}`];
+  const few = `a batch of ${named(batch)}`;
+  const many = `a batch of ${named(large)}`;
   const rate = figures.median(few, system);
   return [
     ratio(`${few} ÷ a flow of BullMQ`, rate / figures.median(few, "bullmq, flow"), ">= 1"),
@@ -127,7 +130,8 @@ async function measureFanOut({ rounds, batch, large }: Plan, figures: Figures, p
 async function measureCancel({ rounds, cancelled: count }: Plan, figures: Figures) {
   await using stack = new AsyncDisposableStack();
   const { web, other } = await startPrograms(stack, { maxJobs: Math.ceil(1.1 * count) });
-  const [cancel, add] = [`cancel ${named(count)} jobs`, "longest other add meanwhile"];
+  const cancel = `cancel ${named(count)} jobs`;
+  const add = "longest other add meanwhile";
   for (let round = 0; round < Math.min(rounds, 3); round += 1) {
     await ask(web, { type: "fill", count });
     await ask(other, { type: "trickle", until: "added" });
@@ -144,7 +148,8 @@ async function measurePlainJobs({ rounds, batch }: Plan, figures: Figures, progr
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), "spillway-before-")));
   const checkouts = { before: buildRevision(baseline, folder.path), [system]: repository };
-  const [cpu, memory] = ["a plain job, CPU", "a plain job that waits, memory"];
+  const cpu = "a plain job, CPU";
+  const memory = "a plain job that waits, memory";
   const runs = new Map<string, () => Promise<number>>();
   for (const [name, checkout] of Object.entries(checkouts)) {
     const script = join(import.meta.dirname, "job-heap.ts");

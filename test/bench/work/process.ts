@@ -35,7 +35,8 @@ if (system === undefined) throw new Error(`no system ${name}`);
 const { sizeBytes: payloadBytes = usualBytes } = JSON.parse(setup) as Setup;
 process.on("disconnect", () => process.exit(0));
 if (role !== "produce") {
-  const [shared, where] = [JSON.parse(setup) as Setup, JSON.parse(address) as Setup];
+  const shared = JSON.parse(setup) as Setup;
+  const where = JSON.parse(address) as Setup;
   await system.provide(shared, where, payload(payloadBytes));
   process.send?.({});
 } else {
@@ -56,7 +57,8 @@ function runner(producer: Producer): (request: RunRequest) => Promise<RunAnswer>
   });
   const request = payload(payloadBytes);
   const pace = async (perSecond: number, durationMs: number): Promise<RunAnswer> => {
-    const [beginMs, count] = [performance.now(), Math.ceil((perSecond * durationMs) / 1_000)];
+    const beginMs = performance.now();
+    const count = Math.ceil((perSecond * durationMs) / 1_000);
     const last = Promise.withResolvers<void>();
     let waiting = count;
     onResult = () => {
@@ -72,7 +74,10 @@ function runner(producer: Producer): (request: RunRequest) => Promise<RunAnswer>
   const saturate = (inFlight: number, durationMs: number): Promise<RunAnswer> =>
     new Promise((resolve) => {
       const beginMs = performance.now();
-      let [count, waiting, over, addedMs] = [0, inFlight, false, beginMs];
+      let count = 0;
+      let waiting = inFlight;
+      let over = false;
+      let addedMs = beginMs;
       const tripsMs: number[] = [];
       onResult = (sizeBytes) => {
         if (sizeBytes !== payloadBytes) throw new Error(`a result of ${String(sizeBytes)} bytes`);

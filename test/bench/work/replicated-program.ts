@@ -61,7 +61,8 @@ function trickle(): () => Promise<number> {
 
 async function drain(count: number): Promise<number> {
   const last = Promise.withResolvers<number>();
-  let [granted, firstMs] = [0, 0];
+  let granted = 0;
+  let firstMs = 0;
   const worker = new Capability({ ...contract, concurrency }, () => {
     firstMs ||= performance.now();
     if (++granted === count) last.resolve(performance.now() - firstMs);
@@ -73,7 +74,8 @@ async function drain(count: number): Promise<number> {
 }
 
 async function hold(): Promise<() => Promise<number>> {
-  const [held, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const held = Promise.withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   const small = Promise.withResolvers<number>();
   let granted = -1;
   const worker = new Capability({ ...contract, concurrency: 1 }, async (request) => {

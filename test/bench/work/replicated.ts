@@ -159,7 +159,8 @@ export async function measureReplicated(
   });
   const { rows } = figures;
   const worst = (name: string): number => rows.find((it) => it.case === name)?.max ?? Number.NaN;
-  const [many, one] = [`${count} fairness keys`, "one fairness key"];
+  const many = `${count} fairness keys`;
+  const one = "one fairness key";
   const slowdown =
     figures.median(`a grant with ${many}`, system) / figures.median(`a grant with ${one}`, system);
   const ratios = [

@@ -25,7 +25,8 @@ export const express: Part<Plan> = async (plan, figures) => {
   const rate = { perSecond: 500, durationMs: plan.share * 1_500 };
   const measure = (mix: string, writesEvery: number) =>
     inRounds(plan, figures, apps, async ([name, app], own) => {
-      const [title, pids] = [`+0.5 ms: Express, ${mix}`, Object.values(app.pids).flat()];
+      const title = `+0.5 ms: Express, ${mix}`;
+      const pids = Object.values(app.pids).flat();
       const beforeUs = cpuTimeUs(pids);
       const timesMs = await atRate(rate, () => app.request(writesEvery));
       own.add(`${title}, p50`, name, "ms", quantile(timesMs, 0.5));

@@ -27,7 +27,8 @@ export const postgres: Part<Plan> = async (plan, figures) => {
   await using stack = new AsyncDisposableStack();
   const systems = await startSpillways(stack, "Postgres");
   for (const name of rivals) systems.push(await startRival(stack, name));
-  const [add, drain] = ["PostgreSQL: bulk add", "PostgreSQL: drain"];
+  const add = "PostgreSQL: bulk add";
+  const drain = "PostgreSQL: drain";
   await inRounds(plan, figures, systems, async (system, own) => {
     const count = plan.share * (system.name === "graphile-worker" ? 4_000 : 20_000);
     await system.measureRate(own, add, "fill", { count, sizeBytes: 128 });

@@ -22,7 +22,8 @@ function jobOf(sizeBytes: number): Job {
 const commands = {
   /** Adds jobs to the first queue. @returns the jobs per second. */
   async fill({ count, sizeBytes }: { count: number; sizeBytes: number }): Promise<number> {
-    const [job, startMs] = [jobOf(sizeBytes), nowMs()];
+    const job = jobOf(sizeBytes);
+    const startMs = nowMs();
     const pageJobs = Math.min(page.jobs, Math.ceil(page.bytes / sizeBytes));
     for (let left = count; left > 0; left -= pageJobs) {
       const others = Array<Job>(Math.min(left, pageJobs) - 1).fill(job);
@@ -37,8 +38,11 @@ const commands = {
    */
   async drain(backlog: { count: number; slots: number; runsMs?: readonly number[] | undefined }) {
     const { count, slots, runsMs } = backlog;
-    const [last, skipped] = [Promise.withResolvers<number>(), Math.ceil(count / 10)];
-    let [started, ended, startMs] = [0, 0, 0];
+    const last = Promise.withResolvers<number>();
+    const skipped = Math.ceil(count / 10);
+    let started = 0;
+    let ended = 0;
+    let startMs = 0;
     const stop = await client.work(slots, async () => {
       if (runsMs !== undefined) await delay(runsMs[started++ % runsMs.length]);
       if (++ended === skipped) startMs = nowMs();

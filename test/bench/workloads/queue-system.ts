@@ -89,7 +89,8 @@ export async function startRival(stack: AsyncDisposableStack, name: ClientName, 
   const database = redis ? undefined : await startDatabase(stack);
   const address = database?.uriOf() ?? `redis://127.0.0.1:${redis?.setup.port}`;
   const start = () => startProgram(stack, name, { address, queues: queueNames(queueCount) });
-  const [producer, worker] = [await start(), await start()];
+  const producer = await start();
+  const worker = await start();
   return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [] });
 }
 

@@ -34,10 +34,8 @@ async function shop(user?: object) {
   const cluster = await fakeNamespace(user);
   cluster.addDemand("mail", "mail");
   cluster.addDemand("thumbs", "web");
-  const [mail, web] = [
-    await cluster.addPod("mail-0", "mail"),
-    await cluster.addPod("web-0", "web"),
-  ];
+  const mail = await cluster.addPod("mail-0", "mail");
+  const web = await cluster.addPod("web-0", "web");
   const opened = await open({
     kind: "cluster",
     namespace: "shop",

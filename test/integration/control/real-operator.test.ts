@@ -168,7 +168,8 @@ describe("sidecars of a real operator", () => {
       return (await fetch(url)).ok;
     };
     const hold = { renewal: 0, testedNodes: [] };
-    const [released, restarted] = [testPod("released"), testPod("restarted")];
+    const released = testPod("released");
+    const restarted = testPod("restarted");
     const first = await startPod(operator, { demand: true, hold }, released);
     const second = await startPod(operator, { demand: true, hold }, restarted);
     expect([await isReady(first), await isReady(second)]).toEqual([false, false]);
@@ -185,7 +186,8 @@ describe("sidecars of a real operator", () => {
   it("test a connection for which they have no use while they are held, and report it", async () => {
     const operator = await startOperator();
     // Two producers with their own queues know each other, but never connect.
-    const [{ nodeId }, held] = [await startPod(operator, { demand: true }), testPod("held")];
+    const { nodeId } = await startPod(operator, { demand: true });
+    const held = testPod("held");
     await startPod(operator, { demand: true, hold: { renewal: 0, testedNodes: [] } }, held);
     const connected = () => operator.plane.sidecar(held.uid)?.report?.connectedNodes;
     expect(await eventually(connected)).toEqual([]);
@@ -201,13 +203,11 @@ describe("sidecars of a real operator", () => {
 
   it("serve a SessionTier, report its sessions, and report a tier that does not fit", async () => {
     const operator = await startOperator();
-    const [carts, large] = [
-      testTier(),
-      testTier({
-        name: "large",
-        spec: { table: { entryCount: 67_108_864, entrySizeBytes: 1_048_576 } },
-      }),
-    ];
+    const carts = testTier();
+    const large = testTier({
+      name: "large",
+      spec: { table: { entryCount: 67_108_864, entrySizeBytes: 1_048_576 } },
+    });
     const pod = await startPod(operator, { tiers: [carts, large] });
     const path = "/v1/tiers/carts/sessions/ann";
     expect(await pod.call({ method: "PUT", path, body: "a cart" })).toMatchObject({ status: 201 });

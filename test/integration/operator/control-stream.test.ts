@@ -171,7 +171,8 @@ describe("a control stream", () => {
   });
 
   test("sends workers the addresses of their route's queues", async () => {
-    const [producer, worker] = [testPod("web-0"), testPod("worker-0")];
+    const producer = testPod("web-0");
+    const worker = testPod("worker-0");
     assigned(producer, { demands: [testDemand()] });
     assigned(worker, { capabilities: [testCapability()] });
     const working = sidecar().attach(tokenOf(worker, inAnHourMs));
@@ -256,7 +257,8 @@ describe("a control stream is refused", () => {
   test("when the same pod opens a newer stream", async () => {
     const pod = testPod();
     assigned(pod);
-    const [older, newer] = [sidecar(), sidecar()];
+    const older = sidecar();
+    const newer = sidecar();
     older.attach(tokenOf(pod, inAnHourMs));
     await eventually(() => expect(plane.streamCount).toBe(1));
     newer.attach(tokenOf(pod, inAnHourMs));
@@ -353,7 +355,8 @@ describe("the control listener", () => {
   });
 
   test("limits unauthenticated connections, so that they cannot lock sidecars out", async () => {
-    const [before, after] = [testPod(), testPod()];
+    const before = testPod();
+    const after = testPod();
     for (const pod of [before, after]) assigned(pod);
     const attached = sidecar().attach(tokenOf(before, inAnHourMs));
     await eventually(() => expect(plane.streamCount).toBe(1));

@@ -66,7 +66,8 @@ function producer(demand: Name, node = "a") {
     list: async (filter: Json) => (await call("list", { filter, limit: 100 })).jobs,
     /** @returns the number of jobs in all slices. */
     bulk: async (action: string, filter: Json, more: Json = {}): Promise<number> => {
-      let [total, cursor] = [0, undefined];
+      let total = 0;
+      let cursor = undefined;
       do {
         const { counts, next } = await call("bulk", { action, filter, cursor, ...more });
         for (const it of Object.values(counts)) total += typeof it === "number" ? it : 0;
@@ -136,7 +137,8 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   });
 
   test("both sorts of add carry a kind and a limit of attempts", async () => {
-    const [{ stream }, { next, settle }] = [producer("kinds"), worker("kinds")];
+    const { stream } = producer("kinds");
+    const { next, settle } = worker("kinds");
     await add("kinds", 1, "kind => 'resize', max_attempts => 1");
     stream.send({
       case: "add",
@@ -177,19 +179,23 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     const first = await call("bulk", { action: "cancel", filter, limit: 50 });
     expect(first.counts.ready).toBe(50);
     const late = await add("backlog", 1, "fairness_key => 'wrong'");
-    let [cancelled, { next: cursor }] = [50, first];
+    let cancelled = 50;
+    let { next: cursor } = first;
     while (cursor !== undefined) {
       const { counts, next } = await call("bulk", { action: "cancel", filter, cursor });
-      [cancelled, cursor] = [cancelled + counts.ready, next];
+      cancelled = cancelled + counts.ready;
+      cursor = next;
     }
     expect(cancelled).toBe(1_102);
     expect(idsOf(await list({ ...filter, state: "ready" }))).toEqual(late);
   });
 
   test("a checkpoint outlives a sleep, a failover and a redrive, but not a restart", async () => {
-    const [{ bulk, call }, { stream, next, settle }] = [producer("steps"), worker("steps")];
+    const { bulk, call } = producer("steps");
+    const { stream, next, settle } = worker("steps");
     const [id] = await add("steps");
-    const [first, checkpoint] = [await next(), Buffer.from("step 1")];
+    const first = await next();
+    const checkpoint = Buffer.from("step 1");
     await stream
       .send({ case: "save", value: { delivery: first.delivery, checkpoint } })
       .nth("saved");
@@ -198,7 +204,8 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     await expectSoon(() => call("lookup", id), { state: "ready" });
     // It has waited only since the end of its sleep, also for the next primary.
     await failOver("steps");
-    const [other, woken] = [await next(), await next()];
+    const other = await next();
+    const woken = await next();
     expect([other.id, woken]).toMatchObject([earlier, { id, checkpoint, attempt: 1 }]);
     const redrive = async (job: Json, restart: boolean) => {
       settle(job, rejection);
@@ -235,7 +242,9 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
   });
 
   test("a page is added once, whole or not at all, also by senders that race", async () => {
-    const [a, b, id] = [producer("pages"), producer("pages", "b"), "1.parent.0.send"];
+    const a = producer("pages");
+    const b = producer("pages", "b");
+    const id = "1.parent.0.send";
     expect(await a.call("batch", { id })).toMatchObject({ isKnown: false, open: 0 });
     expect(await a.page(id, 0, [{}, { priority: 10 }])).toMatchObject({ code: "INVALID_ARGUMENT" });
     expect(await a.page(id, 1, [{}])).toMatchObject({ isKnown: false });

@@ -50,7 +50,8 @@ const empty =
   "delete from spillway.jobs; delete from spillway.batches; delete from spillway.records";
 const tables =
   "spillway.jobs, spillway.batches, spillway.records, spillway.terms, spillway.demands";
-const [analyze, vacuum] = [`analyze ${tables}`, `vacuum analyze ${tables}`];
+const analyze = `analyze ${tables}`;
+const vacuum = `vacuum analyze ${tables}`;
 const own = `${fill(1, 300)}; ${backlog}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 

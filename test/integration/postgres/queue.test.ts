@@ -100,7 +100,8 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
       await client.query(end);
       return rows[0].add;
     };
-    const [undone, kept] = [await addAnd("rollback"), await addAnd("commit")];
+    const undone = await addAnd("rollback");
+    const kept = await addAnd("commit");
     client.release();
     const outcome = ask("commits", `GET /v1/jobs/${kept}?wait=30s`);
     const jobs = await pull("commits", 8);
@@ -284,7 +285,8 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
     async (signal) => {
       const ids = await add("failover", 2, "ordering_key => 'account'");
       const [running] = await pull("failover");
-      const [primary, other] = [await nodes.primaryOf("failover"), await forwarderOf("failover")];
+      const primary = await nodes.primaryOf("failover");
+      const other = await forwarderOf("failover");
       const outcome = nodes.call(other, `GET /v1/jobs/${ids[1]}?wait=60s`);
       const stopped = nodes.stop(primary, signal);
       const headers = { "spillway-ordering-key": "account" };

@@ -29,7 +29,8 @@ let certificate: string;
 
 /** Registers the Demand `mails` as a sidecar does. @returns its refusal, or `ok`. */
 async function register(uri: string, { ca = "", owner = "shop" } = {}): Promise<string> {
-  const [uriFile, caFile] = [join(temporaryFolder(), "uri"), join(temporaryFolder(), "ca.crt")];
+  const uriFile = join(temporaryFolder(), "uri");
+  const caFile = join(temporaryFolder(), "ca.crt");
   writeFileSync(uriFile, uri);
   if (ca !== "") writeFileSync(caFile, ca);
   const database = new Database({ uriFile, caFile }, owner, {
@@ -83,7 +84,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
   });
 
   test("is reached at the addresses that hosts and ORMs hand out", async () => {
-    const [uri, { port }] = [server.uriOf("shop"), server];
+    const uri = server.uriOf("shop");
+    const { port } = server;
     const addresses = [
       `${uri}?sslmode=require&channel_binding=require`,
       `${uri}?sslmode=verify-full&sslrootcert=./global-bundle.pem&connect_timeout=0`,
@@ -234,7 +236,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
   });
 
   test("that replaces another gets the adds under their own Demand, or says that it is full", async () => {
-    const [old, next] = [await server.createDatabase(), await server.createDatabase()];
+    const old = await server.createDatabase();
+    const next = await server.createDatabase();
     await server.poolOf(next).query("select spillway.register('payouts', 'elsewhere', null)");
     const plan = { nodes: { a: server.uriOf(old) }, demands: { mails: {} }, concurrency: 1 };
     const nodes = await PostgresNodes.start(plan);

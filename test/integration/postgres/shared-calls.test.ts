@@ -26,7 +26,8 @@ async function newPrimary(database: Database) {
     deadlineMs: () => undefined,
   });
   const claimed = await demand.run<"claim">({ name: "claim", term: 0, mayTake: true });
-  const [term, adds] = [claimed.result?.term?.number ?? 0, new Adds(demand, time)];
+  const term = claimed.result?.term?.number ?? 0;
+  const adds = new Adds(demand, time);
   const lanes = [{ priority: 4, key: "", fromUs: 0, count: 10 }];
   const load = async (maxBytes = 1_000) => {
     const limits = { knownRowIds: [], followers: 0, maxBytes };

@@ -120,7 +120,8 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
   });
 
   test("of TypeScript refuses what has no transaction, an unknown Demand and a missing schema", async () => {
-    const [pool, other] = [server.poolOf("shop"), await server.poolOf().connect()];
+    const pool = server.poolOf("shop");
+    const other = await server.poolOf().connect();
     const client = await pool.connect();
     onTestFinished(() => [client, other].forEach((it) => it.release(true)));
     const mails = new Demand("mails");

@@ -74,7 +74,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
   });
 
   test("an open transaction holds up neither an add nor the job, and its rollback replaces nothing", async () => {
-    const [{ demand, started }, client] = [await open("open"), await begin()];
+    const { demand, started } = await open("open");
+    const client = await begin();
     const first = await demand.add("first", { ...key, delayMs: hourMs });
     await demand.addInTransaction(client, "uncommitted", key);
     await demand.add("second", key);
@@ -87,7 +88,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
   });
 
   test("a keep that commits after the job of its key has ended runs by itself", async () => {
-    const [{ demand }, client] = [await open("kept"), await begin()];
+    const { demand } = await open("kept");
+    const client = await begin();
     await demand.pause();
     const first = await demand.add("first", key);
     const late = await demand.addInTransaction(client, "late", { ...key, ifExists: "keep" });
@@ -98,7 +100,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
   });
 
   test("an earlier add that commits while the job of its key sleeps waits for that job", async () => {
-    const [{ demand, started, node }, client] = [await open("sleeper"), await begin()];
+    const { demand, started, node } = await open("sleeper");
+    const client = await begin();
     const late = await demand.addInTransaction(client, "late", key);
     const sleeper = await demand.add("sleeper", key);
     await eventually(async () => (await demand.lookup(sleeper.id))?.state === "delayed");
@@ -114,7 +117,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
   });
 
   test("10,000 adds of one key beside an old snapshot are one job, to which each id leads", async () => {
-    const [{ demand, started }, old] = [await open("burst"), await begin()];
+    const { demand, started } = await open("burst");
+    const old = await begin();
     await old.query("set transaction isolation level repeatable read; select 1");
     const added = await sql(
       `select spillway.add('burst', to_jsonb(n), unique_key => 'key', delay => '1 hour') as id
@@ -148,7 +152,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
   });
 
   test("a filter with a key, and the lookup of a unique key, read only the rows of that key", async () => {
-    const [{ demand }, client] = [await open("indexed"), await begin()];
+    const { demand } = await open("indexed");
+    const client = await begin();
     await sql(
       `select spillway.add('indexed', '1', idempotency_key => n::text, ordering_key => n::text,
           delay => '1 hour'), spillway.add('indexed', '1', unique_key => n::text, delay => '1 hour')

@@ -73,7 +73,8 @@ function testClient(client: Client, store: Store): void {
       (command, args) => spawn(command, args, { env, stdio: ["ignore", "ignore", "inherit"] }),
       { programs: ["web", "worker"], manifests, postgresUri: database?.uri },
     );
-    [drivers, sql] = [client.start(sidecars.socketPaths), database?.sql];
+    drivers = client.start(sidecars.socketPaths);
+    sql = database?.sql;
     return async () => {
       await drivers.close?.();
       await sidecars.close();

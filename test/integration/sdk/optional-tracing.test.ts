@@ -33,7 +33,8 @@ ${add}`;
 });
 
 test("a bundled program creates spans with no package installed next to it", async () => {
-  const [source, bundle] = [temporaryFolder(), temporaryFolder()];
+  const source = temporaryFolder();
+  const bundle = temporaryFolder();
   mkdirSync(join(source, "node_modules"));
   symlinkSync(repository, join(source, "node_modules/spillway"));
   symlinkSync(

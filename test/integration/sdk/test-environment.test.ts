@@ -23,7 +23,9 @@ import { SpillwayStore } from "../../../clients/typescript/session-stores/fastif
 import { TestEnvironment, useTestEnvironment } from "../../../clients/typescript/testing/index.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
 const start = new Date("2030-01-01T00:00:00Z");
 const environment = useTestEnvironment();
 const warnings: string[] = [];
@@ -162,7 +164,8 @@ describe("the clock", () => {
   });
 
   test("follows the rate limit and the schedules that stand for a manifest", async () => {
-    const [mails, reports] = [recorderOf("mail"), recorderOf("report")];
+    const mails = recorderOf("mail");
+    const reports = recorderOf("report");
     const demand = demandOf("mail");
     demandOf("report");
     const schedules = [{ name: "nightly", cron: "0 2 * * *", request: '"night"' }];
@@ -194,7 +197,8 @@ describe("the clock", () => {
   });
 
   test("moves while an attempt waits for the outcome of a delayed job", async () => {
-    const [orders, payments] = [demandOf("order"), demandOf("payment")];
+    const orders = demandOf("order");
+    const payments = demandOf("payment");
     workerOf("payment", () => elapsedMs());
     workerOf("order", async () => {
       const paid = await payments.addWorkItem(1, { delayMs: 5 * minuteMs }).outcome;
@@ -370,7 +374,8 @@ describe("isolation", () => {
   });
 
   test("a program that has started outside the environment is refused", async () => {
-    const [working, withSessions] = [new Program(), new Program()];
+    const working = new Program();
+    const withSessions = new Program();
     working.config.useSidecar("/nowhere");
     const [, hold] = working.openEndpoint(() => undefined);
     onTestFinished(() => hold.release());
@@ -418,7 +423,8 @@ describe("sessions", () => {
   });
 
   test("are shared by the managers of one tier, and end with a reset", async () => {
-    const [writer, reader] = [sessionsOf(tier), sessionsOf({ ...tier, readOnly: true })];
+    const writer = sessionsOf(tier);
+    const reader = sessionsOf({ ...tier, readOnly: true });
     await writer.set("ann", "1");
     expect(await reader.get("ann")).toEqual(Buffer.from("1"));
     await expect(reader.delete("ann")).rejects.toMatchObject({ code: "READ_ONLY" });

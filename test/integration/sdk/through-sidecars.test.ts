@@ -58,11 +58,10 @@ function runScript(text: string, socketPath = up.program("web-0").sidecar.socket
 }
 
 test.for(["replicated", "memory"])("an id of a %s queue works at another pod", async (name) => {
-  const [here, there] = [
-    atPod("web-0", () => new Demand(name)),
-    atPod("web-1", () => new Demand(name)),
-  ];
-  const [wanted, unwanted] = [await here.add(21), await here.add(0, { delayMs: 3_600_000 })];
+  const here = atPod("web-0", () => new Demand(name));
+  const there = atPod("web-1", () => new Demand(name));
+  const wanted = await here.add(21);
+  const unwanted = await here.add(0, { delayMs: 3_600_000 });
   await eventually(
     async () => (await there.lookup(wanted.id).catch(() => undefined)) !== undefined,
   );
@@ -78,10 +77,8 @@ test.for(["replicated", "memory"])("an id of a %s queue works at another pod", a
 });
 
 test("the id of another Demand's job gives no result, and cancels nothing", async () => {
-  const [own, other] = [
-    atPod("web-0", () => new Demand("slots")),
-    atPod("web-0", () => new Demand("script")),
-  ];
+  const own = atPod("web-0", () => new Demand("slots"));
+  const other = atPod("web-0", () => new Demand("script"));
   const { id } = await other.add(1, { delayMs: 3_600_000 });
   await expect(own.result(id)).rejects.toMatchObject({ code: "UNKNOWN_JOB" });
   await expect(own.cancel(id)).rejects.toMatchObject({ code: "UNKNOWN_JOB" });

@@ -171,7 +171,8 @@ describe("mutual TLS", () => {
   });
 
   it("refuses a server whose certificate is from another CA", async () => {
-    const [cluster, other] = [await createTestCluster(), await createTestCluster()];
+    const cluster = await createTestCluster();
+    const other = await createTestCluster();
     const server = await serve(credentials(await other.leaf("far"), cluster));
     const options = credentials(await cluster.leaf("near"), cluster);
     await expect(dial(options, server.port)).rejects.toMatchObject({
@@ -181,7 +182,8 @@ describe("mutual TLS", () => {
   });
 
   it("reads both CAs from a concatenated PEM string", async () => {
-    const [cluster, other] = [await createTestCluster(), await createTestCluster()];
+    const cluster = await createTestCluster();
+    const other = await createTestCluster();
     const joined = {
       ...credentials(await cluster.leaf("far"), cluster),
       authorities: [{ pem: cluster.ca.certificatePem.trimEnd() + other.ca.certificatePem }],
@@ -194,7 +196,8 @@ describe("mutual TLS", () => {
 
 describe("updateCredentials", () => {
   it("switches to the new certificate and CA, and keeps existing connections", async () => {
-    const [cluster, other] = [await createTestCluster(), await createTestCluster()];
+    const cluster = await createTestCluster();
+    const other = await createTestCluster();
     const server = await serve(credentials(await cluster.leaf("far"), cluster));
     const before = await dial(credentials(await cluster.leaf("near"), cluster), server.port);
     let closed = false;

@@ -24,7 +24,8 @@ test("a reader of the page sees what it shows", async () => {
 });
 
 test("a script with only the printed socket adds, works and uses sessions", async () => {
-  const [port, labels] = [await reservePort(), { app: "dev" }];
+  const port = await reservePort();
+  const labels = { app: "dev" };
   const selector = { matchLabels: labels };
   const mails = { metadata: { name: "mails" }, spec: { contract: { json: "mails" }, selector } };
   const logins = { metadata: { name: "logins" }, spec: { front: { selector } } };

@@ -37,7 +37,8 @@ function named(manifest: typeof demandManifest, name: string, spec: Json): strin
 
 beforeAll(async () => {
   vi.stubEnv("XDG_STATE_HOME", join(base, "state"));
-  const [webPort, workerPort] = [await reservePort(), await reservePort()];
+  const webPort = await reservePort();
+  const workerPort = await reservePort();
   const app = (name: string, port: number) => {
     return { name, labels: { app: name }, command: ["node", "echo.mjs"], port };
   };

@@ -91,7 +91,8 @@ describe("processes left over from an earlier run", () => {
     const up = await startUp({ apps: [{ ...twoApps[0], replicas: 2 }] });
     const [state = ""] = readdirSync(up.runtimeFolder);
     const file = join(up.runtimeFolder, state, "run.json");
-    const [left, other] = [up.pidOf("web-0"), up.pidOf("web-1")];
+    const left = up.pidOf("web-0");
+    const other = up.pidOf("web-1");
     abandonPrograms(up, ["web-0", "web-1"]);
     await up.ended;
     expect([left, other].map(isAlive)).toEqual([true, true]);

@@ -269,7 +269,8 @@ describe("the supervisor of spillway up", () => {
   test("restarts only the killed sidecar, on the same socket and with the same program", async () => {
     const up = await startUp({ apps: [twoApps[0]] });
     const { socketPath } = up.program("web-0").sidecar;
-    const [program, before] = [up.pidOf("web-0"), up.sidecarPidOf("web-0")];
+    const program = up.pidOf("web-0");
+    const before = up.sidecarPidOf("web-0");
     process.kill(before, "SIGKILL");
     await eventually(() => up.sidecarPidOf("web-0") !== before && existsSync(socketPath));
     expect(up.pidOf("web-0")).toBe(program);

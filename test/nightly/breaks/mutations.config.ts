@@ -10,7 +10,8 @@ const edit = mutation?.file.endsWith(".sql") ? editOfSchema(mutation) : mutation
 
 /** SQL is not imported, so the module that reads it gets the damaged text. */
 function editOfSchema(ofSql: SourceEdit): SourceEdit {
-  const [name, text] = [basename(ofSql.file, ".sql"), JSON.stringify(brokenSource(ofSql))];
+  const name = basename(ofSql.file, ".sql");
+  const text = JSON.stringify(brokenSource(ofSql));
   const from = "const sql = ";
   return {
     file: "sidecar/work/postgres/schema.ts",

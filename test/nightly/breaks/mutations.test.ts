@@ -17,7 +17,8 @@ interface Report {
 /** Python finds a damaged copy of the client before the checkout's. */
 function pythonVariables(mutation?: Mutation) {
   if (mutation?.file.endsWith(".py") !== true) return {};
-  const [copy, sources] = [temporaryFolder(), "clients/python/src"];
+  const copy = temporaryFolder();
+  const sources = "clients/python/src";
   cpSync(join(import.meta.dirname, "../../..", sources), join(copy, sources), { recursive: true });
   writeFileSync(join(copy, mutation.file), brokenSource(mutation));
   return { PYTHONPATH: join(copy, sources) };

@@ -94,7 +94,8 @@ test.for(Object.entries(shops))(
   "%s commits and rolls back a job, is refused without a transaction, and passes mypy",
   async ([name, shop]) => {
     const { variables, expectOnlyAnn } = await newDatabase();
-    const [cwd, python] = [temporaryFolder(), join(libraries, ".venv/bin/python")];
+    const cwd = temporaryFolder();
+    const python = join(libraries, ".venv/bin/python");
     const order = fileOf(librariesPage, `${name.split(" ")[0]}_order.py`);
     writeFiles(cwd, { "shop.py": shopHead + shop, "order.py": order, "schema.sql": schema });
     const env = { ...process.env, ...variables, PYTHONPATH: join(top, "clients/python/src") };

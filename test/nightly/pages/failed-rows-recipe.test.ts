@@ -34,7 +34,8 @@ videos.worker.run()`,
 };
 
 async function checkRecipe(command: readonly string[]): Promise<void> {
-  const [folder, runtimeFolder] = [temporaryFolder(), temporaryFolder()];
+  const folder = temporaryFolder();
+  const runtimeFolder = temporaryFolder();
   installPacked(folder, [], ["spillway"]);
   writePageFiles(readFileSync(join(top, "docs/jobs/recipes.md"), "utf8"), folder);
   rmSync(join(folder, "webhooks.yaml"));

@@ -56,7 +56,8 @@ class Hosts {
     };
     const args = ["netns", "exec", namespace, "bash", "-c", script];
     const child = spawn("ip", args, { cwd: this.folder(host), env, detached: true });
-    let [stdout, stderr] = ["", ""];
+    let stdout = "";
+    let stderr = "";
     child.stdout.on("data", (it) => (stdout += it));
     child.stderr.on("data", (it) => (stderr += it));
     const started = { child, stdout: () => stdout, all: () => stdout + stderr };
@@ -94,7 +95,8 @@ class Hosts {
   }
 
   async #runBlock(text: string): Promise<string> {
-    let [host, printed] = ["", ""];
+    let host = "";
+    let printed = "";
     for (const line of text.split("\n")) {
       if (line.startsWith("# on ")) host = line.slice("# on ".length);
       else printed += await this.run(host, line);

@@ -51,7 +51,8 @@ new SessionPressureRelief(process.argv[2]).run();`;
 
 skipUnless(isRoot(), "needs root, to become another user")("the files of a dry run", () => {
   const machine = mkdtempSync(join(tmpdir(), "sw-release-"));
-  const [release, home] = [join(machine, "release"), join(machine, "home")];
+  const release = join(machine, "release");
+  const home = join(machine, "home");
   const terminal = (): Terminal => usersTerminal(home, { RELEASE: release });
 
   beforeAll(() => {

@@ -36,7 +36,8 @@ beforeAll(async () => {
 }, 900_000);
 
 test.each(Object.entries(servers))("%s adds jobs from every process", async (_name, command) => {
-  const [folder, port] = [temporaryFolder(), await reservePort()];
+  const folder = temporaryFolder();
+  const port = await reservePort();
   cpSync(join(repository, source), folder, { recursive: true });
   const env = { VENV: venv, PYTHONPATH: join(repository, "clients/python/src") };
   const app = (name: string, line: string) => ({

@@ -18,7 +18,9 @@ import { testSeed } from "../../support/test-seed.ts";
 
 const hashSeed = "0123456789abcdef";
 const keys = new SessionKeys(parseHex64(hashSeed));
-const [rounds, changesInRound, searchesInRound] = [10, 120, 200];
+const rounds = 10;
+const changesInRound = 120;
+const searchesInRound = 200;
 
 async function connect(path: string, protocol: 2 | 3) {
   const client = await createClient({ socket: { path, tls: false }, RESP: protocol }).connect();
@@ -84,7 +86,8 @@ skipUnless(hasRediSearch(), "needs micromamba, to install RediSearch")(
         expect(await ours(command), command.join(" ")).toEqual(await real(forOracle));
       };
       for (const index of indexes) await both(definitionOf(index));
-      let [rank, withResults] = [0, 0];
+      let rank = 0;
+      let withResults = 0;
       for (let round = 0; round < rounds; round += 1) {
         for (let change = 0; change < changesInRound; change += 1) {
           const index = random.pick(indexes);

@@ -17,7 +17,8 @@ skipUnless(isRoot(), "needs root: it mounts a small volume")("a full relief pod"
       close();
     });
     const value = "v".repeat(1_000);
-    let [reply, count] = ["+OK\r\n", 0];
+    let reply = "+OK\r\n";
+    let count = 0;
     for (; reply === "+OK\r\n" && count < 10_000; count += 1) {
       reply = await client.send("SET", `key:${count}`, value);
     }

@@ -54,7 +54,8 @@ test("a node's folder and sockets are closed to its group, even in an open folde
 
 skipUnless(isRoot(), "needs root: it acts as another user")("another user", () => {
   test("gets no jobs by listening on the port of a program", async () => {
-    const [nodes, port] = [await withSidecar(), await reservePort()];
+    const nodes = await withSidecar();
+    const port = await reservePort();
     const spec = {
       contract: { json: "pay" },
       selector: { matchLabels: labels },

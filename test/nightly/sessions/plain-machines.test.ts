@@ -28,10 +28,8 @@ import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
 function relayOf(nodes: StandaloneNodes, name = "r1", certificate = "web"): RelayOptions {
-  const [server_cert, server_key] = [
-    nodes.path(`${certificate}.pem`),
-    nodes.path(`${certificate}.key`),
-  ];
+  const server_cert = nodes.path(`${certificate}.pem`);
+  const server_key = nodes.path(`${certificate}.key`);
   const port = nodes.ports.get(name) ?? 0;
   return { auth_path: "logins", address: "127.0.0.1", port, tls: { server_cert, server_key } };
 }
@@ -270,7 +268,8 @@ test("SIGHUP applies a changed manifest, and keeps the old one if it is invalid"
 test("processes of one machine share a cache, and one takes over from the manager", async () => {
   const nodes = await StandaloneNodes.create();
   await nodes.startRing();
-  const [relay, table] = [relayOf(nodes), shmTable()];
+  const relay = relayOf(nodes);
+  const table = shmTable();
   const manager = nodes.spawn(
     "--eval",
     `
@@ -293,7 +292,8 @@ test("processes of one machine share a cache, and one takes over from the manage
 });
 
 test("a program that cannot use its relay reports the reason", async () => {
-  const [nodes, others] = [await StandaloneNodes.create(), await StandaloneNodes.create()];
+  const nodes = await StandaloneNodes.create();
+  const others = await StandaloneNodes.create();
   await nodes.start(["r1"]);
   for (const end of ["pem", "key"])
     copyFileSync(others.path(`web.${end}`), nodes.path(`foreign.${end}`));

@@ -19,7 +19,9 @@ test("a named project keeps its queues and sessions from one release to the next
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [port, root, name] = [await reservePort(), temporaryFolder(), `shop-${process.pid}`];
+  const port = await reservePort();
+  const root = temporaryFolder();
+  const name = `shop-${process.pid}`;
   const current = join(root, "current");
   const release = (version: string): void => {
     const apps = [{ name: "web", labels: { app: "web" }, command: ["node", "web.mjs"], port }];

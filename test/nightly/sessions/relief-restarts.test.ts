@@ -39,7 +39,8 @@ test("a superseded store deletes its sessions and does not rejoin the ring", asy
   const volume = temporaryFolder();
   const volumeOf = (name: string) => (name === "relief-2" ? volume : undefined);
   const { tier, users } = await startTier({ reliefs: 3, volumeOf });
-  const [store, former] = [join(volume, "sessions"), join(volume, "former")];
+  const store = join(volume, "sessions");
+  const former = join(volume, "former");
   const stored = () => tier.metricOf("relief-2", "spillway_relief_sessions");
   await eventually(async () => (await stored()) === ids.length);
   await tier.end("relief-2", "SIGKILL");

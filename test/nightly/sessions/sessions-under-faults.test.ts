@@ -23,7 +23,8 @@ async function startTier(plan: TierPlan) {
 
 test("a sign-out everywhere applies at once, even at pods that save, pause or are partitioned", async () => {
   const { tier, users } = await startTier({ fronts: 6, reliefs: 3 });
-  const [own, others] = [idsOf("ann", 12), idsOf("bea", 12)];
+  const own = idsOf("ann", 12);
+  const others = idsOf("bea", 12);
   await users.write("web-0", own, { tags: ["ann"] });
   await users.write("web-0", others, { tags: ["bea"] });
   const cachedAt = (front: string) =>

@@ -126,7 +126,8 @@ skipUnless(hasValkey(), "needs redis-server")("Redis as the session backend", ()
         const answer = await call(0, "/sign-in", "", name);
         return answer?.status === 200 && answer.cookie;
       });
-    const [ann, bea] = [await signIn("Ann"), await signIn("Bea")];
+    const ann = await signIn("Ann");
+    const bea = await signIn("Bea");
     expect(await call(1, "/user", ann)).toMatchObject({ user: "Ann" });
     await server.kill();
     // This program has not cached Bea's session. Ann's cache entry has ended when that call fails.

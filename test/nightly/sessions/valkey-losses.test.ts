@@ -73,12 +73,14 @@ class Programs {
 
   async #run(front: string): Promise<void> {
     const step = async (): Promise<boolean> => {
-      const [key, roll] = [this.#random.pick(busyKeys), this.#random.next()];
+      const key = this.#random.pick(busyKeys);
+      const roll = this.#random.next();
       await this.#get(front, quietKey);
       const read = await this.#get(front, key);
       if (roll < 0.15) await this.#put(front, key);
       else if (roll < 0.3 && read !== undefined) {
-        const [value, expected] = [this.#valueFor(key), read.entry?.value.toString() ?? null];
+        const value = this.#valueFor(key);
+        const expected = read.entry?.value.toString() ?? null;
         await this.#write(front, key, { kind: "cas", expected, value, succeeded: false }, (it) =>
           it.compareAndSet(key, read.entry?.version, value),
         );

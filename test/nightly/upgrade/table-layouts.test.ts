@@ -14,7 +14,8 @@ const releases = { older: repository, newer: mkdtempSync(join(tmpdir(), "spillwa
 const ids = idsOf("ann", 50);
 
 beforeAll(() => {
-  const [from, to] = [`layoutVersion = ${layoutVersion}`, `layoutVersion = ${layoutVersion + 1}`];
+  const from = `layoutVersion = ${layoutVersion}`;
+  const to = `layoutVersion = ${layoutVersion + 1}`;
   buildEdited([{ file: "sidecar/sessions/table/geometry.ts", from, to }], releases.newer);
 });
 afterAll(() => rmSync(releases.newer, { recursive: true }));

@@ -21,7 +21,8 @@ test("100,000 sleeps leave a worker's heap level", async () => {
     collectGarbage();
     return { sleeps, heapBytes: process.memoryUsage().heapUsed };
   };
-  const [warm, end] = [await after(20_000), await after(100_000)];
+  const warm = await after(20_000);
+  const end = await after(100_000);
   expect(end.sleeps - warm.sleeps).toBe(100_000);
   // A single promise for each sleep would be more.
   expect(end.heapBytes - warm.heapBytes).toBeLessThan(2_000_000);

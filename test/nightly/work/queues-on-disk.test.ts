@@ -50,7 +50,8 @@ async function statesOf(socketPath: string, ids: readonly string[]): Promise<Jso
 test("Disk jobs survive a killed sidecar and a restart of up", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [webPort, workerPort] = [await reservePort(), await reservePort()];
+  const webPort = await reservePort();
+  const workerPort = await reservePort();
   const web = app("web", webPort);
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),
@@ -91,7 +92,8 @@ test("Disk jobs survive a killed sidecar and a restart of up", async () => {
 test("a job that still runs at Ctrl-C loses no attempt", async () => {
   vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [webPort, workerPort] = [await reservePort(), await reservePort()];
+  const webPort = await reservePort();
+  const workerPort = await reservePort();
   const web = app("web", webPort);
   const neverResponds = "http.createServer().listen(Number(process.env.PORT), '127.0.0.1')";
   const folder = writeFolder(temporaryFolder(), {
@@ -159,7 +161,8 @@ test("jobs from before a project was named are unavailable, and up explains the 
   const stateHome = temporaryFolder();
   vi.stubEnv("XDG_STATE_HOME", stateHome);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [port, name] = [await reservePort(), `named-${process.pid}`];
+  const port = await reservePort();
+  const name = `named-${process.pid}`;
   const apps = [app("web", port)];
   const folder = writeFolder(temporaryFolder(), {
     demand: demandManifest((it) => (it.spec.queue = { durability: "Disk" })),

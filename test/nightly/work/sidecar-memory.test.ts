@@ -30,11 +30,13 @@ interface Spec {
 
 async function startSidecar({ kind, names, staticPeers = [], before = "true" }: Spec) {
   const folder = temporaryFolder();
-  const [appSocket, readyFile] = [join(folder, "app"), join(folder, "ready")];
+  const appSocket = join(folder, "app");
+  const readyFile = join(folder, "ready");
   const content = Buffer.from(echoDescriptorSet());
   const descriptorSet = hash("sha256", content);
   const spec = JSON.stringify({ contract: { request: "echo.v1.Ask", response: "echo.v1.Answer" } });
-  const [nodeId, anyPort] = [kind.toLowerCase(), { host: "127.0.0.1", port: 0 }];
+  const nodeId = kind.toLowerCase();
+  const anyPort = { host: "127.0.0.1", port: 0 };
   const config = {
     clusterId: "test",
     namespace: "test",

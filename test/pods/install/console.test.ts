@@ -64,7 +64,8 @@ afterAll(() => {
 });
 
 function accountOf([name, rules]: [string, object[]]): object[] {
-  const [apiVersion, metadata] = ["rbac.authorization.k8s.io/v1", { name }];
+  const apiVersion = "rbac.authorization.k8s.io/v1";
+  const metadata = { name };
   const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name };
   const subjects = [{ kind: "ServiceAccount", name, namespace }];
   return [

@@ -96,7 +96,8 @@ test("beside neighbours that keep all cores busy, no call fails and no leader ch
     tier.begin("does-0", { verb: "write", to: 100, perSecond: 10 }),
     tier.begin("does-1", { verb: "read", to: 100, perSecond: 10 }),
   ]);
-  const [before, sinceTime] = [leaders(), new Date().toISOString()];
+  const before = leaders();
+  const sinceTime = new Date().toISOString();
   const cores = await runNeighbours();
   const tallies = await Promise.all(loads.map(({ end }) => end()));
   const { adds, leases } = historySince(sinceTime);

@@ -159,7 +159,8 @@ test("the page's commands end with everything working", { timeout: 600_000 }, as
   await eventually(() => shell(commands[checkAt] ?? ""), waiting);
   for (const namespace of namespaces) {
     await write(namespace, { from: 500, to: 510 });
-    const [tier, web] = [tierIn(namespace), webIn(namespace)];
+    const tier = tierIn(namespace);
+    const web = webIn(namespace);
     const found = await tier.statuses(web, { verb: "read", ...sessions });
     expect(found).toEqual(namespace === onDisks ? { 200: 50 } : { 404: 50 });
     const finish = `kubectl exec -n ${namespace} ${web} -c app-0 -- node /programs/jobs.ts finish 3`;

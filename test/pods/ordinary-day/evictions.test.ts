@@ -22,7 +22,8 @@ async function evictWithoutRoom(
   day: Day,
   options: { readonly replicas: number; readonly graceSeconds?: number },
 ): Promise<void> {
-  const [node, room] = [farNode(), `room-for-${day.namespace}`];
+  const node = farNode();
+  const room = `room-for-${day.namespace}`;
   const label = (change: string) => day.kubectl("label", "node", node, `${room}${change}`);
   await label("=true");
   context.onTestFinished(async () => void (await label("-")));
@@ -72,7 +73,8 @@ function preferring(node: string): object {
 }
 
 test("if the node of both producers dies, the queue goes on with all jobs", async (context) => {
-  const [rig, node] = [openedRig(), farNode()];
+  const rig = openedRig();
+  const node = farNode();
   moveDnsTo(rig.controlNode);
   const day = new Day(context, "dead-node");
   await day.deploy(producers({ replicas: 2, placement: preferring(node) }), workers());

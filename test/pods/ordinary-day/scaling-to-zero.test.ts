@@ -11,7 +11,8 @@ test.concurrent("the jobs of a Kubernetes Job are done after its end", async (co
   const day = new Day(context, "job");
   await day.deploy(workers(1, 200));
   // The work takes 30 s, so the Kubernetes Job's sidecar cannot finish it within its grace period.
-  const [jobs, graceSeconds] = [150, 15];
+  const jobs = 150;
+  const graceSeconds = 15;
   const program = { run: ["jobs.ts", "add", String(jobs)], labels: ends.asks, node: farNode() };
   const template = podTemplate({ ...program, graceSeconds, restartPolicy: "Never" });
   const job = { apiVersion: "batch/v1", kind: "Job", metadata: { name: "once" } };

@@ -15,7 +15,9 @@ import { runCommand } from "../quick-start.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 
-const [namespace, page, rows] = ["postgres", "docs/jobs/postgres.md", 100_000];
+const namespace = "postgres";
+const page = "docs/jobs/postgres.md";
+const rows = 100_000;
 const waiting = { timeoutMs: 300_000, intervalMs: 1_000 };
 let server: PostgresServer;
 let sidecarsUri: string;

@@ -345,7 +345,8 @@ describe("without standbys", () => {
   });
 
   test("a Kubernetes Job that is the only producer adds 300 jobs and gets their results", async () => {
-    const [warned, { term }] = [await warnings(), await readStatus(small)];
+    const warned = await warnings();
+    const { term } = await readStatus(small);
     const program = { run: ["jobs.ts", "finish", String(jobs)], labels: ends.asks };
     const spec = { backoffLimit: 0, template: podTemplate({ ...program, restartPolicy: "Never" }) };
     const fromMs = Date.now();

@@ -84,7 +84,8 @@ describe.concurrent("session faults (concurrent tests)", () => {
     kubectl(["cordon", doomedNode]);
     const { metadata, spec } = await readDead();
     expect(spec.nodeName).toBe(doomedNode);
-    const [before, after] = [{ to: 500 }, { from: 500, to: 1_000 }];
+    const before = { to: 500 };
+    const after = { from: 500, to: 1_000 };
     await writeAll(surviving, before);
     const user = await surviving.begin("web-1", { ...before, verb: "use", perSecond: 10 });
     // Its pod runs on, which is the harder case.
@@ -164,7 +165,8 @@ test("a user who reaches a different pod each time stays signed in, with few tou
   for (const name of pods) apply(namespace, [frontPod(name, { onlyOf: idle.name })]);
   await idle.ready(pods);
   const one = { to: 1, tag: "ann" };
-  const [requests, paceMs] = [30, idleMs / 12];
+  const requests = 30;
+  const paceMs = idleMs / 12;
   await idle.load("idle-0", { ...one, verb: "write" });
   const tallies: Tally[] = [];
   // Each request has an `exec` of its own. Of 20 that stayed open for minutes, one timed out.

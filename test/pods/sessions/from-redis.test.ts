@@ -144,7 +144,8 @@ test("the documented migration moves sessions, which then survive losing Redis a
 
   pods = await openPods();
   expect(await early.get(pods[0], "/me")).toBe("nobody");
-  const [laptop, phone] = [await signIn("7", pods), await signIn("7", pods)];
+  const laptop = await signIn("7", pods);
+  const phone = await signIn("7", pods);
   const other = await signIn("8", pods);
   await laptop.get(pods[0], "/add?item=a");
   expect(await laptop.get(pods[1], "/me")).toBe("7 a");

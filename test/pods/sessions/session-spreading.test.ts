@@ -8,7 +8,8 @@ import { apply, applyPrograms } from "../program-pods.ts";
 import { frontPod, SharedTier } from "../shared-tier.ts";
 
 const namespace = "session-spreading";
-const [movable, pinned] = [new SharedTier(namespace, "free"), new SharedTier(namespace, "pinned")];
+const movable = new SharedTier(namespace, "free");
+const pinned = new SharedTier(namespace, "pinned");
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const get = (...args: string[]) => kubectlAside(["-n", namespace, "get", ...args]);
 let drained: string[] = [];

@@ -47,7 +47,8 @@ function isSameReply(ours: string, real: string, requests: readonly Request[]): 
   // Redis adds the place in the script.
   if (real.startsWith(`${ours.trim()}, on @user_script`)) return true;
   if (real.includes("args calling Redis command from script")) return ours.includes("wrong number");
-  const [ourLines, realLines] = [ours.split("\r\n"), real.split("\r\n")];
+  const ourLines = ours.split("\r\n");
+  const realLines = real.split("\r\n");
   const isSameTtl = (line: string, realLine: string, perSecond: number): boolean => {
     const wanted = Number(realLine.slice(1));
     const areTtls = /^:\d+$/.test(line) && /^:\d{4,}$/.test(realLine);
@@ -172,7 +173,8 @@ test.for([
   ["DEL", "guard"],
   ["EVAL", "redis.call('DEL', KEYS[1])", 1, "guard"],
 ])("%s opens a lock only after the writes that were sent before it", async (release) => {
-  const [writer, reader] = [await at(0), await at(1)];
+  const writer = await at(0);
+  const reader = await at(1);
   await writer.send("MSET", "guard", "token", "guarded", 0);
   const writes = times(50, () => ["INCR", "guarded"]);
   const written = writer.pipeline([...writes, release]);
@@ -226,7 +228,8 @@ test("unsupported commands are refused by name, and change nothing", async () =>
 });
 
 test("the sessions of a tag are listed by handle, and revoked at every front", async () => {
-  const [client, other] = [await at(0), await at(1)];
+  const client = await at(0);
+  const other = await at(1);
   const keys = ["tagged:1", "tagged:2", "tagged:3"];
   const saves = keys.map((key) => ["SET", key, '{"user":"ann"}']);
   await client.pipeline([...saves, ["DEL", "tagged:3"]]);
@@ -322,7 +325,8 @@ test("corrupted requests never hang a connection or cause an internal error", as
 });
 
 test("a client that does not read gets backpressure, and later all its replies", async () => {
-  const [client, other] = [await at(0), await at(0)];
+  const client = await at(0);
+  const other = await at(0);
   const value = "v".repeat(16_000);
   await client.send("SET", "wide", value);
   client.socket.pause();
@@ -358,7 +362,8 @@ skipUnless(isRoot(), "needs root: it connects as another user")(
 
 test("a value that is too large is refused, logged and counted, without its key", async () => {
   const client = await at(1);
-  const [key, value] = ["s3cret-key", "s3cret-value"];
+  const key = "s3cret-key";
+  const value = "s3cret-value";
   const errors = await client.pipeline([
     ["SET", key, value.repeat(2_000)],
     ["HSET", key, value, value.repeat(20_000)],
@@ -412,7 +417,9 @@ test("while a relief pod is killed, no increment is applied twice and no read fa
 });
 
 test("without a majority, a write gets an error and a read is disconnected after 10 s", async () => {
-  const [reader, refresher, writer] = [await at(0), await at(0), await at(0)];
+  const reader = await at(0);
+  const refresher = await at(0);
+  const writer = await at(0);
   await Promise.all(
     ["relief-0", "relief-1", "relief-2"].map((it) => tier.processes.end(it, "SIGKILL")),
   );

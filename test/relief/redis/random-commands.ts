@@ -75,7 +75,8 @@ export class RandomCommands {
 
   #onKey(key: string, otherKey: () => string): Request {
     const random = this.#random;
-    const [value, field] = [() => random.pick(values), () => random.pick(fields)];
+    const value = () => random.pick(values);
+    const field = () => random.pick(fields);
     const option = random.pick(timeOptions);
     const setOption = (): string[] => {
       const other = random.pick(timeOptions);

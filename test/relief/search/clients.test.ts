@@ -85,7 +85,8 @@ test.each(["search-redis-py", "search-node-redis"])("the transcript %s replays",
 
 test.each([2, 3] as const)("node-redis searches unchanged, with RESP%i", async (protocol) => {
   onTestFinished(clear);
-  const [one, other] = [await clientOf(0, protocol), await clientOf(1, protocol)];
+  const one = await clientOf(0, protocol);
+  const other = await clientOf(1, protocol);
   const schema = { user: "TAG", seen: { type: "NUMERIC", SORTABLE: true } } as const;
   await one.hSet("s:1", { user: "ann", seen: 100 });
   await one.ft.create("hashes", schema, { ON: "HASH", PREFIX: "s:" });
@@ -122,7 +123,8 @@ skipUnless(hasPython(), needsPython)("redis-py", () => {
 
 test("DEL revokes a session by its handle, and no other command accepts a handle", async () => {
   onTestFinished(clear);
-  const [one, other] = [await clientOf(0, 3, 1), await clientOf(1, 3, 1)];
+  const one = await clientOf(0, 3, 1);
+  const other = await clientOf(1, 3, 1);
   const session = '{"account":"ann"}';
   await one.ft.create("all", { "$.account": { type: "TAG", AS: "account" } }, { ON: "JSON" });
   await one.set("cookie", session);

@@ -27,7 +27,8 @@ const cwd = usersFolder([]);
 
 skipUnless(hasPython(), needsPython)("docs/sessions/search.md", () => {
   test("each snippet prints the documented output, and a changed index is used at once", async () => {
-    const [folder, port] = [temporaryFolder(), await reservePort()];
+    const folder = temporaryFolder();
+    const port = await reservePort();
     const web = { name: "web", labels: { app: "web" }, command: ["node", "program.mjs"], port };
     const tier = manifest.replace("redis: {", `redis: { port: ${await reservePort()},`);
     writeFileSync(join(folder, "tier.yaml"), tier);

@@ -88,7 +88,8 @@ export class Attempt {
   }
 
   *#program(): Steps<Settlement> {
-    const [member, random] = [this.#member, this.#random];
+    const member = this.#member;
+    const random = this.#random;
     const { fate } = member;
     if (fate === "late") return this.#sleep(hourMs);
     if (fate.endsWith("parent")) {
@@ -114,15 +115,14 @@ export class Attempt {
   }
 
   *#batch(): Steps<Settlement | undefined> {
-    const [checkpoint, parent] = [this.#checkpoint, this.#member];
+    const checkpoint = this.#checkpoint;
+    const parent = this.#member;
     if (checkpoint.hasResult === true) return undefined;
     const { batch: own = "0", id: jobId, generation = 0 } = this.#job;
     parent.batchId = `${Number(own[0]) + 1}.${jobId}.${generation}.children`;
     const id = parent.batchId;
-    let [size, page] = [
-      this.#random.integer(1, 4),
-      undefined as ReturnType<typeof pageOf> | undefined,
-    ];
+    let size = this.#random.integer(1, 4);
+    let page = undefined as ReturnType<typeof pageOf> | undefined;
     for (let last: Batch | undefined; ; page = last && pageOf(parent, last, size)) {
       const reply = yield* this.#call(create(BatchCallSchema, { id, page }));
       if (reply?.kind === "refused" && reply.refusal.code === "PAYLOAD_TOO_LARGE" && size > 1) {
@@ -221,7 +221,8 @@ export class Attempt {
   }
 
   #settle(settlement: Settlement): void {
-    const [member, { kind }] = [this.#member, settlement];
+    const member = this.#member;
+    const { kind } = settlement;
     this.#note(() => `settles with ${kind}`);
     if (kind === "complete") member.possibleEnds.add("done");
     if (kind === "reject") member.possibleEnds.add("dead");

@@ -97,7 +97,8 @@ class JobsRun {
   }
 
   #administer(): void {
-    const [random, queue] = [this.#random, this.#queue];
+    const random = this.#random;
+    const queue = this.#queue;
     this.world.after(random.integer(1, 4_000), () => this.#administer());
     const workers = this.#workers.filter(({ isAlive }) => isAlive);
     if (workers.length === 0) return;

@@ -133,7 +133,8 @@ export class DatabaseModel {
           deadlineMs,
         }).commit();
       }
-      const [pages, added] = [batch.pages + 1, batch.added + page.jobs.length];
+      const pages = batch.pages + 1;
+      const added = batch.added + page.jobs.length;
       Object.assign(batch, { isKnown: true, pages, added, cursor: page.next });
       batch.isSealed = page.next === undefined;
       this.#batches.set(id, batch);
@@ -193,7 +194,9 @@ export class DatabaseModel {
   };
 
   claim(primary: Member, statement: Statement<"claim">): EndedStatement<"claim"> {
-    const [{ nowMs }, { term: held, mayTake }, old] = [this.#world, statement, this.#term];
+    const { nowMs } = this.#world;
+    const { term: held, mayTake } = statement;
+    const old = this.#term;
     const isOwn = old?.primary.nodeId === primary.nodeId;
     const isFree = isOwn || (mayTake && (old?.expiresAtMs ?? -1) < nowMs);
     if (held > 0 ? this.#holds(held) : isFree) {
@@ -237,7 +240,8 @@ export class DatabaseModel {
   }
 
   #load({ lanes, knownRowIds, maxBytes }: Statement<"load">): ResultOf<"load"> {
-    const [known, sized] = [new Set(knownRowIds), this.#sizer(maxBytes)];
+    const known = new Set(knownRowIds);
+    const sized = this.#sizer(maxBytes);
     const ready = Map.groupBy(
       this.#ready().filter(({ rowId }) => !known.has(rowId)),
       ({ priority, key }) => `${priority}${key}`,
@@ -352,7 +356,8 @@ export class DatabaseModel {
 
   /** The counts of a batch change in the primary's write. */
   #countEnd({ batch: id = "", state }: StoredRow, change: 1 | -1): void {
-    const [batch, end] = [this.#batches.get(id), endStates.find((it) => it === state)];
+    const batch = this.#batches.get(id);
+    const end = endStates.find((it) => it === state);
     if (batch !== undefined && end !== undefined) batch[end] += change;
   }
 

@@ -32,8 +32,10 @@ export class KeyedLoad {
   /** One transaction, which may commit late or never. */
   add(): void {
     const { random, database, world, requestBytes } = this.#run.dependencies;
-    const [kind, uniqueKey] = [random.pick(["one", "one", "other"]), random.pick(["u", "v"])];
-    const [key, keeps] = [`${kind} ${uniqueKey}`, random.chance(0.3)];
+    const kind = random.pick(["one", "one", "other"]);
+    const uniqueKey = random.pick(["u", "v"]);
+    const key = `${kind} ${uniqueKey}`;
+    const keeps = random.chance(0.3);
     const request = Buffer.alloc(requestBytes);
     request.writeUInt16BE(this.#adds.length);
     const lane = { priority: random.pick([4, 7]), key: random.pick(["", "x"]) };

@@ -64,7 +64,8 @@ export class PostgresRun {
     this.world = jobs?.world ?? new World();
     const { world } = this;
     const random = new SeededRandom(seed);
-    const [isCalm, hasManyLanes] = [seed % 5 === 0 && !jobs, seed % 100 === 7 && !jobs];
+    const isCalm = seed % 5 === 0 && !jobs;
+    const hasManyLanes = seed % 100 === 7 && !jobs;
     const options =
       (jobs ?? extremes)?.options ??
       queueOptions({
@@ -201,7 +202,8 @@ export class PostgresRun {
 
   #hurt(): void {
     const { random, network, database, world } = this.dependencies;
-    const [pod, forMs] = [this.#primary, random.pick([500, 4_000, 7_000, 13_000, 40_000])];
+    const pod = this.#primary;
+    const forMs = random.pick([500, 4_000, 7_000, 13_000, 40_000]);
     const cut = (isCut: (from: string, to: string) => boolean) => () =>
       network.cut(isCut, world.nowMs + forMs);
     const kill = (victims: readonly PostgresPod[]) => () => {

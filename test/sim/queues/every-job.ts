@@ -113,7 +113,8 @@ export class EveryJob implements Watcher {
         known.minAttempt = 1;
         this.#whenSafe(demand, effect, () => (known.delivered = { delivery, attempt }));
       }
-      const [queue, epochMs] = [this.#queueOf(demand), lastTimeOf(demand)];
+      const queue = this.#queueOf(demand);
+      const epochMs = lastTimeOf(demand);
       this.#whenSafe(demand, effect, () => (queue.safeEpochMs = epochMs));
     }
   }

@@ -133,7 +133,8 @@ class ManyDemands implements Cluster {
   }
 
   #decide(demand: number): void {
-    const [authority, { nowMs }] = [this.#authorities[demand], this.world];
+    const authority = this.#authorities[demand];
+    const { nowMs } = this.world;
     const decision = authority?.decide(nowMs, nowMs);
     if (decision !== undefined) {
       const { primary, backup } = decision.term;

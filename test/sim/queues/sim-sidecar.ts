@@ -70,7 +70,8 @@ export class SimSidecar extends SimProcess {
   }
 
   #createPod(demand: number): QueuePod {
-    const [self, name] = [this.self, String(demand)];
+    const self = this.self;
+    const name = String(demand);
     const idIssuer = new JobIdIssuer(self, new Uint8Array(16)).of(name);
     const shared = { self, idIssuer, random: this.#cluster.random.fork() };
     const compareContracts = () => ({ difference: undefined, isVerified: true });
@@ -100,7 +101,8 @@ export class SimSidecar extends SimProcess {
 
   /** @returns the time until the connection has carried the message. */
   #transferMs(demand: number, to: string, { index, base, records }: Changes): number {
-    const [{ bytesPerMs }, { nowMs }] = [this.#cluster, this.world];
+    const { bytesPerMs } = this.#cluster;
+    const { nowMs } = this.world;
     if (bytesPerMs === Infinity) return 0;
     const fill = `Demand ${demand} from ${this.id} to ${to}`;
     if (index === 1 && base === undefined) {

@@ -232,7 +232,8 @@ export class Promises {
       burst: Infinity,
       perSecond: 1,
     };
-    let [tokens, lastMs] = [burst, 0];
+    let tokens = burst;
+    let lastMs = 0;
     for (const atMs of this.#grantsMs.toSorted((one, other) => one - other)) {
       tokens = Math.min(burst, tokens + ((atMs - lastMs) * perSecond) / 1_000) - 1;
       lastMs = atMs;

@@ -123,7 +123,8 @@ export class CutNetwork {
     if (this.#pipes.has(keys[0])) return;
     for (const key of keys) this.#pipes.set(key, undefined);
     const attempt = (): void => {
-      const [one, other] = [this.#processes.get(from.id), this.#processes.get(to)];
+      const one = this.#processes.get(from.id);
+      const other = this.#processes.get(to);
       if (one?.isAlive !== true || other?.isAlive !== true) {
         for (const key of keys) this.#pipes.delete(key);
       } else if (

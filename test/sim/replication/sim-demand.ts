@@ -349,7 +349,8 @@ export class SimDemand {
     const { network, random, world } = this.dependencies;
     const { id } = pod;
     const worker = random.pick(this.#workers).id;
-    const [isWorker, incarnation] = [pod.worker !== undefined, pod.self.incarnation + 1];
+    const isWorker = pod.worker !== undefined;
+    const incarnation = pod.self.incarnation + 1;
     const apart = (side: readonly string[], reachesOperator: boolean): Cut => {
       return (from, to) =>
         side.includes(from) !== side.includes(to) &&

@@ -298,7 +298,8 @@ export class ListWatchWorld {
         .map(({ metadata, value }) => `${metadata.name}=${value}`)
         .sort()
         .join(" ");
-    const [has, wants] = [text(this.store.values()), text(wanted.values())];
+    const has = text(this.store.values());
+    const wants = text(wanted.values());
     return has === wants ? undefined : `has ${has}, wanted ${wants}`;
   }
 }

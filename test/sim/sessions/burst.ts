@@ -22,7 +22,8 @@ export function startBurst(
   untilMs: number,
 ): BurstFacts {
   const { world, random, fail } = simulation;
-  const [facts, keys] = [{ stored: 0, refused: 0 }, keysOf(simulation)];
+  const facts = { stored: 0, refused: 0 };
+  const keys = keysOf(simulation);
   const stepMs = random.pick([1, 2]);
   for (const { process } of tier.all) process.stepMs = stepMs * (0.75 + random.next() / 2);
   const write = (): void => {

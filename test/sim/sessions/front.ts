@@ -169,7 +169,9 @@ export class Front {
 
   #open(relief: ReliefPod): void {
     const { world, random, network } = this.#simulation;
-    const [channel, pod, podLife] = [(this.#lastId += 1), relief.process.name, relief.process.life];
+    const channel = (this.#lastId += 1);
+    const pod = relief.process.name;
+    const podLife = relief.process.life;
     const toPod = new Pipe(network, this.process, relief.process);
     const toFront = new Pipe(network, relief.process, this.process);
     let isBroken = false;

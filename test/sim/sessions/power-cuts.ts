@@ -132,7 +132,8 @@ export class PowerCuts {
     }
     replicas.forget(key);
     primaries.forgetTerm(partitionOf(key));
-    const [ttlMs, isTagged] = [expiresAtMs - epochMsOf(world), tags.length > 0];
+    const ttlMs = expiresAtMs - epochMsOf(world);
+    const isTagged = tags.length > 0;
     const action =
       value === undefined || ttlMs <= 0
         ? ({ kind: "delete" } as const)

@@ -142,7 +142,8 @@ export class Program {
   /** Lists the keys of a tag, and ends each through its primary. */
   #revoke(key: Key): void {
     const { world } = this.#simulation;
-    const [startMs, ifTagged] = [world.nowMs, tag + key.name];
+    const startMs = world.nowMs;
+    const ifTagged = tag + key.name;
     this.#front.call({ type: "search", tag: ifTagged }, (result) => {
       if (result.type === "keys" && result.keys.includes(key.name)) {
         const end = { type: "end", key: key.name, revokes: false, ifTagged } as const;
@@ -189,7 +190,8 @@ export class Program {
 
   /** A hit of the cache also ends a wait, because the program may not need a call for seconds. */
   #served(startMs = this.#simulation.world.nowMs): void {
-    const [seen, { nowMs }] = [this.#seen, this.#simulation.world];
+    const seen = this.#seen;
+    const { nowMs } = this.#simulation.world;
     const waitedMs = nowMs - (this.#waitingSinceMs ?? startMs);
     if (!this.#front.isHurt) seen.longestWaitMs = Math.max(seen.longestWaitMs, waitedMs);
     this.#waitingSinceMs = undefined;

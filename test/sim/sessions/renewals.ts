@@ -18,7 +18,8 @@ export function raceRenewals(
   history: Set<Operation>,
 ): void {
   const { world, random, partitions } = simulation;
-  let [index, values] = [0, 0];
+  let index = 0;
+  let values = 0;
 
   /** The call is in the history while its outcome is unknown. */
   const send = (front: Front, call: Call & { key: string }, action: Action, startMs: number) => {
@@ -39,7 +40,8 @@ export function raceRenewals(
     send(random.pick(fronts), { type: "write", key, session }, action, world.nowMs);
   };
   const bar = (key: string): void => {
-    const [front, startMs] = [random.pick(fronts), world.nowMs];
+    const front = random.pick(fronts);
+    const startMs = world.nowMs;
     front.call({ type: "search", tag: key }, (result) => {
       if (result.type !== "keys") return;
       const end = { type: "end", key, revokes: true, ifTagged: key } as const;

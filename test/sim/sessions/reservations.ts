@@ -15,7 +15,8 @@ export function raceReservations(simulation: Simulation, fronts: readonly Front[
       random.pick(fronts).call(call, onResult),
     );
   const race = (key: string): void => {
-    const [tag, tags] = [key, [key]];
+    const tag = key;
+    const tags = [key];
     const read = (): void =>
       soon({ type: "read", key }, ({ type }) => {
         if (type === "session") fail("reservation", `${key} has outlived its revocation`);

@@ -132,7 +132,8 @@ class Run {
     { hasServer }: { readonly hasServer: boolean },
     extremes?: Partial<Simulation>,
   ) {
-    const [world, random] = [new World(), new SeededRandom(seed)];
+    const world = new World();
+    const random = new SeededRandom(seed);
     this.#seed = seed;
     this.#kind = seed % 1_000;
     const network = new Network(world, random);
@@ -188,7 +189,9 @@ class Run {
 
   result(): SimResult<SessionsFacts> {
     const { world } = this.#simulation;
-    const [single, seen, isBurst] = [this.#single, this.#seen, hasBurst(this.#seed)];
+    const single = this.#single;
+    const seen = this.#seen;
+    const isBurst = hasBurst(this.#seed);
     const calmFromMs =
       times.faultsMs + (single === undefined || isBurst ? times.stormMs : times.singleMs);
     this.#planFaults(calmFromMs);
@@ -234,7 +237,8 @@ class Run {
   }
 
   get #notRecovered(): string | undefined {
-    const [{ nowMs }, { members }] = [this.#simulation.world, this.#tier];
+    const { nowMs } = this.#simulation.world;
+    const { members } = this.#tier;
     if (this.#programs.some(({ servedAtMs }) => servedAtMs < nowMs - 3_000)) {
       return "a program is not served";
     }
@@ -295,7 +299,8 @@ class Run {
       if (!this.#expiring.includes(key) && this.#powerCuts?.mayShowLost(key) !== true)
         this.#replicas.shown(key, entry.version);
       if (!this.#keys.some(({ name }) => name === key)) continue;
-      const [client, value] = [front.process.name, Buffer.from(entry.value).toString()];
+      const client = front.process.name;
+      const value = Buffer.from(entry.value).toString();
       this.#seen.history.add({ kind: "get", value, key, client, startMs: nowMs, endMs: nowMs });
     }
   }

@@ -64,7 +64,8 @@ export class ServerFaults {
       this.#lost("fails over", isSingle ? noticedMs : promisedMs);
     },
     podLosesServer: ({ process }) => {
-      const [{ network }, { server }] = [this.#simulation, this.#parties];
+      const { network } = this.#simulation;
+      const { server } = this.#parties;
       network.cut(process, server.process, this.#untilMs(6_000));
     },
   };
@@ -158,7 +159,8 @@ export class ServerFaults {
     this.#windows.push({ fromMs: nowMs, untilMs: nowMs + staleMs });
     for (const key of this.#parties.keys) {
       const { value, expiresAtMs = 0, tags = [] } = this.#parties.server.recordOf(key) ?? {};
-      const [ttlMs, isTagged] = [expiresAtMs - epochMsOf(world), tags.length > 0];
+      const ttlMs = expiresAtMs - epochMsOf(world);
+      const isTagged = tags.length > 0;
       const action =
         value === undefined || ttlMs <= 0
           ? ({ kind: "delete" } as const)

@@ -99,7 +99,9 @@ export class SimServer {
       readonly heldUntilMs?: number | undefined;
     },
   ): void {
-    const [world, network, { life }] = [this.#world, this.#network, process];
+    const world = this.#world;
+    const network = this.#network;
+    const { life } = process;
     let isDone = false;
     const finish = (result?: T): void => {
       if (isDone) return;

@@ -119,7 +119,8 @@ export class LeaseLedger implements Watcher {
   /** What was due, then the inputs in turn, each with the outcomes it caused; grants come last. */
   afterDemand(demand: ObservedDemand, turn: DemandTurn, nowMs: number): void {
     const book = this.#book(demand);
-    const [touched, lost] = [new Set<number>(), new Set<number>()];
+    const touched = new Set<number>();
+    const lost = new Set<number>();
     const open: OpenTurn = { demand, book, nowMs, touched, owed: [], lost };
     const causes = outcomesByCause(turn);
     this.#doDue(open, causes[0] ?? []);

@@ -90,7 +90,8 @@ function addJobs(store: string): void {
     await demand.redriveMany({ state: "dead" }, { limit: 1 });
   });
   every(4_000, `${store} unique key`, () => {
-    const [task, uniqueKey] = [newTask(), fresh()];
+    const task = newTask();
+    const uniqueKey = fresh();
     return times(2, () => add(demand, task, { uniqueKey, delayMs: 1_000 }));
   });
 }
@@ -141,7 +142,8 @@ function useSessions(): void {
   };
   for (const [name, use] of Object.entries(uses)) {
     every(2_000, `session ${name}`, async () => {
-      const [id, tag] = [fresh(), fresh()];
+      const id = fresh();
+      const tag = fresh();
       await sessions.set(id, tag.repeat(8), { ttlMs: 5_000, tags: [tag] });
       await use(id, tag);
     });

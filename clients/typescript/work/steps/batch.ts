@@ -278,7 +278,8 @@ class Parent<Req> {
 
   async #digestOf(requests: readonly Req[]): Promise<string> {
     if (this.#digest !== undefined) return this.#digest;
-    const [hash, length] = [createHash("sha256"), Buffer.alloc(4)];
+    const hash = createHash("sha256");
+    const length = Buffer.alloc(4);
     for (const [index, request] of requests.entries()) {
       // A long array must not block the worker's other jobs.
       if (index > 0 && index % batchLimits.pageJobs === 0) await nextTurn();

@@ -218,7 +218,8 @@ export class Steps {
     this.execution.haltIfStopped();
     const error = stepErrorOf(entry.name, original);
     const { name, code, message } = error;
-    const [wasLastAttempt, run] = [this.isLastAttempt || undefined, this.job.run];
+    const wasLastAttempt = this.isLastAttempt || undefined;
+    const run = this.job.run;
     const failure = { name, code, message, wasLastAttempt, run };
     this.#failures.set(error, { name: entry.name, original });
     this.#addPending({ ...entry, failure }, error, original);

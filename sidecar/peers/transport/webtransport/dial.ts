@@ -194,7 +194,8 @@ class DialAttempt {
 
   /** Takes the session over while the CONNECT is being sent, before any of its data is read. */
   #adopt(native: unknown, http2Session: ClientHttp2Session): void {
-    const [socket, peer] = [this.#socket, this.#peer];
+    const socket = this.#socket;
+    const peer = this.#peer;
     if (socket === undefined || peer === undefined || this.#settled) {
       http2Session.destroy();
       return;

@@ -224,7 +224,8 @@ export class Connection {
   }
 
   #write(): void {
-    const [socket, output] = [this.#socket, this.#output];
+    const socket = this.#socket;
+    const output = this.#output;
     this.#output = "";
     if (output === "" || !socket.writable) return;
     socket.write(output, "latin1");

@@ -72,7 +72,8 @@ export class Dispatcher {
   }
 
   #dispatch(request: readonly Buffer[]): Reply | Running {
-    const [name, args] = [wordOf(request[0]), request.slice(1)];
+    const name = wordOf(request[0]);
+    const args = request.slice(1);
     this.#client.command = name;
     const command = commands.get(name);
     if (command === undefined) return this.#control(name, request);

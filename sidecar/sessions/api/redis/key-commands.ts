@@ -153,7 +153,8 @@ function countReply([outcome]: readonly Outcome[]): Reply {
 function planSet([value, ...args]: readonly Buffer[]): PlanOfKey {
   const { flags, ttlMs } = parseOptions("set", args, ["NX", "XX", "GET", "KEEPTTL"]);
   const condition = flags.has("NX") ? "missing" : flags.has("XX") ? "present" : undefined;
-  const [keepsTtl, returnsString] = [flags.has("KEEPTTL"), flags.has("GET")];
+  const keepsTtl = flags.has("KEEPTTL");
+  const returnsString = flags.has("GET");
   return {
     operation: {
       type: "set",
@@ -212,7 +213,8 @@ function parseOptions(name: string, args: readonly Buffer[], allowed: readonly s
     const word = wordOf(args[at]);
     if (isTimeOption(word) && (option ?? word) === word && at + 1 < args.length) {
       at += 1;
-      [option, time] = [word, args[at]];
+      option = word;
+      time = args[at];
     } else if (allowed.includes(word)) flags.add(word);
     else throw new CommandError(errorTexts.syntax);
   }
@@ -229,7 +231,8 @@ function parseOptions(name: string, args: readonly Buffer[], allowed: readonly s
  */
 function ttlMsOf(name: string, option: TimeOption, time: Buffer | undefined, min?: bigint): number {
   const { unitMs, isDate } = timeOptions[option];
-  const [stated, nowMs] = [integerOf(time), BigInt(Date.now())];
+  const stated = integerOf(time);
+  const nowMs = BigInt(Date.now());
   const endMs = stated * unitMs + (isDate ? 0n : nowMs);
   const overflows = [stated * unitMs, endMs].some((it) => BigInt.asIntN(64, it) !== it);
   if (overflows || stated < (min ?? stated)) {

@@ -179,7 +179,7 @@ export class RedisListener {
       socket.destroy();
       return;
     }
-    const id = (this.#lastClient += 1);
+    const id = ++this.#lastClient;
     const shared = { tier: this.#tier, keyspace: this.#keyspace, command: "" };
     const client = { id, ...shared, protocol: 2, database: 0, isSubscribed: false } as const;
     const connection = new Connection(socket, client, this.#owner);

@@ -199,7 +199,8 @@ export class Lua {
   }
 
   #push(value: LuaValue, depth: number): void {
-    const [c, state] = [this.#c, this.#state];
+    const c = this.#c;
+    const state = this.#state;
     if (value === undefined) c.lua_pushnil(state);
     else if (value === null) c.lua_pushlightuserdata(state, 0);
     else if (typeof value === "boolean") c.lua_pushboolean(state, Number(value));
@@ -220,7 +221,8 @@ export class Lua {
 
   /** @param index On the stack, from 1. */
   #read(index: number, depth: number): LuaValue {
-    const [c, state] = [this.#c, this.#state];
+    const c = this.#c;
+    const state = this.#state;
     const type = c.lua_type(state, index);
     const bytes = type === types.string ? c.lua_objlen(state, index) : 0;
     // A table may contain another many times, so its copy may be far larger than Lua's memory.
@@ -236,7 +238,8 @@ export class Lua {
     }
     if (type !== types.table) return type === types.null ? null : undefined;
     this.#descend(depth);
-    const [table, top] = [new Map<LuaValue, LuaValue>(), c.lua_gettop(state)];
+    const table = new Map<LuaValue, LuaValue>();
+    const top = c.lua_gettop(state);
     for (c.lua_pushnil(state); c.lua_next(state, index) !== 0; c.lua_settop(state, -2)) {
       table.set(this.#read(top + 1, depth + 1), this.#read(top + 2, depth + 1));
     }

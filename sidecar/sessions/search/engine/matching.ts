@@ -181,7 +181,10 @@ class FieldValues {
 
 /** As in RediSearch, L2 is the squared distance, and the others are 1 minus the similarity. */
 function distance({ field: { metric }, vector: wanted }: Nearest, vector: Float32Array): number {
-  let [squares, product, wantedNorm, norm] = [0, 0, 0, 0];
+  let squares = 0;
+  let product = 0;
+  let wantedNorm = 0;
+  let norm = 0;
   for (let at = 0; at < vector.length; at += 1) {
     const one = wanted[at] ?? 0;
     const other = vector[at] ?? 0;

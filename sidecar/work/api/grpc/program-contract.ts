@@ -64,7 +64,8 @@ export class ProgramContract {
   }
 
   #differenceOf(contract: ResolvedContract, program: Contract): string | undefined {
-    const [request, response] = [contract.request.typeName, contract.response.typeName];
+    const request = contract.request.typeName;
+    const response = contract.response.typeName;
     const used = program.json === "" ? program : contractNames({ json: program.json });
     if (request !== used.request || response !== used.response) {
       const kind = this.#owner === "demand" ? "Demand" : "Capability";

@@ -107,7 +107,8 @@ async function runBulk(
   { demand, action }: { readonly demand: string; readonly action: Bulk["action"] },
   input: BulkInput,
 ): Promise<Result<BulkResult>> {
-  const [filter, wait] = [parseFilter(input), parseWait(input.wait, "wait")];
+  const filter = parseFilter(input);
+  const wait = parseWait(input.wait, "wait");
   if (!filter.ok) return filter;
   if (!wait.ok) return wait;
   const { signal } = untilClientGone(reply);

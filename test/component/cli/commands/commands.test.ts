@@ -117,7 +117,8 @@ describe("init", () => {
   });
 
   test("names the Python client only if the folder has no environment", async () => {
-    const [bare, prepared] = [temporaryFolder(), temporaryFolder()];
+    const bare = temporaryFolder();
+    const prepared = temporaryFolder();
     mkdirSync(join(prepared, ".venv"));
     expect((await run("init", bare, "--language", "python")).stdout).toContain("spillway-client");
     const { code, stdout } = await run("init", prepared, "--language", "python");

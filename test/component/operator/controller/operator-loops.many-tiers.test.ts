@@ -50,7 +50,8 @@ test("the fronts of many tiers do not cause a scan of all relief pods for each t
 });
 
 test("the relief pods of many tiers cause only a few scans of all pods for each tier", async () => {
-  const [tiers, each] = [10, 15];
+  const tiers = 10;
+  const each = 15;
   for (let index = 0; index < tiers; index += 1) {
     const name = `tier-${String(index)}`;
     rig.server.put(

@@ -46,7 +46,8 @@ test("a slow watch handler causes backpressure, so events do not pile up in memo
   });
   const read = vi.spyOn(Socket.prototype, "unshift");
   onTestFinished(() => read.mockRestore());
-  const [all, slow] = [3_000, 200];
+  const all = 3_000;
+  const slow = 200;
   let count = 0;
   let mostBytes = 0;
   const onEvent = (): void => {

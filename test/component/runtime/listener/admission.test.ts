@@ -40,7 +40,8 @@ test("a connection is closed when its wait times out, but not while it is exempt
     wait: { maxMs: 10_000, timers: time },
     onEvict: (why, { remoteAddress }) => endings.push(`${why} ${remoteAddress}`),
   });
-  const [silent, proven] = [await dial(), await dial()];
+  const silent = await dial();
+  const proven = await dial();
   await time.elapse(9_000);
   connections.exempt(proven.far);
   await time.elapse(1_000);
@@ -59,7 +60,8 @@ test("an exempt connection does not count toward the limit and is never evicted"
   const { connections, dial } = await rig({ max: 1 });
   const kept = await dial();
   connections.exempt(kept.far);
-  const [first, second] = [await dial(), await dial()];
+  const first = await dial();
+  const second = await dial();
   expect([kept, first, second].map(({ far }) => far.destroyed)).toEqual([false, true, false]);
   connections.release(kept.far);
   expect(second.far.destroyed).toBe(true);
@@ -68,7 +70,8 @@ test("an exempt connection does not count toward the limit and is never evicted"
 test("a connection that its client closes frees its slot and its timer", async () => {
   const time = new FakeTime();
   const { dial } = await rig({ max: 2, wait: { maxMs: 10_000, timers: time } });
-  const [gone, stays] = [await dial(), await dial()];
+  const gone = await dial();
+  const stays = await dial();
   gone.near.destroy();
   await eventually(() => time.timerCount === 1);
   await dial();
@@ -81,7 +84,8 @@ test("unix socket connections are tracked separately, although they have no addr
     rmSync(folder, { recursive: true });
   });
   const { connections, dial } = await rig({ max: 2 }, join(folder, "s"));
-  const [used, silent] = [await dial(), await dial()];
+  const used = await dial();
+  const silent = await dial();
   connections.markUsed(used.far);
   await dial();
   expect([used.far.destroyed, silent.far.destroyed]).toEqual([false, true]);

@@ -59,7 +59,8 @@ test("data that follows an HTTP/2 ping is also subject to read scheduling", asyn
   const { privateKeyPem: key, certificatePem: cert } = await selfSignedLeaf("a");
   const server = createSecureServer({ key, cert });
   const connections = guardListener(server, { max: 100, isPublic: true });
-  let [greeted, read] = [0, 0];
+  let greeted = 0;
+  let read = 0;
   server.on("session", (session) => {
     session.once("remoteSettings", () => (greeted += 1));
     session.on("ping", (payload: Buffer) => {
@@ -99,7 +100,8 @@ test("data that follows an HTTP/2 ping is also subject to read scheduling", asyn
 });
 
 test("accepting connections gets as much time as reading, and no more", async () => {
-  let [nowMs, read] = [0, 0];
+  let nowMs = 0;
+  let read = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   const server = new Server();
@@ -132,7 +134,8 @@ test("data queued behind slow connections is freed when its own connection close
   server.emit("connection", costly);
   for (let piece = 0; piece < 50; piece += 1) costly.push(Buffer.alloc(1));
   const ended = Array.from({ length: crowdSize }, () => {
-    const [socket, piece] = [new Socket(), Buffer.alloc(65_536)];
+    const socket = new Socket();
+    const piece = Buffer.alloc(65_536);
     server.emit("connection", socket);
     socket.push(piece);
     socket.destroy();

@@ -105,7 +105,8 @@ test("JSON values are counted as jq counts them, and the same as a google.protob
           jsonExcess(json, { maxValues, maxDepth }),
           countValues(layouts.of(ValueSchema), binary, { maxValues, maxDepth }).excess,
         ].map((excess) => excess === undefined);
-      const [values, depth] = [valuesOf(value), depthOf(value)];
+      const values = valuesOf(value);
+      const depth = depthOf(value);
       expect(fits(values, depth)).toEqual([true, true]);
       expect(fits(values - 1, depth)).toEqual([false, false]);
       if (depth > 0) expect(fits(values, depth - 1)).toEqual([false, false]);

@@ -173,7 +173,8 @@ test("a message round-trips intact through a peer with a compatible contract", (
   let fitting = 0;
   fc.assert(
     fc.property(someFields, someFields, (ours, theirs) => {
-      const [demand, capability] = [orderOf(ours), orderOf(theirs)];
+      const demand = orderOf(ours);
+      const capability = orderOf(theirs);
       const { difference } = compareContracts(contractOf(demand), contractOf(capability));
       if (difference !== undefined) return;
       fitting += 1;
@@ -182,7 +183,8 @@ test("a message round-trips intact through a peer with a compatible contract", (
         const value = kinds[kind]?.value ?? true;
         json[`f${String(number)}`] = repeated ? [value, value] : value;
       }
-      const [near, far] = [messageOf(demand), messageOf(capability)];
+      const near = messageOf(demand);
+      const far = messageOf(capability);
       const there = fromBinary(far, toBinary(near, fromJson(near, json)));
       // What both sides have, the other side reads as it was written.
       for (const { number } of theirs) {

@@ -64,7 +64,8 @@ const registry = createFileRegistry(
 );
 const typeOf = (name: string) => registry.getMessage(name) as DescMessage;
 const codecOf = (name: string) => createPayloadCodec(typeOf(name), registry);
-const [plain, old] = [codecOf("t.Plain"), codecOf("old.Old")];
+const plain = codecOf("t.Plain");
+const old = codecOf("old.Old");
 
 const encode = (codec: PayloadCodec, json: unknown) =>
   codec.encodeJsonText(Buffer.from(typeof json === "string" ? json : JSON.stringify(json)));
@@ -162,7 +163,8 @@ function fieldJson(of: DescField, depth: number): fc.Arbitrary<unknown> {
 }
 
 describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
-  const [schema, codec] = [typeOf(name), codecOf(name)];
+  const schema = typeOf(name);
+  const codec = codecOf(name);
   const messages = messageJson(schema, 3) as fc.Arbitrary<JsonValue>;
   const theirBinary = (json: JsonValue) => toBinary(schema, fromJson(schema, json, { registry }));
   const theirJson = (binary: Uint8Array) =>
@@ -194,7 +196,8 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
 
   test("has the same digest as another only if they are equal", () => {
     const property = fc.property(messages, messages, (first, second) => {
-      const [a, b] = [binaryOf(codec, first), binaryOf(codec, second)];
+      const a = binaryOf(codec, first);
+      const b = binaryOf(codec, second);
       if (codec.digest(a) === codec.digest(b)) expect(theirJson(a)).toEqual(theirJson(b));
     });
     fc.assert(property);
@@ -338,7 +341,8 @@ describe("payload limits", () => {
   });
 
   test("messages that are nested too deeply are refused, even through an Any", () => {
-    let [direct, packed] = [new Uint8Array(), new Uint8Array()];
+    let direct = new Uint8Array();
+    let packed = new Uint8Array();
     for (let level = 0; level < 500; level++) {
       [direct, packed] = [field(2, direct), anyOf("t.Plain", packed)];
     }

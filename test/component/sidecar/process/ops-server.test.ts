@@ -104,7 +104,8 @@ describe("the ops listener", () => {
 
   test("on a port, names job ids in the list of demands only with a token", async () => {
     const { node, server, call, withToken } = opsServer();
-    const [id, ageSeconds] = ["s3cret", 1];
+    const id = "s3cret";
+    const ageSeconds = 1;
     const schedule = { name: "a", cron: "* * * * *", timeZone: "UTC", added: 1, skipped: 0 };
     const reports = node.work.demands().map((it) => ({
       ...it,

@@ -10,7 +10,8 @@ import { appServerOf } from "../../../support/app-server.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
 
 async function sidecar(clock = new FakeClock()) {
-  const [node, opsTokens] = [memoryNode(), new OpsTokens(clock)];
+  const node = memoryNode();
+  const opsTokens = new OpsTokens(clock);
   const application = await appServerOf(node, { opsTokens });
   const ops = new OpsServer({
     node,
@@ -79,7 +80,8 @@ test("a token is refused after 15 minutes", async () => {
 });
 
 test("the token of another sidecar is refused, although it has the same expiry", async () => {
-  const [own, other] = [await sidecar(), await sidecar()];
+  const own = await sidecar();
+  const other = await sidecar();
   expect(await own.call(search, other.token)).toBe("UNAUTHENTICATED");
 });
 

@@ -48,7 +48,8 @@ describe("a volume for queues that outlive their pod", () => {
   it.each(["queues.lock", "queues.00000001"])(
     "has a private folder, so that a program's symlink named %s is not followed",
     async (name) => {
-      const [volume, state] = [temporaryFolder(), temporaryFolder()];
+      const volume = temporaryFolder();
+      const state = temporaryFolder();
       writeFileSync(join(state, "key"), "secret");
       const plant = (folder: string) => {
         symlinkSync(join(state, "key"), join(folder, name));
@@ -115,7 +116,8 @@ describe("the token for the application's port", () => {
 
   it("is not written through a symlink that a program of the pod has planted", () => {
     const folder = temporaryFolder();
-    const [file, key] = [join(folder, "token"), join(folder, "private-key")];
+    const file = join(folder, "token");
+    const key = join(folder, "private-key");
     writeFileSync(key, "secret", { mode: 0o600 });
     for (const name of [file, `${file}.new`]) symlinkSync(key, name);
     expect(readFileSync(file, "utf8")).toBe("secret");

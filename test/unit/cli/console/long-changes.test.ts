@@ -8,7 +8,8 @@ beforeEach(() => {
 });
 
 test("a long change reports its count so far, and its result when it has ended", async () => {
-  const [changes, end] = [new LongChanges(), Promise.withResolvers<ChangeResult>()];
+  const changes = new LongChanges();
+  const end = Promise.withResolvers<ChangeResult>();
   const starting = changes.start((onProgress) => {
     onProgress(7);
     return end.promise;

@@ -28,7 +28,8 @@ function pod(name: string, handles: readonly string[], scope = "this pod only") 
 }
 
 test("one session is revoked by its handle, at the pod that has it", async () => {
-  const [first, second] = [pod("web-0", ["one"]), pod("web-1", ["two", "three"])];
+  const first = pod("web-0", ["one"]);
+  const second = pod("web-1", ["two", "three"]);
   const places = [first.place, second.place];
   const { text, body } = await endSessions(places, { ...request, which: "two" });
   expect([first.told, second.told]).toEqual([[], [{ handle: "two" }]]);

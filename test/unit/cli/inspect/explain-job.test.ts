@@ -83,7 +83,8 @@ describe("explain", () => {
   });
 
   test("does not report a job as lost while one sidecar expects its queue to return", async () => {
-    const [lost, away] = [problem(410, "QUEUE_LOST"), problem(503, "QUEUE_AWAY")];
+    const lost = problem(410, "QUEUE_LOST");
+    const away = problem(503, "QUEUE_AWAY");
     const { body } = await explainJob(places({ a: lost, b: away, c: lost }), "t-1");
     expect(body).toMatchObject({ code: "QUEUE_AWAY" });
   });

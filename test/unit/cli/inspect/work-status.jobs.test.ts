@@ -42,10 +42,8 @@ test("the kinds that workers lack are named once for all queues", () => {
 
 test("a stalled batch is a problem, unless its jobs only wait for their times", () => {
   const batch = { id: "1.CgYIARIB.0.send", open: 3, idleSeconds: 720 };
-  const [waiting, sleeping] = [
-    { ...noJobs(), ready: 3 },
-    { ...noJobs(), delayed: 3 },
-  ];
+  const waiting = { ...noJobs(), ready: 3 };
+  const sleeping = { ...noJobs(), delayed: 3 };
   expect(problemsOf({ counts: waiting, stalledBatches: [batch] })).toEqual([
     {
       code: "BATCH_STALLED",

@@ -18,7 +18,8 @@ test("a symlink to a folder gets the same identity as the folder", () => {
   const folder = temporaryFolder();
   mkdirSync(join(folder, "real"));
   symlinkSync(join(folder, "real"), join(folder, "link"));
-  const [real, link] = [nameFolder(join(folder, "real")), nameFolder(join(folder, "link"))];
+  const real = nameFolder(join(folder, "real"));
+  const link = nameFolder(join(folder, "link"));
   expect({ ...link, shown: "" }).toEqual({ ...real, shown: "" });
 });
 

@@ -15,7 +15,9 @@ describe("CML.Config", () => {
 
   test("uses SPILLWAY_SOCKET only if the program has chosen nothing", () => {
     vi.stubEnv("SPILLWAY_SOCKET", "/of-environment");
-    const [none, sidecar, embedded] = [new Config(), new Config(), new Config()];
+    const none = new Config();
+    const sidecar = new Config();
+    const embedded = new Config();
     sidecar.useSidecar("/own");
     embedded.setNoCAMode();
     expect([none.use(), sidecar.use(), embedded.use()]).toMatchObject([

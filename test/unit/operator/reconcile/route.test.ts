@@ -35,7 +35,8 @@ describe("the scaler of a route", () => {
   });
 
   test("is the oldest Capability, and the lower uid breaks a tie", () => {
-    const [a, b] = [scaling("a"), scaling("b")];
+    const a = scaling("a");
+    const b = scaling("b");
     const older = scaling("z", (it) => {
       it.metadata.creationTimestamp = "2025-01-01T00:00:00Z";
     });

@@ -27,7 +27,8 @@ describe("a certificate request", () => {
   });
 
   it("has a new key each time", async () => {
-    const [one, other] = [await createCertificateRequest(), await createCertificateRequest()];
+    const one = await createCertificateRequest();
+    const other = await createCertificateRequest();
     expect(one.privateKeyPem).not.toBe(other.privateKeyPem);
   });
 });

@@ -151,7 +151,8 @@ function cancelOf(id: readonly number[]): Uint8Array {
 
 test.each([100, 100_000])("a payload of %i bytes is a view, or with slabs a copy", (sizeBytes) => {
   const bytes = codec.encode(addOf({ request: new Uint8Array(sizeBytes).fill(1) }));
-  const [viewed, copied] = [codec.decode(bytes), codec.decode(bytes, new SlabAllocator())];
+  const viewed = codec.decode(bytes);
+  const copied = codec.decode(bytes, new SlabAllocator());
   bytes.fill(2);
   const isOf = (message: typeof viewed, byte: number) =>
     isSame(codec.encode(message), codec.encode(addOf({ request: Buffer.alloc(sizeBytes, byte) })));

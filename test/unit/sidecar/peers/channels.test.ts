@@ -137,7 +137,8 @@ describe("Channels", () => {
 
   it("applies backpressure only to a peer that sent much data while the engine is busy", async () => {
     const { links: channels, time } = linksOf();
-    const [much, little] = [new FakeSession("much"), new FakeSession("little")];
+    const much = new FakeSession("much");
+    const little = new FakeSession("little");
     for (const { connection } of [much, little]) channels.attach(connection);
     const large = "a".repeat(200_000);
     for (const channel of [2, 2, 4]) much.receive(channel, large);
@@ -201,7 +202,8 @@ describe("Channels", () => {
 
   it("closes the channels of a replaced connection, but not those of the new one", () => {
     const { links: channels } = linksOf();
-    const [older, newer] = [new FakeSession("peer"), new FakeSession("peer")];
+    const older = new FakeSession("peer");
+    const newer = new FakeSession("peer");
     channels.attach(older.connection);
     const first = new Owner();
     channels.open("peer", "work", first);

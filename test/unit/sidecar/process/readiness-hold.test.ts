@@ -4,7 +4,8 @@ import { maxHoldMs, ReadinessHold } from "../../../../sidecar/process/readiness-
 import { FakeTime } from "../../../support/fake-time.ts";
 
 function rig() {
-  const [time, wanted] = [new FakeTime(), [] as string[][]];
+  const time = new FakeTime();
+  const wanted = [] as string[][];
   const connectTo = (nodeIds: ReadonlySet<string>) => void wanted.push([...nodeIds]);
   const hold = new ReadinessHold({ timers: time, logger: silentLogger, connectTo });
   return { time, wanted, hold };

@@ -79,7 +79,8 @@ test("metrics show what a relief pod stores, and when a front cannot reach it", 
     collectTierMetrics(rig.tiersOf(nodeId), metrics);
     return metrics;
   };
-  const [web, relief] = [metricsOf("web-0"), metricsOf("relief-0")];
+  const web = metricsOf("web-0");
+  const relief = metricsOf("relief-0");
   const kept = await relief.expose();
   expect(kept).toContain('spillway_relief_sessions{tier="web"} 300');
   expect(kept).toContain('spillway_relief_whole{tier="web"} 1');

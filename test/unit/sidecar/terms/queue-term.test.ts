@@ -10,7 +10,9 @@ import {
 } from "../../../../sidecar/terms/queue-term.ts";
 
 const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
-const [a, b, c] = [member("a"), member("b"), member("c")];
+const a = member("a");
+const b = member("b");
+const c = member("c");
 const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
 
 type Pod = DemandReview["pods"][number];

@@ -62,7 +62,8 @@ test("two running workers are named, on different hosts, and the term keeps its 
 });
 
 test("standbys stay when workers are added, unless that brings a second host", () => {
-  const [term, reports] = [{ standbys: ["a", "b"] }, { a: {}, b: {} }];
+  const term = { standbys: ["a", "b"] };
+  const reports = { a: {}, b: {} };
   const workers = ["a", "b", "c", "d", "e"].map((id) => worker(id, "two"));
   expect(standbysIn({ workers, term, reports })).toEqual(["a", "b"]);
   const more = [...workers, worker("far", "three")];

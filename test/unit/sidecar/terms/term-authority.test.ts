@@ -3,7 +3,9 @@ import { type DemandPod, reportsWaitMs, type Term } from "../../../../sidecar/te
 import { removedRetentionMs, TermAuthority } from "../../../../sidecar/terms/term-authority.ts";
 
 const member = (nodeId: string) => ({ nodeId, incarnation: 1 });
-const [a, b, c] = [member("a"), member("b"), member("c")];
+const a = member("a");
+const b = member("b");
+const c = member("c");
 const term: Term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
 const report = { term, replica: undefined, isCurrent: false, isFinal: true };
 

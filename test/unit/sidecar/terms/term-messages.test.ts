@@ -6,10 +6,8 @@ import {
   statusToMessage,
 } from "../../../../sidecar/terms/term-messages.ts";
 
-const [a, b] = [
-  { nodeId: "a", incarnation: 1 },
-  { nodeId: "b", incarnation: 2 },
-];
+const a = { nodeId: "a", incarnation: 1 };
+const b = { nodeId: "b", incarnation: 2 };
 const term = { number: 7, queueId: 100, primary: a, primarySince: 5, backup: b };
 
 test("a queue status round-trips through its message", () => {

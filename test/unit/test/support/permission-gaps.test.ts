@@ -81,7 +81,8 @@ describe("a denied request of the operator is excused", () => {
 
 /** A role as an upgrade leaves it, which grants to get these resources. */
 function role(ms: number, resources: readonly string[]): AuditEvent {
-  const [verbs, apiGroups] = [["get"], [""]];
+  const verbs = ["get"];
+  const apiGroups = [""];
   return {
     ...written("patch", ms),
     objectRef: { apiGroup: "rbac.authorization.k8s.io", resource: "clusterroles", name: prefix },

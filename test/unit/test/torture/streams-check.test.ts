@@ -11,7 +11,10 @@ interface Story {
 
 async function faultsOf(demand: string, story: Story): Promise<number> {
   const { outcomes = ["a"], stored = { t1: "a" }, killed } = story;
-  const [payload, id, program, socketPath] = [`${demand}/p/0`, "t1", "p", "socket"];
+  const payload = `${demand}/p/0`;
+  const id = "t1";
+  const program = "p";
+  const socketPath = "socket";
   const endOf = (end = "") => (end.length === 1 ? `${payload} ${end}` : end);
   const entries: LogEntry[] = [
     { type: "added", payload, id, demand, program, socketPath, sentAtMs: 1, addedAtMs: 2 },

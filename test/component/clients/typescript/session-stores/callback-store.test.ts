@@ -112,7 +112,8 @@ test.for([
   const tagsOf = ({ user }: TestData) => (typeof user === "string" ? [user.slice(0, 3)] : []);
   const { sessions, get, set } = opened({ tagsOf });
   await set("one", session("ann first"));
-  const [slow, fast] = [await get("one"), await get("one")];
+  const slow = await get("one");
+  const fast = await get("one");
   await set("one", Object.assign(fast as TestData, { user: other }));
   if (other !== "ann") await sessions.revoke({ tag: "ann" });
   await set("one", Object.assign(slow as TestData, { user: "ann late" }));

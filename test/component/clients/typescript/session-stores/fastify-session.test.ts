@@ -30,7 +30,8 @@ test("the guide's change of the password leaves only the new session, with its d
     expect(response.statusCode, response.body).toBe(200);
     return Object.fromEntries(response.cookies.map(({ name, value }) => [name, value]));
   };
-  const [laptop, phone] = [await cookiesAfter("/sign-in"), await cookiesAfter("/sign-in")];
+  const laptop = await cookiesAfter("/sign-in");
+  const phone = await cookiesAfter("/sign-in");
   const renewed = await cookiesAfter("/change-password", laptop);
   const reads = [renewed, laptop, phone].map((cookies) => app.inject({ url: "/", cookies }));
   expect((await Promise.all(reads)).map((it) => it.json<unknown>())).toEqual([data, {}, {}]);

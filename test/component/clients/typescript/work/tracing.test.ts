@@ -20,7 +20,8 @@ import { sidecarHost, TestSidecar, textNode } from "../../../../support/sdk-host
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import { testApp } from "../../../../support/test-app.ts";
 
-const [traceId, spanId] = ["0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"];
+const traceId = "0af7651916cd43dd8448eb211c80319c";
+const spanId = "b7ad6b7169203331";
 const traceparent = `00-${traceId}-${spanId}-01`;
 
 /** Registers a provider for one test. @returns the finished spans with a name. */
@@ -48,10 +49,8 @@ async function start(
   await sidecar.start(textNode());
   const host = sidecarHost(sidecar.socketPath);
   const options = { name: "texts", request: Text, response: Text };
-  const [demand, capability] = [
-    host.run(() => new Demand(options)),
-    host.run(() => new Capability(options, work)),
-  ];
+  const demand = host.run(() => new Demand(options));
+  const capability = host.run(() => new Capability(options, work));
   onTestFinished(async () => {
     await Promise.all([demand.close(), capability.close()]);
     await host.close();

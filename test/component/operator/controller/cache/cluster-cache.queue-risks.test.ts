@@ -62,7 +62,8 @@ function primaryReports(queue: object = {}, state: object = {}): void {
 }
 
 async function startPair(backupNode: string): Promise<void> {
-  const [primary, backup] = [putPod("a", "n1"), putPod("b", backupNode)];
+  const primary = putPod("a", "n1");
+  const backup = putPod("b", backupNode);
   const demand = shopDemand("mails", (it) => {
     it.spec.queue = { durability: "Replicated" };
     it.status = { term: { number: 7, queueId: 100, primarySince: 5, primary, backup } };

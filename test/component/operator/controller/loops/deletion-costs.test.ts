@@ -60,8 +60,10 @@ function writesTo({ pod }: Member) {
 }
 
 test("a primary's cost follows the sum of its queues, and ends with its role or its Demand", async () => {
-  const [a, b] = [putPod("a"), putPod("b")];
-  const [mails, bills] = [putQueue("mails", a), putQueue("bills", a)];
+  const a = putPod("a");
+  const b = putPod("b");
+  const mails = putQueue("mails", a);
+  const bills = putQueue("bills", a);
   await rig.lead();
   reports(a, [mails, bills], 3_000);
   await hasCost(a, "1001");
@@ -80,7 +82,8 @@ test("a primary's cost follows the sum of its queues, and ends with its role or 
 });
 
 test("a new leader removes the cost of a former primary, and leaves that of a silent one", async () => {
-  const [silent, former] = [putPod("a", "1003"), putPod("b", "1003")];
+  const silent = putPod("a", "1003");
+  const former = putPod("b", "1003");
   putQueue("mails", silent);
   await rig.lead();
   await hasCost(former, null);
@@ -90,7 +93,8 @@ test("a new leader removes the cost of a former primary, and leaves that of a si
 test.each(["5", "-1000"])(
   "a primary keeps the cost %s, and gets its own after that",
   async (cost) => {
-    const [a, b] = [putPod("a", cost), putPod("b")];
+    const a = putPod("a", cost);
+    const b = putPod("b");
     for (const it of [a, b]) reports(it, [putQueue(`of-${it.pod}`, it)], 94_000);
     await rig.lead();
     await hasCost(b, "1003");

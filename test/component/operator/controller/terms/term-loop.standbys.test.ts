@@ -15,7 +15,8 @@ import {
 type Member = StoredTerm["primary"];
 
 let rig: ControllerRig;
-let [demandUid, capabilityUid] = ["", ""];
+let demandUid = "";
+let capabilityUid = "";
 
 beforeEach(async () => {
   rig = await controllerRig();
@@ -75,7 +76,8 @@ test("two of the running workers get the Demand as standbys, once that is stored
 });
 
 test("with `standbys: false`, no worker gets the Demand", async () => {
-  const [web, worker] = [putPod("web-1"), putPod("worker-1")];
+  const web = putPod("web-1");
+  const worker = putPod("worker-1");
   putDemand({ primary: web }, { standbys: false });
   await rig.lead();
   for (const it of [web, worker]) reports(it);

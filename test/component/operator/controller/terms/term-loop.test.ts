@@ -51,7 +51,9 @@ function putDemand(term?: StoredTerm, spec: object = {}): void {
 
 /** A Demand with a stored term, and a third pod. */
 function threePods() {
-  const [a, b, c] = [putPod("a"), putPod("b"), putPod("c")];
+  const a = putPod("a");
+  const b = putPod("b");
+  const c = putPod("c");
   const stored = { number: 7, queueId: 100, primarySince: 5, primary: a, backup: b };
   putDemand(stored);
   return { a, b, c, term: termFromStored(stored) };
@@ -294,7 +296,8 @@ test("the term loop retains nothing for a pod that a Demand merely selects", asy
   const more = { recorder: { record: ignore }, leaderSinceMs: () => 0, onChange: ignore };
   const loop = new TermLoop({ ...rig, ...more, cluster });
   const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed);
-  const [beforeBytes, { signal }] = [heapBytes(), new AbortController()];
+  const beforeBytes = heapBytes();
+  const { signal } = new AbortController();
   for (const it of cluster.demands.list()) await loop.reconcile(keyOf(it), { signal });
   expect((heapBytes() - beforeBytes) / (400 * 200)).toBeLessThan(30);
   expect(cluster.demands.list().map((it) => loop.observedOf(it)?.eligiblePods)).toContain(400);

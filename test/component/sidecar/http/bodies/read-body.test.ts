@@ -17,7 +17,8 @@ const jobOf = (sizeBytes: number) => JSON.stringify({ url: "x".repeat(sizeBytes)
 
 /** A sidecar with a budget of 1 MiB, whose time stands still. */
 async function sidecar() {
-  const [time, budget] = [new FakeTime(), new ByteBudget(mebibyte)];
+  const time = new FakeTime();
+  const budget = new ByteBudget(mebibyte);
   const { server, node } = await apiFixture({ timers: time, budget });
   const socketPath = `${temporaryFolder()}/app.sock`;
   await server.listen(socketPath);
@@ -118,7 +119,8 @@ test("application/protobuf works for requests and results, in both directions", 
   const body = Buffer.from([0x0a, 1, 0x61]);
   const expected = { text: body.toString(), headers: { "content-type": type } };
   await add(body, { "content-type": type });
-  const [method, headers] = ["POST", { accept: type }];
+  const method = "POST";
+  const headers = { accept: type };
   const pulled = await socketCall(socketPath, {
     method,
     path: "/v1/capabilities/resizer/pull",

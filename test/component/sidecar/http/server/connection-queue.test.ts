@@ -22,7 +22,8 @@ function call(socketPath: string, requests = 1): () => number {
 
 /** Serves two connections at once, and responds when the test does. */
 async function smallServer() {
-  const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
+  const time = new FakeTime();
+  const socketPath = `${temporaryFolder()}/app.sock`;
   const responses: ServerResponse[] = [];
   const server = createServer({ keepAliveTimeout: 0 }, (_request, it) => void responses.push(it));
   queueConnections(server, { permits: 2, maxParked: 2 }, time);
@@ -92,7 +93,8 @@ test.each<[string, "add" | "waitForJob" | "pull", SocketCall]>([
     const { connections } = apiLimits;
     Object.assign(apiLimits, { connections: 2 });
     onTestFinished(() => void Object.assign(apiLimits, { connections }));
-    const [time, socketPath] = [new FakeTime(), `${temporaryFolder()}/app.sock`];
+    const time = new FakeTime();
+    const socketPath = `${temporaryFolder()}/app.sock`;
     const { server, node, app } = await apiFixture({ timers: time });
     await server.listen(socketPath);
     onTestFinished(() => app.server.closeAllConnections());

@@ -18,7 +18,8 @@ async function listening(timers = realTimers) {
   const metrics = createMetrics().register(apiMetrics);
   const components = { metrics, logger: silentLogger, timers };
   const app = createServer(components, { max: apiLimits.opsConnections });
-  let [asked, answers] = [0, 0];
+  let asked = 0;
+  let answers = 0;
   app.addHook("onSend", async () => void (answers += 1));
   app.get("/", async () => {
     asked += 1;

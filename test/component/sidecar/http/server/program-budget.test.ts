@@ -14,7 +14,8 @@ const message = Buffer.concat([Buffer.from([0x0a, 0x80, 0x80, 0x40]), Buffer.all
 
 /** Its time stands still, so nobody is too late. */
 async function sidecarWith(budgetBytes: number) {
-  const [time, budget] = [new FakeTime(), new ByteBudget(budgetBytes)];
+  const time = new FakeTime();
+  const budget = new ByteBudget(budgetBytes);
   const { node, server, app } = await apiFixture({ timers: time, clock: time, budget });
   const socketPath = `${temporaryFolder()}/app.sock`;
   await server.listen(socketPath);

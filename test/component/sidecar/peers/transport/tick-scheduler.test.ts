@@ -32,7 +32,9 @@ describe("the tick scheduler", () => {
   });
 
   it("does not starve timers, however long callbacks keep scheduling more work", async () => {
-    let [fired, ticks, ended] = [false, 0, false];
+    let fired = false;
+    let ticks = 0;
+    let ended = false;
     setTimeout(() => {
       fired = true;
     }, 1);

@@ -58,7 +58,8 @@ test("a value's buffer cannot be transferred, so other values stay intact", asyn
   const table = await open({ file: shmTable(), request, isCreator: true });
   table.set("ann", session("one"));
   table.set("bea", session("two"));
-  const [ann, bea] = [table.get("ann"), table.get("bea")];
+  const ann = table.get("ann");
+  const bea = table.get("bea");
   if (!(ann instanceof Buffer && ann.buffer instanceof ArrayBuffer)) throw new Error("no session");
   const transfer = [ann.buffer];
   expect(() => structuredClone(ann, { transfer })).toThrow(DOMException);

@@ -47,7 +47,8 @@ test.each<[string, Partial<QueueObjects>]>([
 });
 
 test("producers that all end get no warning if a worker can stand by", () => {
-  const [contract, selector] = [{ json: "mail" }, { matchLabels: { app: "mailer" } }];
+  const contract = { json: "mail" };
+  const selector = { matchLabels: { app: "mailer" } };
   const deployments = workload({ replicas: 3, strategy: { type: "Recreate" } });
   const capabilities = [{ metadata, spec: { contract, selector } }];
   const mailer = {

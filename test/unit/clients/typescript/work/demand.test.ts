@@ -114,7 +114,8 @@ describe("an outcome", () => {
 
   test("can be requested later, also while the add is pending, and after a reconnect", async () => {
     const { demand, link, reconnect } = open();
-    const [job, accepted] = [await demand.add({}), demand.addWorkItem({})];
+    const job = await demand.add({});
+    const accepted = demand.addWorkItem({});
     await accepted.id;
     link.autoAccept = false;
     const pending = demand.addWorkItem({});
@@ -174,7 +175,8 @@ describe("an outcome", () => {
 
   test("has one watch, which ends with its last wait and can begin again", async () => {
     const { demand, link } = open();
-    const [first, last] = [new AbortController(), new AbortController()];
+    const first = new AbortController();
+    const last = new AbortController();
     const waits = Promise.allSettled(
       [first, last].map(({ signal }) => demand.result("t", { signal })),
     );
@@ -217,7 +219,8 @@ describe("an outcome", () => {
 
   test("that addAndWait gives up still reaches the handler", async () => {
     const { demand, link } = open();
-    const [handler, waiting] = [vi.fn(), new AbortController()];
+    const handler = vi.fn();
+    const waiting = new AbortController();
     const wait = demand.handler(handler).addAndWait(1, { signal: waiting.signal });
     await tick();
     waiting.abort("enough");
@@ -335,7 +338,8 @@ describe("addMany", () => {
 
   test("may finish during a close, which refuses a later call", async () => {
     const { demand } = open();
-    const [added, closed] = [demand.addMany(numbers([], 2_500)), demand.close()];
+    const added = demand.addMany(numbers([], 2_500));
+    const closed = demand.close();
     await expect(demand.addMany([1])).rejects.toMatchObject({ code: "DEMAND_CLOSED" });
     expect(await added).toHaveLength(2_500);
     await closed;

@@ -75,7 +75,8 @@ describe("an add", () => {
     worker("photos", (request) => request);
     const photos = demand("photos");
     const options = { uniqueKey: "a", ifExists: "keep" } as const;
-    const [first, second] = [await photos.add("old", options), await photos.add("new", options)];
+    const first = await photos.add("old", options);
+    const second = await photos.add("new", options);
     expect([second.id, await second.result()]).toEqual([first.id, "old"]);
     expect(await environment.added(photos)).toMatchObject([{ request: "old" }]);
   });
@@ -99,7 +100,9 @@ export async function requestsFitTheirKinds(
   job: WorkContext,
   sql: SqlClient,
 ) {
-  const [photo, bare, resize] = [{ id: "a", width: 1 }, { id: "a" }, { kind: "resize" } as const];
+  const photo = { id: "a", width: 1 };
+  const bare = { id: "a" };
+  const resize = { kind: "resize" } as const;
   type Handle = JobHandle<{ height: number }>;
   expectTypeOf(await photos.add(photo, { kind: "resize", maxAttempts: 3 })).toEqualTypeOf<Handle>();
   expectTypeOf(await photos.addInTransaction(sql, photo, resize)).toEqualTypeOf<Handle>();

@@ -36,7 +36,9 @@ function heldOf(demands: readonly ReturnType<typeof testDemand>[]) {
 }
 
 test("a sidecar retains a resource that a new leader cannot resolve, until it is deleted", () => {
-  const [first, second, third] = [testDemand(), testDemand(), testDemand()];
+  const first = testDemand();
+  const second = testDemand();
+  const third = testDemand();
   const { pod, held } = heldOf([first, second, third]);
   expect(uids(held)).toHaveLength(3);
 

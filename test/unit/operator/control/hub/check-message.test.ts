@@ -35,7 +35,9 @@ import {
 
 type ReportInit = MessageInitShape<typeof ReportSchema>;
 
-const [demand, capability, tier] = [testDemand(), testCapability(), testTier()];
+const demand = testDemand();
+const capability = testCapability();
+const tier = testTier();
 const maxReplicas = 7;
 const maxStreams = 20_000;
 

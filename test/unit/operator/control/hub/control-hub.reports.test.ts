@@ -11,7 +11,8 @@ import { HubRig, kinds, only } from "../../../../support/hub-rig.ts";
 describe("messages from a sidecar", () => {
   test("reports are stored only for resources that select the pod, and others are refused", () => {
     const rig = HubRig.leading();
-    const [mine, foreign] = [testDemand(), testDemand()];
+    const mine = testDemand();
+    const foreign = testDemand();
     rig.assign(testPod("other"), { demands: [foreign] });
     const { pod, stream } = rig.attached({ demands: [mine] });
     const counts = { ready: 3 };
@@ -33,7 +34,8 @@ describe("messages from a sidecar", () => {
 
   test("a Demand cannot be reported as a Capability, nor acknowledged by another pod", () => {
     const rig = HubRig.leading();
-    const [mine, foreign] = [testDemand(), testDemand()];
+    const mine = testDemand();
+    const foreign = testDemand();
     const { pod, stream } = rig.attached({ demands: [mine] });
     rig.send(stream, {
       case: "report",
@@ -54,7 +56,8 @@ describe("messages from a sidecar", () => {
 
   test("table statistics are stored only for a SessionTier", () => {
     const rig = HubRig.leading();
-    const [tier, demand] = [testTier(), testDemand()];
+    const tier = testTier();
+    const demand = testDemand();
     const { pod, stream } = rig.attached({ tiers: [tier], demands: [demand] });
     const tiers = [tier, demand].map(({ uid }) => ({ resource: { uid }, entries: 3n }));
     rig.send(stream, { case: "report", value: { tiers } });

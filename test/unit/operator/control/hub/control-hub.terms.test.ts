@@ -12,7 +12,9 @@ function termOf(nodeId: string, number = 1) {
 
 test("a queue status counts only for a replicated Demand of the pod, even if it is early", () => {
   const rig = HubRig.leading();
-  const [pod, mine, foreign] = [testPod(), replicated(), replicated()];
+  const pod = testPod();
+  const mine = replicated();
+  const foreign = replicated();
   const own = testDemand({ name: "own", spec: { queue: { durability: "Memory" } } });
   const term = termOf(pod.uid);
   const queues = [mine, foreign, own].map(({ uid }) => ({ demandUid: uid, term }));
@@ -39,7 +41,8 @@ test.each([
 test("only the Demand's pods get its latest term, once on each stream", () => {
   const rig = HubRig.leading();
   const demand = replicated();
-  const [own, other] = [rig.attached({ demands: [demand] }), rig.attached({}, testPod("other"))];
+  const own = rig.attached({ demands: [demand] });
+  const other = rig.attached({}, testPod("other"));
   const podUids = [own.pod.uid, other.pod.uid];
   for (const number of [1, 2]) {
     const notice = { term: termOf(own.pod.uid, number), pods: [] };
@@ -54,7 +57,8 @@ test("only the Demand's pods get its latest term, once on each stream", () => {
 test("only the members of a term hear of other pods", () => {
   const rig = HubRig.leading();
   const demands = [replicated()];
-  const [member, other] = [rig.attached({ demands }), rig.attached({ demands }, testPod("other"))];
+  const member = rig.attached({ demands });
+  const other = rig.attached({ demands }, testPod("other"));
   const podUids = [member.pod.uid, other.pod.uid];
   const listed = (state: "running" | "stopping", ...others: string[]) => {
     const rest = { incarnation: 1, isEligible: true, startedAtMs: 0, host: "", state };
@@ -74,7 +78,8 @@ test("a worker's peers mark the primary, in the incarnation that the term names"
   const rig = HubRig.leading();
   const demand = replicated();
   const peerAddress = { addresses: ["10.0.0.8"], port: 17_077 };
-  const [first, second] = [testPod("web-0"), testPod("web-1")];
+  const first = testPod("web-0");
+  const second = testPod("web-1");
   for (const pod of [first, second]) {
     rig.attach(rig.assign(pod, { demands: [demand] }), { incarnation: 1n, peerAddress });
   }

@@ -38,7 +38,9 @@ describe("configuration sent to a sidecar", () => {
 
   test("a delta contains only added, changed and removed resources", () => {
     const rig = HubRig.leading();
-    const [kept, changing, going] = [testDemand(), testDemand(), testDemand()];
+    const kept = testDemand();
+    const changing = testDemand();
+    const going = testDemand();
     const { pod, stream } = rig.attached({ demands: [kept, changing, going] });
     const changed = testDemand({ uid: changing.uid, generation: 2, spec: { maxProviders: 3 } });
     const added = testCapability();
@@ -139,7 +141,8 @@ describe("configuration sent to a sidecar", () => {
 
   test("a stream that resumes one version behind gets a delta, an unknown version a snapshot", () => {
     const rig = HubRig.leading();
-    const [first, second] = [testDemand(), testDemand()];
+    const first = testDemand();
+    const second = testDemand();
     const pod = rig.assign(testPod(), { demands: [first] });
     const configVersion = only(rig.takeAll(rig.attach(pod)), "configDelta").version;
     rig.assign(pod, { demands: [first, second] });

@@ -102,7 +102,8 @@ test("every contract has its descriptor set, in any order of assignments and rea
 });
 
 test("each renewal of a hold reaches the sidecar, and so does its end", () => {
-  const [rig, cache] = [HubRig.leading(), new ConfigCache()];
+  const rig = HubRig.leading();
+  const cache = new ConfigCache();
   const pod = rig.assign(testPod());
   const stream = rig.attach(pod);
   const holds = [0, 1, 2].map((renewal) => ({ renewal, testedNodes: ["a"] }));

@@ -45,7 +45,8 @@ function isTrusted(leafPem: string, bundlePem: string): boolean {
 describe("opening the CA", () => {
   test("creates the CA once, and every replica reads the same one", async () => {
     const { open } = rig();
-    const [first, second] = [await open(), await open()];
+    const first = await open();
+    const second = await open();
     expect(second.bundlePem).toBe(first.bundlePem);
     expect(second.trustOf("shop")).toEqual(first.trustOf("shop"));
   });
@@ -159,7 +160,8 @@ describe("CA rotation", () => {
 
   test("by the leader reaches a replica when it reloads", async () => {
     const { open } = rig();
-    const [leader, replica] = [await open(), await open()];
+    const leader = await open();
+    const replica = await open();
     await leader.rotate();
     expect(replica.bundlePem).not.toBe(leader.bundlePem);
     await replica.reload();
@@ -168,7 +170,8 @@ describe("CA rotation", () => {
 
   test("does not repeat a step that another operator took first", async () => {
     const { open } = rig();
-    const [former, leader] = [await open(), await open()];
+    const former = await open();
+    const leader = await open();
     await leader.rotate();
     expect((await former.rotate()).step).toBe("none");
     expect(former.bundlePem).toBe(leader.bundlePem);

@@ -31,7 +31,8 @@ async function rig() {
 
 test("a new listener gets a certificate for its own names only", async () => {
   const { listeners, listener } = await rig();
-  const [web, control] = [listener("web.ns.svc"), listener("control")];
+  const web = listener("web.ns.svc");
+  const control = listener("control");
   await listeners.add(control);
   await listeners.add(web);
   expect(web.seen).toHaveLength(1);

@@ -160,7 +160,8 @@ test("an unreachable API server gives REVIEW_UNAVAILABLE, which is not cached", 
 
 test("only the tokens of a deleted pod are removed from the cache", async () => {
   const other = testPod("other");
-  const [a, b] = [tokenOf(pod, epochMs + 60_000), tokenOf(other, epochMs + 60_000)];
+  const a = tokenOf(pod, epochMs + 60_000);
+  const b = tokenOf(other, epochMs + 60_000);
   const { asked, review, reviewer } = reviewerOf((token) => reviewedAs(token === a ? pod : other));
   await review(a);
   await review(b);

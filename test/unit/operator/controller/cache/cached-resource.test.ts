@@ -113,7 +113,8 @@ test("a large contract or annotation of a resource is not cached", () => {
     it.metadata.annotations = { "spillway.dev/reconcile": "x".repeat(200_000) };
     it.spec.contract.schema = { descriptorSet };
   };
-  const [demand, capability] = [cachedDemand(change), cachedCapability(change)];
+  const demand = cachedDemand(change);
+  const capability = cachedCapability(change);
   expect([readCached(demand).ok, readCached(capability).ok]).toEqual([true, true]);
   for (const kept of [demand, capability]) {
     expect(JSON.stringify(kept).length).toBeLessThan(10_000);

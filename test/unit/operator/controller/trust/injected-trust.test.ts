@@ -9,7 +9,8 @@ import { injectionSettings, plainPod } from "../../../../support/injection-setti
 
 const certificate = (body: string): string =>
   `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;
-const [first, second] = [certificate("Zmlyc3Q="), certificate("c2Vjb25k")];
+const first = certificate("Zmlyc3Q=");
+const second = certificate("c2Vjb25k");
 
 test("the fingerprint of each injected CA is read from the pod", () => {
   const settings = { ...injectionSettings, trustBundle: first + second };

@@ -53,7 +53,8 @@ test("a complete body is read, however many other requests have begun", async ()
 
 test("the oldest incomplete body is dropped when the byte budget is exceeded", async () => {
   const { begin, whole } = rig();
-  const [oldest, newer] = [begin("01234"), begin("0123")];
+  const oldest = begin("01234");
+  const newer = begin("0123");
   await setImmediate();
   expect(await whole("0123456789")).toMatchObject({ type: "whole" });
   expect(await oldest.body).toMatchObject({ type: "busy" });

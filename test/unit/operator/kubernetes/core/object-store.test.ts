@@ -21,7 +21,8 @@ function names(things: Iterable<Thing>): string[] {
 describe("an object store", () => {
   it("stores the newest version of each object, and returns the previous one", () => {
     const store = storeOf();
-    const [first, second] = [thing("a", 9), thing("a", 10)];
+    const first = thing("a", 9);
+    const second = thing("a", 10);
     expect(store.upsert(first)).toEqual({ type: "upserted", object: first, previous: undefined });
     expect(store.upsert(second)).toEqual({ type: "upserted", object: second, previous: first });
     expect(store.upsert(first)).toBeUndefined();

@@ -50,7 +50,9 @@ test.each(["Deployment", "StatefulSet"] as const)(
   "a %s loses one member of a term at a time",
   (kind) => {
     const roles = rolesOf([{ members: ["uid-w-0", "uid-w-1"] }]);
-    const [primary, backup, other] = [worker("w-0"), worker("w-1"), worker("w-2", 5)];
+    const primary = worker("w-0");
+    const backup = worker("w-1");
+    const other = worker("w-2", 5);
     const shown = { kind, roles, pods: [primary, backup, other], current: 3 };
     expect(step({ ...shown, desired: 2 }).quiesced, "last").toEqual(["uid-w-2"]);
     expect(step({ ...shown, desired: 0 }).quiesced).toEqual(["uid-w-1", "uid-w-2"]);

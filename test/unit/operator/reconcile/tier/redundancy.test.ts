@@ -6,7 +6,8 @@ const stored = { entries: 10, capacity: 100, syncedEpoch: 1 };
 
 /** @param nodes one letter for each pod. @param recorded the same, as the ring has them. */
 function membersOn(nodes: string, changes: readonly Partial<ReliefPod>[] = [], recorded = nodes) {
-  const [{ length }, places] = [nodes, [...recorded].map((it) => `/${it}`)];
+  const { length } = nodes;
+  const places = [...recorded].map((it) => `/${it}`);
   const reliefPods = [...nodes].map((nodeName, at) => {
     return { pod: `r-${at}`, isReady: true, start: "1", stored, nodeName, ...changes[at] };
   });

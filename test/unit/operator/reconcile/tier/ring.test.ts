@@ -144,7 +144,8 @@ describe("the places of relief pods", () => {
   const listOf = (letters: string) => [...letters].map((it) => (it === "-" ? "" : `/${it}`));
 
   function placed(letters: string, pods = letters.length): Ring {
-    const [{ length }, places] = [letters, listOf(letters)];
+    const { length } = letters;
+    const places = listOf(letters);
     return { ...ringOf(length, length, pods), places, nextPlaces: places };
   }
 

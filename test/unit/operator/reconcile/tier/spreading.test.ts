@@ -3,7 +3,8 @@ import { initialRing, type ReliefPod, Spreading } from "../../../../../operator/
 
 const ring = { ...initialRing, epoch: 1 };
 const stored = { entries: 0, capacity: 0, syncedEpoch: 1 };
-const [settleMs, hourMs] = [30_000, 3_600_000];
+const settleMs = 30_000;
+const hourMs = 3_600_000;
 
 /** Pods that are in sync, on the nodes with these one-letter names. The last one may differ. */
 function podsOn(nodes: string, last: Partial<ReliefPod> = {}): ReliefPod[] {

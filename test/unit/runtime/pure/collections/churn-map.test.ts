@@ -7,7 +7,8 @@ describe("ChurnMap", () => {
     const step = fc.record({ key: fc.nat(12), value: fc.nat(), remove: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-        const [churn, map] = [new ChurnMap<number, number>(), new Map<number, number>()];
+        const churn = new ChurnMap<number, number>();
+        const map = new Map<number, number>();
         for (const { key, value, remove } of steps) {
           if (remove) {
             expect(churn.delete(key)).toBe(map.delete(key));

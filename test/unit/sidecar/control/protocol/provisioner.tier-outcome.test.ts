@@ -18,7 +18,8 @@ function told(
   tiers: readonly TierState[],
   applied: Applied = Applied.ACTIVE,
 ): Record<string, unknown> {
-  const [demand, tier] = [resourceOf("d"), resourceOf("t")];
+  const demand = resourceOf("d");
+  const tier = resourceOf("t");
   const acknowledged = acknowledgeWithTiers(
     {
       acknowledged: [

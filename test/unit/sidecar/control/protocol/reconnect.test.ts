@@ -38,7 +38,9 @@ describe("reconnecting the control stream", () => {
   });
 
   it("reaches the next leader before that gives up on it, after the last one's node was lost", () => {
-    const [noticedMs, takeoverMs, timeoutMs] = [15_000, 17_000, 1_000];
+    const noticedMs = 15_000;
+    const takeoverMs = 17_000;
+    const timeoutMs = 1_000;
     const reachedMs = Array.from({ length: 200 }, (_, seed) => {
       const random = new SeededRandom(seed);
       const reconnect = new Reconnect(random);

@@ -11,7 +11,8 @@ test("a call that is aborted aborts no other call of its connection", () => {
     return { controller, respond: () => raw.emit("finish") && raw.emit("close") };
   };
   call().respond();
-  const [stopped, pipelined] = [call(), call()];
+  const stopped = call();
+  const pipelined = call();
   expect(stopped.controller.signal.aborted).toBe(false);
   stopped.controller.abort();
   stopped.respond();

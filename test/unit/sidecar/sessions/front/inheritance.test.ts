@@ -12,7 +12,9 @@ import type {
 import { planCall } from "../../../../../sidecar/sessions/protocol/plan-call.ts";
 import type { SessionRecord } from "../../../../../sidecar/sessions/store/records/index.ts";
 
-const [tag, fenceKey, prefix] = ["ann", "fence", "database 0"];
+const tag = "ann";
+const fenceKey = "fence";
+const prefix = "database 0";
 const lifetime = { ttlMs: 3_600_000, maxAgeMs: 86_400_000 };
 const empty = { value: Uint8Array.of(1), prefixes: [prefix] };
 

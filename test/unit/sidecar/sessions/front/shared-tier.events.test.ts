@@ -20,7 +20,8 @@ test("only creating a session and deleting or revoking a live one emit events", 
   tags: "slow",
 }, async () => {
   const rig = await SharedSessionsRig.start(3);
-  const [{ take }, other] = [listen(rig), rig.sessionsOf("web-1")];
+  const { take } = listen(rig);
+  const other = rig.sessionsOf("web-1");
   expect(await take()).toEqual(["missed"]);
   for (const text of ["a", "b"]) await rig.write("web-1", "ann", text);
   await rig.after(other.touch("ann", 5_000));

@@ -69,7 +69,8 @@ test.each([
 ])(
   "a former member does not mark a new pod whose clock is behind as replaced (%#)",
   (saved, configured) => {
-    const [a, former] = [restart("a", left, left, 5), restart("d", saved, configured, 9)];
+    const a = restart("a", left, left, 5);
+    const former = restart("d", saved, configured, 9);
     deliver("d", former, a, 0);
     former.handle({ type: "epoch", epoch: joining }, 0);
     deliver("d", former, a, 1_000);

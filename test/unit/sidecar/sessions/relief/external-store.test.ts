@@ -25,7 +25,8 @@ test("sessions are written to the store, invalidated, and revoked by tag", {
 });
 
 test("sessions outlive all relief pods and their files, which close the store", async () => {
-  const [db, close] = [new MapStore(), vi.fn<() => void>()];
+  const db = new MapStore();
+  const close = vi.fn<() => void>();
   const rig = await start(() => db.open({ close }));
   await rig.write("web-0", "ann", "a");
   await rig.kill("relief-0");

@@ -75,7 +75,8 @@ test("replicas are on different hosts and in different zones, as far as there ar
 test("a partition gets at most one new owner when one member joins or leaves", () => {
   const change = fc.property(anyHosts, anyHost, anyZones, (before, added, zones) => {
     for (const after of [[...before, added], before.slice(0, -1)]) {
-      const [members, next] = [onHosts(before, zones), onHosts(after, zones)];
+      const members = onHosts(before, zones);
+      const next = onHosts(after, zones);
       const ring = new Ring({ number: 1, members, next });
       const newOwners = partitions.map((partition) => {
         const { current, next } = ring.ownersOf(partition);
@@ -88,7 +89,8 @@ test("a partition gets at most one new owner when one member joins or leaves", (
 });
 
 test("a partition keeps its first owner wherever the members move", () => {
-  const [members, next] = [onHosts([1, 1, 1, 2, 2, 2]), onHosts([1, 2, 3, 1, 2, 3], "abc")];
+  const members = onHosts([1, 1, 1, 2, 2, 2]);
+  const next = onHosts([1, 2, 3, 1, 2, 3], "abc");
   const ring = new Ring({ number: 1, members, next });
   const firstOf = (list: "current" | "next") => partitions.map((it) => ring.ownersOf(it)[list][0]);
   expect(firstOf("next")).toEqual(firstOf("current"));

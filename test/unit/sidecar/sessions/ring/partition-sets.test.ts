@@ -23,7 +23,8 @@ test("a PartitionMap behaves like one value for each partition, and stores each 
   const method = fc.constantFrom("set", "raise", "retain", "delete");
   fc.assert(
     fc.property(fc.array(fc.tuple(method, fc.subarray(all), fc.nat(3))), (calls) => {
-      const [map, model] = [new PartitionMap(), new Map<number, number | undefined>()];
+      const map = new PartitionMap();
+      const model = new Map<number, number | undefined>();
       for (const [name, named, value] of calls) {
         map[name](partitionSet(named), value);
         for (const it of all) model.set(it, rules[name](named.includes(it), model.get(it), value));

@@ -71,7 +71,8 @@ test("searches together get slices of 5 ms, and a quarter of the time", async ()
 
 test("only the oldest search is served, and the others learn that they wait", async () => {
   const { time, ask } = start();
-  const [younger, older] = [ask("*"), ask("*", 1, 100)];
+  const younger = ask("*");
+  const older = ask("*", 1, 100);
   await time.elapse(519);
   expect([matchCountsOf(younger), matchCountsOf(older)]).toEqual([[0], [130]]);
 });

@@ -51,7 +51,8 @@ class Disk {
         const bytes = ((survivors >> index) & 1 ? cached : flushed)[index] ?? "";
         if (present.includes(name)) fs.writeFileSync(join(copy, name), bytes);
       }
-      const [path, options] = [join(copy, "x.mdb"), { boot: "Tuesday", isOnDisk: true }];
+      const path = join(copy, "x.mdb");
+      const options = { boot: "Tuesday", isOnDisk: true };
       expect(() => Array.from(prepareFile(path, options))).not.toThrow();
       const file = new RecordFile(path, options);
       for (const key of keys) rounds.add(file.get(key)?.version.low);

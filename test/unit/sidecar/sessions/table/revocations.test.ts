@@ -156,7 +156,8 @@ describe("a tag is not inherited across its revocation", () => {
   });
 
   test("if the table was replaced", () => {
-    const [earlier, rig] = [tableRig(shape), tableRig(shape)];
+    const earlier = tableRig(shape);
+    const rig = tableRig(shape);
     earlier.table.revokeTag(tagOf(earlier, "ann"), 10);
     rig.table.revocations.succeed(earlier.table.revocations, 20);
     expect([5, 15].map((ms) => isRefused(rig, ms, 30))).toEqual([true, false]);

@@ -29,7 +29,8 @@ const text = (length: number) =>
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined });
 const is = <const T extends string>(type: T) => fc.constant(type);
 
-const [key, tag] = [text(24), text(8)];
+const key = text(24);
+const tag = text(8);
 const id = fc.maxSafeNat();
 const duration = fc.double({ min: 0, noNaN: true });
 const version = fc.record({ low: fc.integer(), high: fc.integer() });
@@ -183,7 +184,8 @@ function describeCodec<T>(
 describeCodec("a front's messages", frontMessage, encodeFrontMessages, decodeFrontMessages);
 describeCodec("a relief pod's messages", reliefMessage, encodeReliefMessages, decodeReliefMessages);
 
-const [aKey, aTag] = ["k".repeat(24), "12345678"];
+const aKey = "k".repeat(24);
+const aTag = "12345678";
 const aStamp = { low: 1, high: 2 };
 const write = (fields: object) => ({
   type: "write",

@@ -15,7 +15,9 @@ const bytes = (minLength: number, maxLength = minLength) =>
 const text = (length: number) => bytes(length).map((it) => it.toString("latin1"));
 const is = fc.constantFrom;
 
-const [number, flag, key] = [fc.maxSafeNat(), fc.boolean(), text(24)];
+const number = fc.maxSafeNat();
+const flag = fc.boolean();
+const key = text(24);
 const partition = fc.nat({ max: 1_023 });
 const name = fc.string({ unit: "grapheme", minLength: 1 });
 const members = fc.array(
@@ -53,7 +55,9 @@ const digests = record({
   bytes: is(0, digestBytes).map((it) => new Uint8Array(it).fill(7)),
 });
 const terms = fc.array(fc.tuple(partition, number)).map((it) => new Map(it));
-const [call, inSync, entries] = [number, flag, fc.array(entry, { maxLength: 3 })];
+const call = number;
+const inSync = flag;
+const entries = fc.array(entry, { maxLength: 3 });
 const by = is("owner", "coordinator");
 
 const ad = is({ entries: [] }, { entries: [{ name: "a", values: [Uint8Array.of(2, 0)] }] });

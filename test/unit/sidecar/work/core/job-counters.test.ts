@@ -7,7 +7,8 @@ import { recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
 const most = 2 ** 30;
 
 function restoredWith(counters: object): DemandRig {
-  const [from, to] = [new DemandRig(), new DemandRig()];
+  const from = new DemandRig();
+  const to = new DemandRig();
   from.add();
   const records = recordsOf(from.queue, from.nowMs);
   for (const { record } of records) Object.assign(record, counters);

@@ -13,7 +13,8 @@ function hashOf(key: Uint8Array, value: number): bigint {
 /** The paper, section 2, word for word, for a message of 8 bytes. */
 function slowHashOf(key: Uint8Array, value: bigint): bigint {
   const words = new DataView(key.buffer, key.byteOffset);
-  const [k0, k1] = [words.getBigUint64(0, true), words.getBigUint64(8, true)];
+  const k0 = words.getBigUint64(0, true);
+  const k1 = words.getBigUint64(8, true);
   const turned = (word: bigint, by: bigint): bigint =>
     BigInt.asUintN(64, (word << by) | (word >> (64n - by)));
   let v0 = k0 ^ 0x736f6d6570736575n;

@@ -87,7 +87,8 @@ describe("after a restart", () => {
 
   test.each(["new", "damaged"])("a job that a %s disk lacks is reported as lost", async (how) => {
     const pod = await podWith({ retention: { maxJobs: 0 } });
-    const [missing, kept] = [await pod.add(), await pod.add()];
+    const missing = await pod.add();
+    const kept = await pod.add();
     await pod.cancel(missing);
     await pod.add();
     const damaged = Object.assign(pod.disk.copy(), { isDamaged: true });

@@ -9,10 +9,8 @@ const complete = { kind: "complete", result: Uint8Array.of(0x10, 5) } as const;
 test("a pod needs no authority, sends nothing to other pods, and has no heartbeat", async () => {
   const cluster = new NodeCluster();
   cluster.authority.isUnavailable = true;
-  const [web, other] = [
-    await cluster.start("web-0", { demands }),
-    await cluster.start("web-1", { demands }),
-  ];
+  const web = await cluster.start("web-0", { demands });
+  const other = await cluster.start("web-1", { demands });
   await cluster.time.elapse(1_000);
   introducePeers(web, other);
   await cluster.time.elapse(1_000);

@@ -67,8 +67,10 @@ test("the primary judges the runAt of a forwarded add", async () => {
 describe("an outcome", () => {
   test("goes to the pod that added the job, whose stream resumes across a failover", async () => {
     const pods = await ReplicatedPods.start();
-    const [adder, backup] = [pods.role("forwarder"), pods.role("backup")];
-    const [feed, otherFeed] = [pods.feed(adder), pods.feed(backup)];
+    const adder = pods.role("forwarder");
+    const backup = pods.role("backup");
+    const feed = pods.feed(adder);
+    const otherFeed = pods.feed(backup);
     const ids = [await pods.add(adder, { priority: 7 }), await pods.add(adder)];
     await pods.work();
     await pods.kill(pods.role("primary"));
@@ -91,7 +93,8 @@ describe("an outcome", () => {
     const adder = pods.role("forwarder");
     const feed = pods.feed(adder);
     const add = () => pods.add(adder, { withoutOutcome: true });
-    const [_unwanted, wanted] = [await add(), await add()];
+    const _unwanted = await add();
+    const wanted = await add();
     adder.work.watch(wanted, {});
     for (let count = 0; count < 2; count++) await pods.work();
     expect(feed.map(({ job }) => job.id)).toEqual([wanted]);
@@ -100,9 +103,11 @@ describe("an outcome", () => {
   test("whose caller has left comes only for a wait that still runs", async () => {
     const pods = await ReplicatedPods.start();
     const adder = pods.role("forwarder");
-    const [feed, waiter] = [pods.feed(adder), {}];
+    const feed = pods.feed(adder);
+    const waiter = {};
     const add = () => pods.add(adder, { waiter });
-    const [timedOut, awaited] = [await add(), await add()];
+    const timedOut = await add();
+    const awaited = await add();
     void adder.work.waitForJob(awaited, 300_000);
     await pods.value(adder.work.waitForJob(timedOut, 100));
     for (const id of [timedOut, awaited]) adder.work.unwatch(id, waiter);
@@ -174,7 +179,8 @@ test("each job is counted once, and no counter decreases when the primary change
 describe("a pod that stops", () => {
   test("as the primary, leaves a redundant queue behind, and delays adds for under 2 s", async () => {
     const pods = await ReplicatedPods.start();
-    const [primary, adder] = [pods.role("primary"), pods.role("forwarder")];
+    const primary = pods.role("primary");
+    const adder = pods.role("forwarder");
     const id = await pods.add(primary);
     const added = adder.work.add("echo", noBytes, {});
     expect(await pods.stop(primary)).toBeLessThan(2_000);
@@ -265,7 +271,8 @@ describe("a pod that stops", () => {
 describe("the next primary", () => {
   test("is paused if the Demand is, and short of memory if its pod is", async () => {
     const pods = await ReplicatedPods.start();
-    const [primary, backup] = [pods.role("primary"), pods.role("backup")];
+    const primary = pods.role("primary");
+    const backup = pods.role("backup");
     const demands = [{ name: "echo", durability: "replicated", paused: true }] as const;
     for (const pod of pods.all) pod.configure({ ...pods.spec, demands });
     backup.memory.set("high");
@@ -326,7 +333,8 @@ describe("a removed Demand", () => {
 
 test("a deposed pod stays while no member does and a pod can come, and hands its replica on", async () => {
   const pods = await ReplicatedPods.start(2);
-  const [deposed, survivor] = [pods.role("primary"), pods.role("backup")];
+  const deposed = pods.role("primary");
+  const survivor = pods.role("backup");
   const id = await pods.add(deposed);
   const { authority, time } = pods.cluster;
   authority.isPodPending = true;
@@ -349,7 +357,8 @@ test("a deposed pod stays while no member does and a pod can come, and hands its
 
 test("a pod that has left, but still runs, saves the queue and stays to hand it on", async () => {
   const pods = await ReplicatedPods.start(2);
-  const [primary, backup] = [pods.role("primary"), pods.role("backup")];
+  const primary = pods.role("primary");
+  const backup = pods.role("backup");
   const id = await pods.add(primary);
   const { authority, time } = pods.cluster;
   const { queueId = 0 } = authority.termOf("echo") ?? {};

@@ -33,7 +33,8 @@ test("only a pod of the Demand gets a response", async () => {
 
 test("adds and outcomes survive lost connections, and each add makes one job", async () => {
   const pods = await ReplicatedPods.start();
-  const [primary, forwarder] = [pods.role("primary"), pods.role("forwarder")];
+  const primary = pods.role("primary");
+  const forwarder = pods.role("forwarder");
   const feed = pods.feed(forwarder);
   const ids = [];
   for (const [index, other] of [forwarder, pods.role("backup"), forwarder].entries()) {
@@ -79,7 +80,8 @@ test("an idle queue keeps its term when the connection of its pair is reset", as
 
 test("a pod says for how long it has had no connection to the primary", async () => {
   const pods = await ReplicatedPods.start();
-  const [primary, forwarder] = [pods.role("primary"), pods.role("forwarder")];
+  const primary = pods.role("primary");
+  const forwarder = pods.role("forwarder");
   const seconds = ({ work }: typeof primary) => work.demands()[0]?.replication?.disconnectedSeconds;
   expect(pods.all.map(seconds)).toEqual([undefined, undefined, undefined]);
   pods.cluster.network.halfOpen(primary.nodeId, forwarder.nodeId);

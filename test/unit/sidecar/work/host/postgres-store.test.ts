@@ -10,7 +10,8 @@ const fast = { perSecond: 100, burst: 1 };
 /** Whether a primary reports a stall, if its window never loads a ready row of the key `a`. */
 async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: DemandRig) => unknown) {
   const options = { ...limits, lease: { durationMs: 600_000 } };
-  const [time, rig] = [new FakeTime(), new DemandRig(options)];
+  const time = new FakeTime();
+  const rig = new DemandRig(options);
   const call = ([, blockedKeys]: [number, string[]]) =>
     Promise.resolve([{ counts: { free: blockedKeys.includes("a") ? 0 : 1 }, tookMs: 0 }]);
   const components = {

@@ -11,7 +11,9 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 import { FailingOver, recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
 
 const id = "1.parent.0.mails";
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
 const look = (rig: DemandRig) => callBatch(rig, { id });
 
 describe("a page", () => {
@@ -117,7 +119,8 @@ describe("the counts", () => {
         for (const step of steps) {
           step(queue);
           const { ready, delayed, running, ...ended } = queue.rig.bulk("count").counts;
-          const [open, added] = [ready + delayed + running, queue.rig.list().length];
+          const open = ready + delayed + running;
+          const added = queue.rig.list().length;
           expect(look(queue.rig)).toMatchObject({ open, added, ...ended });
         }
         queue.rig.bulk("cancel");
@@ -141,7 +144,8 @@ describe("the counts", () => {
   });
 
   test("of a hostile record stay in their range, and its double is dropped", () => {
-    const [from, to] = [new DemandRig(), new DemandRig()];
+    const from = new DemandRig();
+    const to = new DemandRig();
     addPage(from, id, 0, { next: "a" });
     const records = recordsOf(from.queue, 0).flatMap((it) => [it, { ...it, sequence: 9 }]);
     for (const { record } of records)
@@ -249,7 +253,8 @@ describe("when memory is needed", () => {
   });
 
   test("saved records go before the dead jobs of another Demand", () => {
-    const [rig, other] = [new DemandRig(), new FailingOver()];
+    const rig = new DemandRig();
+    const other = new FailingOver();
     endBatches(rig, 400, { isSaved: true });
     other.rig.add({}, new Uint8Array(800_000));
     other.take();
@@ -298,7 +303,8 @@ describe("when memory is needed", () => {
   });
 
   test("a flood of unsaved records evicts none of another Demand's backlog", () => {
-    const [flooded, other] = [new DemandRig(), new DemandRig()];
+    const flooded = new DemandRig();
+    const other = new DemandRig();
     endBatches(flooded, 900, { unpins: true });
     endBatches(other, 100, { unpins: true });
     other.elapse(59 * minuteMs);

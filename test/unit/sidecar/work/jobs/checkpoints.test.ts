@@ -332,7 +332,8 @@ describe("the memory of checkpoints", () => {
     expect(grown).toHaveLength(72 + 16);
     worker.complete(grown.at(-1));
     // The memory that this has freed is taken at once.
-    const [fitting, last] = [leases.slice(88, 94), leases.slice(94)];
+    const fitting = leases.slice(88, 94);
+    const last = leases.slice(94);
     expect(saved(fitting, 64)).toHaveLength(1);
     expect(saved(last, 1)).toEqual(last);
   });

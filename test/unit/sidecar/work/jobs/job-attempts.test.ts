@@ -46,7 +46,9 @@ function attemptsOf({ queue, nowMs }: DemandRig, sequence: number) {
 
 test("a job shows each attempt's worker, start and duration, also after a redrive", () => {
   const demand = new DemandRig();
-  const [sequence, first, second] = [demand.add(), demand.worker("a", 1), demand.worker("b")];
+  const sequence = demand.add();
+  const first = demand.worker("a", 1);
+  const second = demand.worker("b");
   first.started();
   demand.elapse(30);
   first.reject();
@@ -75,7 +77,8 @@ test("the successful attempt counts towards the ten retained attempts", () => {
 
 test("a late result marks its expired attempt as done", () => {
   const demand = new DemandRig({ lease: { durationMs: 1_000 } });
-  const [sequence, worker] = [demand.add(), demand.worker("a", 1)];
+  const sequence = demand.add();
+  const worker = demand.worker("a", 1);
   worker.started();
   demand.elapse(1_200);
   expect(attemptsOf(demand, sequence)).toMatchObject([{ end: "failed", durationMs: 1_000 }]);
@@ -85,7 +88,8 @@ test("a late result marks its expired attempt as done", () => {
 
 test("an attempt that was cancelled is shown, and one that was released is not", () => {
   const demand = new DemandRig();
-  const [sequence, worker] = [demand.add(), demand.worker("a", 2)];
+  const sequence = demand.add();
+  const worker = demand.worker("a", 2);
   worker.started();
   worker.release();
   worker.started();

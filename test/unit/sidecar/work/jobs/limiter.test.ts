@@ -63,7 +63,10 @@ test("through failovers, a job is granted exactly if no limit forbids it", () =>
       );
       const { counts, blockedJobs } = player.rig.queue.snapshot(player.rig.nowMs);
       const job = player.play(step);
-      if (step.is === "failover") [beganAtMs, earlierGrants] = [player.rig.nowMs, grants.length];
+      if (step.is === "failover") {
+        beganAtMs = player.rig.nowMs;
+        earlierGrants = grants.length;
+      }
       if (step.is !== "pull") continue;
       expect(counts.ready - blockedJobs).toBe(runnable.length);
       expect(job !== undefined).toBe(runnable.length > 0);

@@ -104,7 +104,8 @@ describe("jobs that wait for a retry", () => {
 
 test("a redrive by id ends any delay, and the job keeps its run and its attempts", () => {
   const { rig, fail } = queue();
-  const [planned, failed] = [rig.add({ delayMs: hourMs }), fail("A")];
+  const planned = rig.add({ delayMs: hourMs });
+  const failed = fail("A");
   for (const sequence of [planned, failed]) rig.redrive(sequence);
   expect(rig.job(planned).state).toBe("ready");
   expect(rig.queue.record(failed, rig.nowMs)).toMatchObject({ state: "ready", run: 1, failed: 1 });

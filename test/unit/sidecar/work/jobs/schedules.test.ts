@@ -127,7 +127,8 @@ test("a changed expression has no missed runs, and a removed schedule leaves no 
 });
 
 test("a draining queue leaves due runs to the next start", () => {
-  const [rig, next] = [rigOf(options), rigOf(options)];
+  const rig = rigOf(options);
+  const next = rigOf(options);
   rig.elapse(0);
   rig.handle({ type: "drain" });
   rig.elapse(minuteMs);

@@ -223,7 +223,8 @@ test("the late result of a replaced request does not complete the new one", () =
 test("a job that fails gives way to a newer request that is ready", () => {
   const rig = new DemandRig();
   const worker = rig.worker("worker-0", 9);
-  const [older, newer] = [rig.add(x), rig.add(x)];
+  const older = rig.add(x);
+  const newer = rig.add(x);
   worker.fail(worker.lease(), { delayMs: hourMs });
   expect(rig.job(older).outcome).toMatchObject({ system: { code: "SUPERSEDED" } });
   expect(rig.job(newer).state).toBe("running");

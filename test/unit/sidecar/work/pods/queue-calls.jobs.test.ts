@@ -45,7 +45,8 @@ test.each<[string, Settlement]>([
   ["done", { kind: "complete", result: new Uint8Array() }],
 ])("any pod finds the batches of a parent that is %s, after a failover", async (state, end) => {
   const pods = await ReplicatedPods.start();
-  const [pod, worker] = [pods.role("forwarder"), await pods.worker()];
+  const pod = pods.role("forwarder");
+  const worker = await pods.worker();
   const id = await pods.add(pod);
   const { lease } = await pods.cluster.pull(worker, "echo");
   const steps = [{ name: "send", batch: { demand: "mails", id: batchId, pages: 1 } }];
@@ -61,11 +62,9 @@ test.each<[string, Settlement]>([
 
 test("neither a save nor a look is answered before the backup has confirmed it", async () => {
   const pods = await ReplicatedPods.start();
-  const [primary, backup, worker] = [
-    pods.role("primary"),
-    pods.role("backup"),
-    await pods.worker(),
-  ];
+  const primary = pods.role("primary");
+  const backup = pods.role("backup");
+  const worker = await pods.worker();
   await pods.add(primary);
   const { lease } = await pods.cluster.pull(worker, "echo");
   pods.cutOff(backup);

@@ -77,7 +77,8 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
 describe("while the primary is cut off", () => {
   test("a lookup and a wait at another pod get their response from the next primary", async () => {
     const pods = await ReplicatedPods.start();
-    const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
+    const primary = pods.role("primary");
+    const { work } = pods.role("forwarder");
     const id = await pods.add(primary);
     const waiting = work.waitForJob(id, 60_000);
     pods.cutOff(primary);
@@ -88,7 +89,8 @@ describe("while the primary is cut off", () => {
 
   test("it returns QUEUE_AWAY both for its own jobs and for jobs added later", async () => {
     const pods = await ReplicatedPods.start();
-    const [primary, other] = [pods.role("primary"), pods.role("forwarder")];
+    const primary = pods.role("primary");
+    const other = pods.role("forwarder");
     const id = await pods.add(primary);
     pods.cluster.authority.isUnavailable = true;
     pods.cutOff(primary);

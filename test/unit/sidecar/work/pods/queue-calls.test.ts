@@ -265,10 +265,8 @@ test("with Disk, a job id reaches the pod that has its issuer's disk, and no oth
   });
   const cluster = new NodeCluster();
   const disk = new MemoryDisk();
-  const [issuer, other] = [
-    await cluster.start("old", onDisk(disk)),
-    await cluster.start("other", onDisk()),
-  ];
+  const issuer = await cluster.start("old", onDisk(disk));
+  const other = await cluster.start("other", onDisk());
   const add = () => cluster.after(cluster.add(issuer, "echo"), 100);
   const ids = [await add(), await add()];
   await cluster.after(issuer.work.cancel(ids[1] ?? ""), 100);

@@ -9,7 +9,8 @@ import {
 
 test("pages that wait for a silent database are limited in their size and in their time", async () => {
   const silence = Promise.withResolvers<never>();
-  let [nowMs, statements] = [0, 0];
+  let nowMs = 0;
+  let statements = 0;
   const demand = {
     registration() {
       statements += 1;

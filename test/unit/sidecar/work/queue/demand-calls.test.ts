@@ -195,7 +195,8 @@ test("a job id names node, incarnation and sequence", () => {
 });
 
 describe("a long wait", () => {
-  const [yearMs, epochMs] = [366 * 86_400_000, Date.parse("2027-01-01T00:00Z")];
+  const yearMs = 366 * 86_400_000;
+  const epochMs = Date.parse("2027-01-01T00:00Z");
 
   function rigWithDate(): DemandRig {
     const calendar = { nowEpochMs: () => epochMs + rig.nowMs - 1_000, nextEpochMs: () => Infinity };

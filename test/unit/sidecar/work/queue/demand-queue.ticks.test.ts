@@ -21,7 +21,8 @@ function deliverSizes(effects: readonly DemandEffect[], channel: number): number
 /** Two workers with so many jobs each. */
 function twoWorkers(each: number) {
   const rig = new DemandRig();
-  const [left, right] = [rig.worker("worker-0", each), rig.worker("worker-1", each)];
+  const left = rig.worker("worker-0", each);
+  const right = rig.worker("worker-1", each);
   rig.tick(() => {
     for (let index = 0; index < 2 * each; index++) addTo(rig);
   });
@@ -266,11 +267,9 @@ function playStep(played: Played, step: Step | undefined, index: number): void {
   const [what, which, how] = step;
   const place = which % 12;
   const at = which % 3;
-  const [worker, held, other] = [
-    workers[Math.floor(place / 4)],
-    leases[place]?.lease,
-    workers[(Math.floor(place / 4) + 1) % 3],
-  ];
+  const worker = workers[Math.floor(place / 4)];
+  const held = leases[place]?.lease;
+  const other = workers[(Math.floor(place / 4) + 1) % 3];
   const chosen = workers[at];
   if (worker === undefined || other === undefined || chosen === undefined) return;
   const call = 1_000 + index;

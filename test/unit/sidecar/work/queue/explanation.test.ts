@@ -44,7 +44,8 @@ describe("the explanation of a delayed job", () => {
 describe("the explanation of a job blocked by its ordering key", () => {
   test("names the blocking job, and omits workers", () => {
     const rig = new DemandRig();
-    const [first, second] = [rig.add({ orderingKey: "a" }), rig.add({ orderingKey: "a" })];
+    const first = rig.add({ orderingKey: "a" });
+    const second = rig.add({ orderingKey: "a" });
     const { id } = rig.job(first);
     expect(why(rig, second)).toEqual([{ code: "ORDERING_KEY_BLOCKED", jobId: id, state: "ready" }]);
     expect(codes(rig, first)).toEqual(["NO_WORKER"]);
@@ -205,7 +206,9 @@ describe("the explanation of a running job", () => {
 test("the explanation of a finished job shows how it finished", () => {
   const rig = new DemandRig();
   const worker = rig.worker("worker-0", 3);
-  const [done, dead, cancelled] = [rig.add(), rig.add(), rig.add()];
+  const done = rig.add();
+  const dead = rig.add();
+  const cancelled = rig.add();
   const [first, second] = worker.deliveries().map(({ lease }) => lease);
   worker.complete(first);
   worker.reject(second);

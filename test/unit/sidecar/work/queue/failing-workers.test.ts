@@ -152,7 +152,8 @@ describe("a retry", () => {
 
   test("does not wait while all workers fail, and hardly when one has recovered", () => {
     const rig = new DemandRig();
-    const [first, second] = [rig.worker("first"), rig.worker("second")];
+    const first = rig.worker("first");
+    const second = rig.worker("second");
     for (const worker of [first, second, first]) {
       for (let count = 0; count < 10; count++) {
         rig.add();

@@ -58,7 +58,8 @@ describe("the filter", () => {
   });
 
   test("cancels all jobs of an ordering key that is too long for one slice", () => {
-    const [rig, key] = [new DemandRig(), { orderingKey: "k" }];
+    const rig = new DemandRig();
+    const key = { orderingKey: "k" };
     for (let count = 0; count < 1_500; count++) rig.add(key);
     const other = rig.add({ orderingKey: "other" });
     rig.bulk("cancel", key, { cursor: rig.bulk("cancel", key).next });

@@ -10,7 +10,8 @@ function search({ queue }: DemandRig, query: Partial<JobSearch>) {
 
 test("each filter finds its jobs, including finished ones, newest first", () => {
   const rig = new DemandRig();
-  const [first, second] = [rig.worker("first"), rig.worker("second")];
+  const first = rig.worker("first");
+  const second = rig.worker("second");
   const done = rig.add({ orderingKey: "BAD" });
   first.credit(1);
   first.fail(undefined, { delayMs: 0 });

@@ -65,7 +65,8 @@ describe.each([
 });
 
 test("a delay runs from its add, however long the replica has held the record", () => {
-  const [before, after] = [new DemandRig(), new DemandRig()];
+  const before = new DemandRig();
+  const after = new DemandRig();
   addKeyed(before, 1, 10_000);
   const records = recordsOf(before.queue, before.nowMs);
   after.nowMs = before.nowMs + 9_000;

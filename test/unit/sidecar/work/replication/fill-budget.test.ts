@@ -8,7 +8,9 @@ function fillTo(nodeId: string, inFlightBytes: number, rank = 1) {
 }
 
 test("a slow receiver holds up no other, until the budget of the sidecar is used up", () => {
-  const [budget, slow, other] = [new FillBudget(), { onTurn: vi.fn() }, { onTurn: vi.fn() }];
+  const budget = new FillBudget();
+  const slow = { onTurn: vi.fn() };
+  const other = { onTurn: vi.fn() };
   const fill = fillTo("fast", 0, 9);
   const stalled = ["a", "b", "c", "d"].map((nodeId) => fillTo(nodeId, mib));
   budget.set(slow, stalled);
@@ -22,7 +24,8 @@ test("a slow receiver holds up no other, until the budget of the sidecar is used
 });
 
 test("of the fills to one pod, only that with the lowest rank may send", () => {
-  const [budget, fills] = [new FillBudget(), [3, 1, 2].map((rank) => fillTo("a", 0, rank))];
+  const budget = new FillBudget();
+  const fills = [3, 1, 2].map((rank) => fillTo("a", 0, rank));
   budget.set({ onTurn: vi.fn() }, fills);
   expect(fills.map((it) => budget.maySend(it))).toEqual([false, true, false]);
 });

@@ -77,7 +77,8 @@ test("a switchover that the authority grants late copies nothing back", () => {
 
 /** `b` would be a better backup, but another Demand, which has none, sends it a gigabyte. */
 function withWaitingFill(): PodsRig {
-  const [budget, onTurn] = [new FillBudget(), () => undefined];
+  const budget = new FillBudget();
+  const onTurn = () => undefined;
   const rig = loaded(new PodsRig({}, { fills: { budget, onTurn } }));
   budget.set({ onTurn }, [{ peer: { nodeId: "b", incarnation: 1 }, inFlightBytes: 0, rank: 1e9 }]);
   rig.place("c", "a");

@@ -83,7 +83,8 @@ describe("an explanation", () => {
       capabilities: [{ ...capability, concurrency: 1 }],
       peers,
     });
-    const [held, id] = [await cluster.add(producer, "echo"), await cluster.add(producer, "echo")];
+    const held = await cluster.add(producer, "echo");
+    const id = await cluster.add(producer, "echo");
     await cluster.pull(worker, "echo");
     await cluster.time.elapse(100);
     expect(await sentences(producer, id)).toEqual([

@@ -63,7 +63,8 @@ function primaryPod(components: Partial<WindowPodComponents> = {}) {
 
 /** Lets pods claim 60 terms that have long expired. @returns how many each has after 2 s. */
 function spread(pods: readonly { fromMs: number; isStopping?: boolean }[]): number[] {
-  const [random, owners] = [new SeededRandom(1), new Map<number, object>()];
+  const random = new SeededRandom(1);
+  const owners = new Map<number, object>();
   const termsOf = (pod: object) => [...owners.values()].filter((it) => it === pod).length;
   const rigs = pods.flatMap((owner) =>
     Array.from({ length: 60 }, (_, demand) => {
@@ -179,7 +180,8 @@ test("work resumes within 8 s of a pause, even if a dead pod's renewal has waite
   while (!running.has("start") && nowMs < 60_000) {
     nowMs = Math.max(nowMs + 1, pod.nextDeadlineMs());
     tick(nowMs);
-    const [claim, remainingMs] = [running.get("claim"), pauseEndMs + 5_000 - nowMs];
+    const claim = running.get("claim");
+    const remainingMs = pauseEndMs + 5_000 - nowMs;
     const isTaken = claim?.name === "claim" && claim.mayTake && remainingMs < 0;
     const term = { ...claimed().term, number: 9, primarySince: 9 };
     end(nowMs, "claim", isTaken ? { ...claimed(), term } : claimed(other, remainingMs));

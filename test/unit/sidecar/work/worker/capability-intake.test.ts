@@ -88,7 +88,8 @@ describe("a pull", () => {
   test("returns all jobs that arrived together, up to its max", () => {
     const rig = new CapabilityRig({ concurrency: 4 });
     const demand = rig.join("web-0");
-    const [first, second] = [rig.pull(2), rig.pull(2)];
+    const first = rig.pull(2);
+    const second = rig.pull(2);
     demand.deliver(1, 2, 3);
     expect(rig.pulled(first)).toHaveLength(2);
     expect(rig.pulled(second)).toHaveLength(1);

@@ -40,7 +40,8 @@ describe("splitting credit", () => {
 
   test("counts a job that was in flight during a revocation against the slots", () => {
     const rig = new CapabilityRig({ concurrency: 1 });
-    const [first, second] = [rig.join("web-0"), rig.join("web-1")];
+    const first = rig.join("web-0");
+    const second = rig.join("web-1");
     const call = rig.pull();
     const [parked, other] = first.limit() === 1 ? [first, second] : [second, first];
     other.backlog(3);

@@ -19,7 +19,8 @@ async function rig(count: number, more: object = {}) {
   const startWorker = async (worker: string, runMs: (nth: number) => number, holdsAt = NaN) => {
     const spec = { capabilities: [{ name: "work", concurrency: 1 }], peers: ["queue"] };
     const work = (await cluster.start(worker, spec)).work;
-    let [nth, running] = [0, 0];
+    let nth = 0;
+    let running = 0;
     const pull = async (): Promise<void> => {
       const pulled = await work.pull("work", { max: 10, waitMs: 60_000 });
       for (const { lease, attempt } of pulled.ok ? pulled.value : []) {

@@ -23,7 +23,8 @@ function read({ app }: ApiFixture, id = "s1") {
 describe("a session written with PUT", () => {
   test("is created (201) or replaced (204), with a new ETag each time", async () => {
     const fixture = await apiFixture();
-    const [first, second] = [await write(fixture), await write(fixture)];
+    const first = await write(fixture);
+    const second = await write(fixture);
     expect([first.statusCode, second.statusCode]).toEqual([201, 204]);
     expect(first.headers["etag"]).toMatch(/^"[0-9a-f]{16}"$/);
     expect(second.headers["etag"]).not.toBe(first.headers["etag"]);

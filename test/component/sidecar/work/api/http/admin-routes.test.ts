@@ -42,7 +42,8 @@ describe("a call that changes jobs by a filter", () => {
   test("stops when its client has gone", async () => {
     const { node, app } = await withDeadJobs();
     const url = await app.listen({ host: "127.0.0.1", port: 0 });
-    const [client, handled] = [new AbortController(), Promise.withResolvers<void>()];
+    const client = new AbortController();
+    const handled = Promise.withResolvers<void>();
     const closed = new Promise((resolve) => {
       app.server.once("connection", (socket) => socket.once("close", resolve));
     });

@@ -25,7 +25,8 @@ const small = (length: number): number[] => Array.from({ length }, () => 1);
 /** Three pods of a replicated queue, with the API at the forwarder. Only `run` lets them work. */
 async function rig(queue: object = {}) {
   const pods = await ReplicatedPods.start(3, { queue });
-  const [primary, { work }] = [pods.role("primary"), pods.role("forwarder")];
+  const primary = pods.role("primary");
+  const { work } = pods.role("forwarder");
   const signals: (AbortSignal | undefined)[] = [];
   const add: typeof work.add = (...args) => {
     signals.push(args[3]?.signal);

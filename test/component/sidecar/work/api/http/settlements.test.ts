@@ -50,11 +50,9 @@ describe.each([
 
   test("an entry that is refused gets its own problem, and the others take effect", async () => {
     const fixture = await apiFixture();
-    const [first, lease, last] = [
-      await leased(fixture),
-      await leased(fixture),
-      await leased(fixture),
-    ];
+    const first = await leased(fixture);
+    const lease = await leased(fixture);
+    const last = await leased(fixture);
     const refused: [entry: unknown, code: string, fieldPath?: string][] = [
       [{ lease, complete: { image: "!" } }, "INVALID_PAYLOAD", "settle[1].complete.image"],
       [{ lease, fail: { delay: "soon" } }, "INVALID_ARGUMENT", "settle[2].fail.delay"],

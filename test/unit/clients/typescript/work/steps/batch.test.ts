@@ -24,7 +24,8 @@ import {
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 import { testApp } from "../../../../../support/test-app.ts";
 
-const [minuteMs, hourMs] = [60_000, 3_600_000];
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const none = { added: 0, done: 0, dead: 0, cancelled: 0, expired: 0, wasCancelled: false };
 
@@ -35,7 +36,8 @@ async function start(
   testOptions: TestOptions = {},
 ) {
   const app = await testApp({ allowErrors: true, ...testOptions });
-  const [parents, mails] = [app.demand("parents"), app.demand("mails")];
+  const parents = app.demand("parents");
+  const mails = app.demand("mails");
   app.worker("parents", (_request, job) => job.batch("send", mails, source, options));
   const { id } = await parents.add(null);
   await app.environment.runDue();
@@ -216,7 +218,9 @@ describe("a parent", () => {
 
   test("remembers a failure that it has handled, and a redrive goes on at that page", async () => {
     const { environment, demand, worker } = await testApp({ allowErrors: true });
-    const [parents, mails, pages] = [demand("parents"), demand("mails"), [] as number[]];
+    const parents = demand("parents");
+    const mails = demand("mails");
+    const pages = [] as number[];
     const source = (page = 0) => {
       if (pages.push(page) === 2) throw new Error("The database is away.");
       return { requests: [page], next: page === 0 ? 1 : undefined };
@@ -235,7 +239,8 @@ describe("a parent", () => {
 
   test("saves the final counts, and fans out again only after a restart", async () => {
     const { environment, demand, worker } = await testApp();
-    const [parents, mails] = [demand("parents"), demand("mails")];
+    const parents = demand("parents");
+    const mails = demand("mails");
     const results: BatchResult[] = [];
     worker("mails", () => null);
     worker("parents", async (_request, job) => {
@@ -256,7 +261,8 @@ describe("a parent", () => {
 
   test("runs several batches at once, and leaves its children alone when it is cancelled", async () => {
     const { environment, demand, worker } = await testApp();
-    const [parents, mails] = [demand("parents"), demand("mails")];
+    const parents = demand("parents");
+    const mails = demand("mails");
     const send = (job: WorkContext, name: string) => job.batch(name, mails, [name]);
     worker("parents", (_request, job) => Promise.all([send(job, "a"), send(job, "b")]));
     const parent = await parents.add(null);

@@ -47,7 +47,8 @@ describe("a suspension", () => {
   });
 
   test("aborts the signal only after the running steps are saved", async () => {
-    const [slow, log] = [Promise.withResolvers<void>(), [] as string[]];
+    const slow = Promise.withResolvers<void>();
+    const log = [] as string[];
     const { confirm, quiet, link, saves } = await deliver(async ({ step, signal }) => {
       signal.addEventListener("abort", () => log.push("abort"));
       await Promise.all([step("quick", () => 1), step("slow", () => slow.promise)]).finally(() =>

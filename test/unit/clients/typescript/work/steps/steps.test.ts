@@ -4,7 +4,9 @@ import { RejectError, type WorkContext } from "../../../../../../clients/typescr
 import { deliver, type Job, later, start } from "../../../../../support/step-jobs.ts";
 import { testApp } from "../../../../../support/test-app.ts";
 
-const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
 
 const resultOf = (result: unknown) => ({ state: "done", outcome: { result } });
 
@@ -61,7 +63,8 @@ describe("a step", () => {
   });
 
   test("is reported while it runs, and saved with its duration", async () => {
-    const [begin, first] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const begin = Promise.withResolvers<void>();
+    const first = Promise.withResolvers<void>();
     const { link, quiet } = await deliver(async ({ step }) => {
       await begin.promise;
       await Promise.all([
@@ -127,7 +130,8 @@ describe("a step", () => {
       await step("a", () => ran.push(`a${attempt}`)).catch(() => undefined);
       await step("b", () => ran.push(`b${attempt}`));
     });
-    const [crash, misspelt] = [environment.crashAfterStep("a"), environment.crashAfterStep("c")];
+    const crash = environment.crashAfterStep("a");
+    const misspelt = environment.crashAfterStep("c");
     await demand("jobs").add(null);
     await environment.advance(hourMs);
     expect([ran, warnings]).toEqual([["a1", "b2"], []]);
@@ -293,7 +297,8 @@ describe("a sleep", () => {
 
 describe("a snooze", () => {
   test("polls 700 times with one attempt, and repeats no step", async () => {
-    let [starts, polls] = [0, 0];
+    let starts = 0;
+    let polls = 0;
     const work: Job = async ({ step, snooze }) => {
       await step("start", () => (starts += 1));
       if ((polls += 1) <= 700) await snooze(10);

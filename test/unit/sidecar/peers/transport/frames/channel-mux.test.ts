@@ -263,7 +263,8 @@ describe("ChannelMux", () => {
 
   test("delivers what an overflowing channel has accepted, then closes it on both sides", () => {
     const [a, b] = pair();
-    const [full, other] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
+    const full = a.mux.openChannel() ?? 0;
+    const other = a.mux.openChannel() ?? 0;
     let accepted = 0;
     while (a.mux.send(full, filled(5_000, accepted))) accepted += 1;
     // A quarter of the budget, and the first message.
@@ -295,7 +296,8 @@ describe("ChannelMux", () => {
   test("sends one large message at a time while slow peers hold the whole budget", () => {
     const [a, b] = pair();
     a.sendBudget.open().tryReserve(a.sendBudget.limitBytes);
-    const [first, second] = [a.mux.openChannel() ?? 0, a.mux.openChannel() ?? 0];
+    const first = a.mux.openChannel() ?? 0;
+    const second = a.mux.openChannel() ?? 0;
     expect(a.mux.send(first, filled(5_000, 1))).toBe(true);
     expect(a.mux.send(second, filled(5_000, 1))).toBe(false);
     settle(a, b);

@@ -42,7 +42,8 @@ describe("readCredentials", () => {
 
   it("reads both CAs from concatenated PEM, with or without a newline between them", async () => {
     const other = await createTestCluster("other");
-    const [one, two] = [cluster.ca.certificatePem, other.ca.certificatePem];
+    const one = cluster.ca.certificatePem;
+    const two = other.ca.certificatePem;
     for (const pem of [one + two, one.trimEnd() + two]) {
       const { secureContext } = await readCredentials({ ...right, authorities: [{ pem }] });
       expect(secureContext.ca).toEqual([one, two]);

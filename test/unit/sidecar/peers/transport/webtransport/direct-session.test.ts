@@ -184,7 +184,8 @@ describe("sending on a DirectSession", () => {
     ["the stream", 64],
     ["HTTP/2", 1_000_000],
   ])("retains few slabs while a peer keeps the window of %s closed", (_what, windowBytes) => {
-    const [near, far] = [new Rig(true, windowBytes), new Rig(false, 1_000_000)];
+    const near = new Rig(true, windowBytes);
+    const far = new Rig(false, 1_000_000);
     const shut = near.session.openStream();
     const pongs = Array.from({ length: 8_000 }, (_, index) => Buffer.alloc(10, index));
     let keptCount = pongs.length;
@@ -332,7 +333,8 @@ describe("a client that numbers its streams as the draft does", () => {
   ])("is served with the FIN bit of draft %i in both directions", (_draft, more, fin) => {
     const capsule = (type: number, text: string) =>
       Buffer.concat([Buffer.from([0x99, 0x0b, 0x4d, type, 1 + text.length, 0]), Buffer.from(text)]);
-    const [rig, events] = [new Rig(false), [] as string[]];
+    const rig = new Rig(false);
+    const events = [] as string[];
     rig.receive(capsule(more, "a"));
     const [stream] = rig.streams;
     stream?.onBytes((bytes) => events.push(Buffer.from(bytes).toString()));

@@ -7,7 +7,8 @@ import { encodeRequest } from "../../../../../support/resp-client.ts";
 
 test("a script's large reply counts as held while it waits for an earlier one", async () => {
   const { rig, one } = await startRedisFronts();
-  const [change, slow] = [one.tier.change.bind(one.tier), Promise.withResolvers<void>()];
+  const change = one.tier.change.bind(one.tier);
+  const slow = Promise.withResolvers<void>();
   vi.spyOn(one.tier, "change").mockImplementationOnce((...args) =>
     slow.promise.then(() => change(...args)),
   );

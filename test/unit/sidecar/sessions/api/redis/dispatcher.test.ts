@@ -10,7 +10,8 @@ test.for([
   "MULTI, DEL lock, EXEC",
 ])("%s waits for the earlier writes of its connection, and other writes do not", async (lines) => {
   const { rig, one } = await startRedisFronts();
-  const [change, slow] = [one.tier.change.bind(one.tier), Promise.withResolvers<void>()];
+  const change = one.tier.change.bind(one.tier);
+  const slow = Promise.withResolvers<void>();
   const sent = vi
     .spyOn(one.tier, "change")
     .mockImplementationOnce((...args) => slow.promise.then(() => change(...args)));
@@ -30,7 +31,8 @@ const release = "return redis.call('DEL', KEYS[1])";
 /** A front whose calls for the key `slow` wait until `resume` is called. */
 async function withSlowKey() {
   const { rig, one, other } = await startRedisFronts();
-  const [change, slow] = [one.tier.change.bind(one.tier), Promise.withResolvers<void>()];
+  const change = one.tier.change.bind(one.tier);
+  const slow = Promise.withResolvers<void>();
   vi.spyOn(one.tier, "change").mockImplementation(async (id, ...args) => {
     if (id === "slow") await slow.promise;
     return change(id, ...args);

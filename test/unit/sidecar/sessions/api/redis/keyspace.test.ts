@@ -31,7 +31,8 @@ function frontOf(rig: SharedSessionsRig, pod: string) {
   return { tier, keyspace, keyOf, start, apply };
 }
 
-const [idleMs, absoluteMs] = [20_000, 101_000];
+const idleMs = 20_000;
+const absoluteMs = 101_000;
 
 async function startFronts(maxStalenessMs = 0) {
   const rig = await SharedSessionsRig.start(1, undefined, {

@@ -16,7 +16,8 @@ const chunkSizes = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, max
 
 /** The strings are read only at the end, so a parser that overwrites them is noticed. */
 function parse(text: string, sizes: readonly number[] = [text.length]) {
-  const [parser, bytes] = [new RequestParser(), Buffer.from(text, "latin1")];
+  const parser = new RequestParser();
+  const bytes = Buffer.from(text, "latin1");
   const found: Buffer[][] = [];
   let failure: ParseFailure | undefined;
   for (let [at, index] = [0, 0]; at < bytes.length && failure === undefined; index += 1) {

@@ -15,10 +15,8 @@ type CallKind = MessageInitShape<typeof CallSchema>["kind"];
 async function rig() {
   const cluster = new NodeCluster();
   const demands = [{ name: "echo" }, { name: "other" }];
-  const [web, second] = [
-    await cluster.start("web-0", { demands }),
-    await cluster.start("web-1", { demands }),
-  ];
+  const web = await cluster.start("web-0", { demands });
+  const second = await cluster.start("web-1", { demands });
   await cluster.time.elapse(10_000);
   introducePeers(web, second);
   await cluster.time.elapse(1_000);
@@ -79,7 +77,8 @@ test("an invalid call is refused, and the stream goes on", async () => {
 
 test("a watch ends with `unwatch` or with its stream, unless another waiter is left", async () => {
   const pods = await ReplicatedPods.start();
-  const [pod, timers] = [pods.role("forwarder"), pods.cluster.time];
+  const pod = pods.role("forwarder");
+  const timers = pods.cluster.time;
   const feed = pods.feed(pod);
   const open = () => {
     const [ids, outcomes]: [string[], string[]] = [[], []];
@@ -94,7 +93,8 @@ test("a watch ends with `unwatch` or with its stream, unless another waiter is l
     send({ case: "open", value: { demand: "echo" } });
     return { handler, send, ids, outcomes };
   };
-  const [staying, closing] = [open(), open()];
+  const staying = open();
+  const closing = open();
   for (const number of [1n, 2n]) staying.send({ case: "add", value: { number } });
   await timers.elapse(100);
   const [left = "", shared = ""] = staying.ids;

@@ -12,7 +12,8 @@ import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
 /** A worker's stream, and a pod that is not the primary. */
 async function rig() {
   const pods = await ReplicatedPods.start(3, { lease: { maxRuntimeMs: 20_000 } });
-  const [work, timers] = [(await pods.worker()).work, pods.cluster.time];
+  const work = (await pods.worker()).work;
+  const timers = pods.cluster.time;
   let next = Promise.withResolvers<Json>();
   const onEvent = ({ kind }: WorkEvent): void => next.resolve(kind.value);
   const handler = workHandler({ isFull: false, send: onEvent, end: vi.fn() }, { work, timers });
