@@ -4,6 +4,7 @@
  * reads no other properties, because those of HTTP clients hold requests and credentials.
  */
 import { maxStackLength, shortenStack } from "../../runtime/pure/stack-trace.ts";
+import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 
 /** One error of a chain. A field that the error lacks is empty. */
 export interface ChainedError {
@@ -93,7 +94,7 @@ function readError(value: unknown): ChainedError {
 /** It never throws. */
 export function fieldOf(value: unknown, name: string | number): unknown {
   try {
-    return Object(value) === value ? Reflect.get(Object(value), name) : undefined;
+    return Object(value) === value ? propertyOf(value, name) : undefined;
   } catch {
     return undefined;
   }

@@ -1,5 +1,6 @@
 /** What a Demand with durability Postgres must not have, and where its database is named. */
 import { z } from "zod";
+import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 import { celRule, refusedWith } from "../schema/rule.ts";
 
 /** The field `postgres` of apps.yaml and of a node's file. */
@@ -46,10 +47,7 @@ export const postgresRules = {
     const { error: message, params } = refusedWith(unsupported);
     for (const [field, unwritten] of fields) {
       const path = field.split(".");
-      const value = path.reduce(
-        (at: unknown, step): unknown => Reflect.get(Object(at), step),
-        spec,
-      );
+      const value = path.reduce<unknown>(propertyOf, spec);
       if (value !== unwritten) context.addIssue({ code: "custom", path, message, params });
     }
   },

@@ -1,3 +1,4 @@
+import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 import { type SessionTierSettings, sessionTierSettings } from "./gen/settings.ts";
 import { type ReadSettings, readSettings } from "./read-settings.ts";
 
@@ -8,11 +9,7 @@ export const noAbsoluteTimeoutMs = 100 * 365 * 24 * 3_600_000;
 export function readTierSettings(spec: unknown): ReadSettings<SessionTierSettings> {
   const read = readSettings(sessionTierSettings, spec, "manifest");
   if (!read.ok || read.value.redis === undefined) return read;
-  if (fieldOf(fieldOf(spec, "ttl"), "absolute") !== undefined) return read;
+  if (propertyOf(propertyOf(spec, "ttl"), "absolute") !== undefined) return read;
   const ttl = { ...read.value.ttl, absoluteMs: noAbsoluteTimeoutMs };
   return { ...read, value: { ...read.value, ttl } };
-}
-
-function fieldOf(record: unknown, name: string): unknown {
-  return typeof record === "object" && record !== null ? Reflect.get(record, name) : undefined;
 }

@@ -7,6 +7,7 @@ import { Server as HttpServer } from "node:http";
 import type { Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { createSecureContext, type Server as TlsServer, TLSSocket } from "node:tls";
+import { propertyOf } from "../pure/unknown-value.ts";
 import { RuntimeError } from "../runtime-error.ts";
 
 /** The native handle of a socket. TLS reads from it directly, so `pause` has no effect. */
@@ -22,29 +23,29 @@ export interface HttpParser {
 
 /** @returns undefined if the socket has none, for example after it has closed. */
 export function nativeReaderOf(socket: Socket): NativeReader | undefined {
-  const handle = fieldOf(socket, "_handle");
+  const handle = propertyOf(socket, "_handle");
   return hasMethod(handle, "readStart") && hasMethod(handle, "readStop") ? handle : undefined;
 }
 
 /** @returns undefined if the socket has none, for example after it has closed. */
 export function httpParserOf(socket: object): HttpParser | undefined {
-  const parser = fieldOf(socket, "parser");
+  const parser = propertyOf(socket, "parser");
   return hasMethod(parser, "onIncoming") ? parser : undefined;
 }
 
 /** The stream that a TLS socket wraps, if that is not a plain socket. */
 export function underlyingStream(socket: TLSSocket): unknown {
-  return ["_handle", "_parentWrap", "stream"].reduce(fieldOf, socket);
+  return ["_handle", "_parentWrap", "stream"].reduce(propertyOf, socket);
 }
 
 /** Whether the server requests certificates from its clients. */
 export function requestsCertificates(server: TlsServer): boolean {
-  return fieldOf(server, "requestCert") === true;
+  return propertyOf(server, "requestCert") === true;
 }
 
 /** @throws {RuntimeError} `NODE_UNSUPPORTED` if a field of TLS servers or sockets is missing. */
 export function checkTlsInternals(server: TlsServer): void {
-  requireField(typeof fieldOf(server, "requestCert") === "boolean", "tls.Server.requestCert");
+  requireField(typeof propertyOf(server, "requestCert") === "boolean", "tls.Server.requestCert");
   const stream = new PassThrough();
   // Without `ca`, Node would load all its root certificates.
   const secureContext = createSecureContext({ ca: [] });
@@ -75,13 +76,9 @@ function requireField(isPresent: boolean, field: string): void {
   );
 }
 
-function fieldOf(holder: unknown, name: string): unknown {
-  return typeof holder === "object" && holder !== null ? Reflect.get(holder, name) : undefined;
-}
-
 function hasMethod<Name extends string>(
   holder: unknown,
   name: Name,
 ): holder is Record<Name, (...args: unknown[]) => unknown> {
-  return typeof fieldOf(holder, name) === "function";
+  return typeof propertyOf(holder, name) === "function";
 }

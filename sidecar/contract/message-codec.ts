@@ -15,6 +15,7 @@ import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { FeatureSet_FieldPresence, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 import { countValues } from "../../runtime/pure/value-count.ts";
 import { WireLayouts } from "../../runtime/pure/wire-layout.ts";
 import { payloadLimits } from "./payload-rules.ts";
@@ -92,7 +93,7 @@ function encoderOf(schema: DescMessage): (message: Message) => Uint8Array {
   );
   return (message) => {
     for (const { localName, number } of fields) {
-      const value: unknown = Reflect.get(message, localName);
+      const value = propertyOf(message, localName);
       if (!(value instanceof Uint8Array) || value.length < 65_536) continue;
       const others = toBinary(schema, { ...message, [localName]: new Uint8Array() });
       const head = new BinaryWriter().tag(number, WireType.LengthDelimited).uint32(value.length);

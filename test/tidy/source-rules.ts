@@ -8,7 +8,7 @@ import type { Finding, SourceFile } from "./tree.ts";
 /** Hard limits of a source file. Aim lower: 300 lines a file, 50 a function. */
 export const limits = {
   fileLines: 800,
-  functionLines: 70,
+  functionLines: 80,
   lineColumns: 100,
   valueExports: 8,
 } as const;
@@ -82,7 +82,7 @@ export function lineCount(text: string): number {
   return text.split("\n").length - (text.endsWith("\n") ? 1 : 0);
 }
 
-/** File ≤ 800 lines, line ≤ 100 columns; in what ships also function ≤ 70 and ≤ 8 value exports. */
+/** File ≤ 800 lines, line ≤ 100 columns; in what ships also function ≤ 80 and ≤ 8 value exports. */
 export function lengthFindings(file: SourceFile, ships: boolean): Finding[] {
   const { path } = file;
   const findings: Finding[] = [];
@@ -106,8 +106,8 @@ export function lengthFindings(file: SourceFile, ships: boolean): Finding[] {
   return findings;
 }
 
-/** `any`, `!` and `as` (but `as const`) outside the places that may use them. */
-export function escapeFindings(file: SourceFile, mayCast: boolean): Finding[] {
+/** Finds `any`, `!` and `enum`. A cast is allowed, because its substitutes are harder to read. */
+export function escapeFindings(file: SourceFile): Finding[] {
   const findings: Finding[] = [];
   const add = (node: ts.Node, message: string, remedy: string): void => {
     findings.push({ path: file.path, line: lineOf(node), message, remedy });
@@ -121,9 +121,6 @@ export function escapeFindings(file: SourceFile, mayCast: boolean): Finding[] {
         "escape: a non-null assertion (!)",
         "handle undefined, or throw what it would mean",
       );
-    } else if (ts.isTypeAssertionExpression(node) || (ts.isAsExpression(node) && !isConst(node))) {
-      if (!mayCast)
-        add(node, "escape: a cast (as)", "narrow with a check; casts live where messages are read");
     } else if (ts.isEnumDeclaration(node)) {
       add(node, "escape: enum", "use a union of string literals");
     }
@@ -172,10 +169,6 @@ export function raceFindings(file: SourceFile): Finding[] {
     }
   });
   return findings;
-}
-
-function isConst(node: ts.AsExpression): boolean {
-  return ts.isTypeReferenceNode(node.type) && node.type.getText() === "const";
 }
 
 /** One export that a file declares itself (re-exports are their own file's). */

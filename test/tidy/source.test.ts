@@ -15,10 +15,6 @@ import { asLines, handWritten, readFiles, type SourceFile, shippedSource } from 
 
 const all = readFiles(handWritten);
 const shipped = all.filter(({ path }) => shippedSource.test(path));
-/** Where JSON and bytes become messages. */
-const mayCast = (path: string): boolean =>
-  /^sidecar\/(contract\/|work\/wire\/|sessions\/wire\/wire\.ts$)/.test(path) ||
-  /\/(node-config|read-settings|demand-report|page\/client)\.ts$/.test(path);
 /** A tool decides how its config file exports, and Rspress how its theme does. */
 const isConfig = (path: string): boolean => /\.config\.ts$|^site\/theme\//.test(path);
 
@@ -46,10 +42,10 @@ describe("source files", () => {
     expect(asLines(findings)).toEqual([]);
   });
 
-  test("use no `any`, no `!`, and casts only where messages are decoded", () => {
-    // In tests and tools the linter alone decides: they may cast.
+  test("use no `any`, no `!` and no `enum`", () => {
+    // In tests and tools the linter alone decides.
     const files = all.filter(({ path }) => !/^(test|tools)\//.test(path));
-    expect(asLines(files.flatMap((file) => escapeFindings(file, mayCast(file.path))))).toEqual([]);
+    expect(asLines(files.flatMap(escapeFindings))).toEqual([]);
   });
 
   test("use no clock and no async function in PURE modules", () => {
@@ -111,18 +107,10 @@ describe("the checks of source files", () => {
     expect(lengthFindings(snippet(long), false)).toEqual([]);
   });
 
-  test("detect `any`, `!`, `as` and `enum`", () => {
-    const text =
-      "const a = 1 as any; const b = a!; enum C {} const d = <number>a; const e = 1 as const;";
-    const messages = escapeFindings(snippet(text), false).map(({ message }) => message);
-    expect(messages).toEqual([
-      "escape: a cast (as)",
-      "escape: any",
-      "escape: a non-null assertion (!)",
-      "escape: enum",
-      "escape: a cast (as)",
-    ]);
-    expect(escapeFindings(snippet("const a = 1 as number;"), true)).toEqual([]);
+  test("detect `any`, `!` and `enum`", () => {
+    const text = "const a = 1 as any; const b = a!; enum C {} const d = a as number;";
+    const messages = escapeFindings(snippet(text)).map(({ message }) => message);
+    expect(messages).toEqual(["escape: any", "escape: a non-null assertion (!)", "escape: enum"]);
   });
 
   test("detect a race with a collection or a field", () => {

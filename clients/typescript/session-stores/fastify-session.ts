@@ -4,6 +4,7 @@
  */
 import { promisify } from "node:util";
 import type { FastifySessionObject, FastifySessionOptions, SessionStore } from "@fastify/session";
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { SdkError } from "../index.ts";
 import { Ancestry } from "./ancestry.ts";
 import { CallbackStore, type Done, type SpillwayStoreOptions } from "./callback-store.ts";
@@ -16,7 +17,7 @@ type Request = NonNullable<Parameters<Required<FastifySessionOptions>["idGenerat
 
 /** Source: "store" in the README of @fastify/session. */
 function generationOf(session: object, id: string): unknown {
-  const metadata: unknown = Reflect.get(session, "__fastifySessionMetadata");
+  const metadata = propertyOf(session, "__fastifySessionMetadata");
   return typeof metadata === "object" && metadata !== null && "generation" in metadata
     ? metadata.generation
     : id;
@@ -25,7 +26,7 @@ function generationOf(session: object, id: string): unknown {
 /** @returns undefined if this version of @fastify/session hides the request. */
 function requestOf(session: object): { readonly session: unknown } | undefined {
   const key = Object.getOwnPropertySymbols(session).find((it) => it.description === "request");
-  const request: unknown = key && Reflect.get(session, key);
+  const request = key && propertyOf(session, key);
   const isRequest = typeof request === "object" && request !== null && "session" in request;
   return isRequest ? request : undefined;
 }
@@ -36,7 +37,7 @@ function requestOf(session: object): { readonly session: unknown } | undefined {
  */
 function reload(this: FastifySessionObject, ...given: unknown[]): unknown {
   Ancestry.of(requestOf(this) ?? this).beforeReload ??= originOf(this, this.sessionStoreId);
-  const inherited: unknown = Reflect.get(Reflect.getPrototypeOf(this) ?? {}, "reload");
+  const inherited = propertyOf(Object.getPrototypeOf(this), "reload");
   return typeof inherited === "function" ? Reflect.apply(inherited, this, given) : undefined;
 }
 

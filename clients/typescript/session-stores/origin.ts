@@ -7,6 +7,7 @@
  * extra enumerable property with a string key. It serializes to nothing, so it is not stored, and
  * frameworks do not see it as a change.
  */
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import type { SessionEntry, SessionVersion } from "../index.ts";
 import type { ExpiryAtRead, SessionSnapshot } from "./session-data.ts";
 
@@ -71,6 +72,6 @@ export function originOf(session: object, id: string, predecessor?: unknown): Or
 }
 
 function findOrigin(session: unknown, id: string): Origin | undefined {
-  const found: unknown = Reflect.get(Object(session), originKey);
+  const found = propertyOf(session, originKey);
   return found instanceof Origin && found.id === id ? found : undefined;
 }

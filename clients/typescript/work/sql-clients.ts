@@ -2,6 +2,7 @@
  * Runs a statement in the transaction of a driver or an ORM. We import none of them, so each is
  * recognized by its members. test/nightly/drivers tries the real libraries.
  */
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { SdkError } from "../sdk-error.ts";
 
 /**
@@ -153,7 +154,7 @@ function templateOf(sql: string, values: unknown[]): [strings: string[], values:
 }
 
 function get(value: unknown, ...path: string[]): unknown {
-  return path.reduce((owner, name) => Reflect.get(Object(owner), name), value);
+  return path.reduce(propertyOf, value);
 }
 
 function has(value: unknown, method: string): boolean {

@@ -1,5 +1,6 @@
 /** Parses the JSON bodies of requests. The payloads in them are not parsed. */
 import { errorMessage } from "../../../runtime/error-message.ts";
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import { parseExactJson } from "../../contract/exact-json.ts";
 import { JsonReader } from "../../contract/json-reader.ts";
@@ -54,9 +55,9 @@ function parseAroundPayloads(bytes: Buffer, path: PayloadPath): unknown {
     restFrom = end;
   });
   const body = parseJsonBody(Buffer.concat([...rest, bytes.subarray(restFrom)]));
-  const entries: unknown = Reflect.get(Object(body), path.list);
+  const entries = propertyOf(body, path.list);
   for (const entry of Array.isArray(entries) ? entries : []) {
-    const index: unknown = Reflect.get(Object(entry), path.member);
+    const index = propertyOf(entry, path.member);
     if (index === undefined) continue;
     Reflect.set(entry, path.member, typeof index === "number" ? payloads[index] : undefined);
   }

@@ -1,4 +1,5 @@
 /** Serializes JSON to UTF-8, embedding payloads that are JSON already. */
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 
 const needsNoEscape = /^[ !#-[\]-~]*$/;
 
@@ -40,7 +41,7 @@ function write(value: unknown, text: string, pieces: (string | Uint8Array)[]): s
   }
   text += "{";
   for (const name of Object.keys(value)) {
-    const member: unknown = Reflect.get(value, name);
+    const member = propertyOf(value, name);
     if (member === undefined) continue;
     text = write(member, text + separator + labelOf(name), pieces);
     separator = ",";

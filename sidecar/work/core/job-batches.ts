@@ -3,6 +3,7 @@
  * are only shown, and the queue decides nothing by them. A worker may save any bytes. The rest of a
  * checkpoint is as secret as a payload, so only these three fields leave it.
  */
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { parseBatchId } from "./batch-id.ts";
 
 /** A batch that a job has begun. */
@@ -22,7 +23,7 @@ export function batchesIn(checkpoint: Uint8Array | undefined): JobBatch[] {
   if (checkpoint === undefined) return [];
   try {
     const text = utf8.decode(checkpoint);
-    const steps = text.includes('"batch"') ? memberOf(JSON.parse(text), "steps") : undefined;
+    const steps = text.includes('"batch"') ? propertyOf(JSON.parse(text), "steps") : undefined;
     return Array.isArray(steps) ? steps.flatMap((entry) => batchOf(entry) ?? []) : [];
   } catch {
     // It is not JSON.
@@ -42,10 +43,10 @@ export function batchesBytes(batches: readonly JobBatch[] = []): number {
 }
 
 function batchOf(entry: unknown): JobBatch | undefined {
-  const name = memberOf(entry, "name");
-  const batch = memberOf(entry, "batch");
-  const demand = memberOf(batch, "demand");
-  const id = memberOf(batch, "id");
+  const name = propertyOf(entry, "name");
+  const batch = propertyOf(entry, "batch");
+  const demand = propertyOf(batch, "demand");
+  const id = propertyOf(batch, "id");
   const isValid = isText(name) && isText(demand) && isText(id) && parseBatchId(id) !== undefined;
   return isValid ? { name, demand, id } : undefined;
 }
@@ -53,8 +54,4 @@ function batchOf(entry: unknown): JobBatch | undefined {
 /** Protobuf cannot carry a lone surrogate. */
 function isText(value: unknown): value is string {
   return typeof value === "string" && value.isWellFormed();
-}
-
-function memberOf(value: unknown, name: string): unknown {
-  return Reflect.get(Object(value), name);
 }

@@ -175,7 +175,7 @@ function textOf(file: string | undefined): string | undefined {
   try {
     return file === undefined ? undefined : readFileSync(file, "utf8");
   } catch (error) {
-    const code = String(Reflect.get(Object(error), "code"));
+    const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") return undefined;
     throw invalid(`cannot be read from ${file ?? ""} (${code}). Let the sidecar's user read it`);
   }

@@ -152,15 +152,23 @@ function requireChannelBinding({ connection }: Client, place: string): void {
     .on("authenticationSASLFinal", () => connection.off("readyForQuery", refuse));
 }
 
+/** A connected client has these fields, which the types of `pg` omit. */
+interface BackendKey {
+  readonly processID: number;
+  readonly secretKey: number;
+}
+
+const cancelRequestCode = 80_877_102;
+
 /**
  * A server that waits for a lock or a replica does not notice that its client has gone, so each
  * timeout would use up one of its connections. Source: "CancelRequest" in PostgreSQL's protocol.
  */
 function cancel(client: Client): void {
-  const { host, port } = client;
+  const { host, port, processID, secretKey } = client as Client & BackendKey;
   const message = Buffer.alloc(16);
-  const own = ["processID", "secretKey"].map((name) => Number(Reflect.get(client, name)));
-  for (const [at, value] of [16, 80_877_102, ...own].entries()) message.writeInt32BE(value, 4 * at);
+  const fields = [message.length, cancelRequestCode, processID, secretKey];
+  for (const [at, value] of fields.entries()) message.writeInt32BE(value, 4 * at);
   const socket = host.startsWith("/") ? connect(`${host}/.s.PGSQL.${port}`) : connect(port, host);
   socket.on("error", () => undefined).setTimeout(cancelTimeoutMs, () => socket.destroy());
   socket.unref().resume().write(message);

@@ -1,5 +1,6 @@
 /** Turns the errors of a database into one sentence with the remedy. None has the password. */
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 
 /**
  * `FENCED` is no fault: another pod has the term. `BUSY`: a lock was not granted in time.
@@ -66,7 +67,8 @@ function codeOf(given: string, message: string): string {
 export function databaseErrorOf(error: unknown, place: string): DatabaseError {
   if (error instanceof DatabaseError) return error;
   const message = error instanceof Error ? error.message : "";
-  const code = codeOf(String(Reflect.get(Object(error), "code") ?? ""), message);
+  const given = propertyOf(error, "code");
+  const code = codeOf(typeof given === "string" ? given : "", message);
   const about = (kind: DatabaseError["code"], clause: string) =>
     new DatabaseError(kind, `The database ${place} ${clause}.`);
   const known = bySqlState.find(([pattern]) => pattern.test(code));

@@ -20,6 +20,7 @@
 import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Add, Batch, BatchCall } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { propertyOf } from "../../../../runtime/pure/unknown-value.ts";
 import { apiLimits } from "../../../../sidecar/http/limits.ts";
 import { batchLimits, parseBatchId } from "../../../../sidecar/work/core/batch-id.ts";
 import { pageBytes, validateBatchCall } from "../../../../sidecar/work/queue/job-validation.ts";
@@ -102,7 +103,7 @@ export function runBatch(steps: Steps, given: BatchArguments): Promise<BatchResu
       options: given.options,
       // The program may change its array while the pages are added.
       source: Array.isArray(source) ? source.slice() : source,
-      children: Reflect.get(Object(demand), "asChildren"),
+      children: propertyOf(demand, "asChildren"),
     };
     if (!isPlan(plan)) {
       throw steps.reject(`The batch "${name}" needs a Demand, and an array or a function.`);

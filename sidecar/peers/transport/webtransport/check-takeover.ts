@@ -1,4 +1,5 @@
 import { PassThrough } from "node:stream";
+import { propertyOf } from "../../../../runtime/pure/unknown-value.ts";
 import { TransportError } from "../transport-error.ts";
 import { DirectSession } from "./direct-session.ts";
 import { assertShape } from "./package-shape.ts";
@@ -83,8 +84,7 @@ export function checkTakeover(modules: InternalModules): void {
 }
 
 function classOf(module: unknown, name: string): Constructible {
-  const make: unknown =
-    typeof module === "object" && module !== null ? Reflect.get(module, name) : undefined;
+  const make = propertyOf(module, name);
   const found = { make };
   assertShape<Constructible>(found, name, { make: "function" });
   return found;

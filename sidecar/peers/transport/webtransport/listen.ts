@@ -9,6 +9,7 @@ import {
   type ListenerOptions,
   type RemoteEnd,
 } from "../../../../runtime/listener/index.ts";
+import { propertyOf } from "../../../../runtime/pure/unknown-value.ts";
 import type { RawConnection, RawListener, CertificateIdentity } from "../raw-connection.ts";
 import { TransportError } from "../transport-error.ts";
 import type { Credentials } from "./credentials.ts";
@@ -290,7 +291,7 @@ export class WebTransportListener implements RawListener {
 
   /** A destroyed TLS socket has no remote address, so use the one saved for its TCP socket. */
   #addressOfDestroyed(socket: TLSSocket): string {
-    const tcpSocket: unknown = Reflect.get(socket, "_parent");
+    const tcpSocket = propertyOf(socket, "_parent");
     const known = tcpSocket instanceof Socket ? this.#addresses.get(tcpSocket) : undefined;
     return known ?? formatAddress(socket);
   }

@@ -5,6 +5,7 @@
  */
 import type { EventEmitter } from "node:events";
 import type { ClientHttp2Session, Http2SecureServer, ServerHttp2Stream } from "node:http2";
+import { propertyOf } from "../../../../runtime/pure/unknown-value.ts";
 import { TransportError } from "../transport-error.ts";
 
 /** `HttpServer` (lib/server.js). */
@@ -133,8 +134,7 @@ export function assertShape<T>(
   members: Readonly<Record<keyof T & string, Kind>>,
 ): asserts value is T {
   for (const [member, kind] of Object.entries(members)) {
-    const found: unknown =
-      typeof value === "object" && value !== null ? Reflect.get(value, member) : undefined;
+    const found = propertyOf(value, member);
     if (typeof found !== kind || found === null) {
       throw new TransportError(
         "PACKAGE_CHANGED",

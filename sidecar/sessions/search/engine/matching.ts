@@ -1,4 +1,5 @@
 /** Tests one record against a query, and extracts its values. */
+import { propertyOf } from "../../../../runtime/pure/unknown-value.ts";
 import { numberOf } from "./arguments.ts";
 import { type Filter, type Nearest, type Term, vectorOf } from "./query.ts";
 import type { Column, Request } from "./request.ts";
@@ -26,7 +27,7 @@ export function valuesIn(json: unknown, { steps }: Path): readonly unknown[] {
       if (typeof value !== "object" || value === null) continue;
       if (step === null) for (const child of Object.values(value)) next.push(child);
       else if (Array.isArray(value) === (typeof step === "number") && Object.hasOwn(value, step)) {
-        next.push(Reflect.get(value, step));
+        next.push(propertyOf(value, step));
       }
     }
     values = next;
