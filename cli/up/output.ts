@@ -9,6 +9,7 @@
  * - {time, name: "spillway", level, message} for `up`'s own messages
  * - {time, name, ready} when everything runs
  */
+import { isRecord } from "../../runtime/pure/unknown-value.ts";
 import { styleText } from "node:util";
 
 export interface LineSource {
@@ -198,12 +199,8 @@ function jsonObject(text: string): Readonly<Record<string, unknown>> | undefined
   if (!text.startsWith("{")) return undefined;
   try {
     const parsed: unknown = JSON.parse(text);
-    return isObject(parsed) ? parsed : undefined;
+    return isRecord(parsed) ? parsed : undefined;
   } catch {
     return undefined;
   }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

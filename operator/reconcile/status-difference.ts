@@ -1,4 +1,5 @@
 /** Classifies a change of status, which decides how soon it is written. */
+import { isRecord } from "../../runtime/pure/unknown-value.ts";
 
 /** A status has conditions. Its other fields are counts and strings, possibly nested. */
 export interface WritableStatus {
@@ -49,10 +50,6 @@ function crossesZero(before: unknown, after: unknown): boolean {
 
 function isZeroOrAbsent(value: unknown): boolean {
   return value === undefined || value === 0;
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Deep equality of plain values. An absent field equals an undefined one. */

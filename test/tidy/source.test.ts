@@ -86,14 +86,14 @@ describe("source files", () => {
 });
 
 describe("the checks of source files", () => {
-  const long = `export function f(): void {\n${"  f();\n".repeat(70)}}\n`;
+  const long = `export function f(): void {\n${"  f();\n".repeat(80)}}\n`;
 
   test("detect a long file, line or function, and too many exports", () => {
     expect(asLines(lengthFindings(snippet("\n".repeat(801)), true))[0]).toContain("801 lines");
     expect(asLines(lengthFindings(snippet(`// ${"x".repeat(98)}`), true))[0]).toContain(
       "101 columns",
     );
-    expect(asLines(lengthFindings(snippet(long), true))[0]).toContain("function length: 72 lines");
+    expect(asLines(lengthFindings(snippet(long), true))[0]).toContain("function length: 82 lines");
     const many = Array.from({ length: 9 }, (_, index) => `export const a${index} = 1;`).join("\n");
     expect(asLines(lengthFindings(snippet(many), true))[0]).toContain("value exports: 9");
   });

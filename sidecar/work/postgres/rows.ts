@@ -1,4 +1,5 @@
 /** Converts between the columns of sql/window.sql and the rows and changes of a window. */
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { type AddOptions, defaultPriority, optionsMessage } from "../core/add-options.ts";
@@ -56,6 +57,7 @@ export type RequestReader = (
 
 const noBytes = new Uint8Array(0);
 const secretBytes = 8;
+const jobIdFields = { nodeId: 1, incarnation: 2, sequence: 3, mac: 4, demand: 5 };
 
 /** Makes the same job ids as `spillway.job_id`. */
 export class RowJobIdIssuer {
@@ -63,11 +65,18 @@ export class RowJobIdIssuer {
   readonly #idAt: number;
 
   constructor(demand: string) {
-    const { issuer } = rowJobIds;
-    const head = [0x2a, demand.length, ...Buffer.from(demand), 0x0a, issuer.length];
-    head.push(...Buffer.from(issuer), 0x10, 1, 0x18);
+    const head = new BinaryWriter()
+      .tag(jobIdFields.demand, WireType.LengthDelimited)
+      .string(demand)
+      .tag(jobIdFields.nodeId, WireType.LengthDelimited)
+      .string(rowJobIds.issuer)
+      .tag(jobIdFields.incarnation, WireType.Varint)
+      .uint32(1)
+      .tag(jobIdFields.sequence, WireType.Varint)
+      .finish();
+    const tail = new BinaryWriter().uint64(rowJobIds.offset).tag(jobIdFields.mac, WireType.Bit64);
     this.#idAt = head.length;
-    this.#bytes = Buffer.from([...head, 0, 0, 0, 0, 0, 0, 1, 0x21, ...Buffer.alloc(secretBytes)]);
+    this.#bytes = Buffer.concat([head, tail.finish(), Buffer.alloc(secretBytes)]);
   }
 
   nameOf(rowId: number, secret: Uint8Array): RowName {

@@ -2,16 +2,24 @@
 create function spillway.new_secret() returns bytea language sql
 return substr(sha256(uuid_send(gen_random_uuid())), 1, 8);
 
--- The base64url of a spillway.work.v1.JobId. Its issuer is "pg", and its sequence 2^42 + row id, which
--- always takes seven bytes.
+-- Returns a job's id, which is the base64url of the protobuf message spillway.work.v1.JobId. Each
+-- field begins with a tag of one byte. The sequence is 2^42 + the row id, so its varint always has
+-- six bytes of seven bits and then a 1.
 create function spillway.job_id(demand text, row_id bigint, secret bytea) returns text
-language sql stable
-return translate(encode(
-  set_byte('\x2a00', 1, length(demand)) || convert_to(demand, 'UTF8') || '\x0a0270671001'::bytea ||
-  int8send(x'1880808080808001'::bigint |
+language plpgsql stable as $$
+declare
+  demand_field bytea := set_byte('\x2a00', 1, length(demand)) || convert_to(demand, 'UTF8');
+  node_id_field constant bytea := '\x0a02'::bytea || 'pg'::bytea;
+  incarnation_field constant bytea := '\x1001';
+  sequence_of_row_0 constant bigint := x'1880808080808001'::bigint;
+  sequence_field bytea := int8send(sequence_of_row_0 |
     ((row_id & 127) << 48) | ((row_id >> 7 & 127) << 40) | ((row_id >> 14 & 127) << 32) |
-    ((row_id >> 21 & 127) << 24) | ((row_id >> 28 & 127) << 16) | ((row_id >> 35 & 127) << 8)) ||
-  '\x21'::bytea || secret, 'base64'), E'+/=\n', '-_');
+    ((row_id >> 21 & 127) << 24) | ((row_id >> 28 & 127) << 16) | ((row_id >> 35 & 127) << 8));
+  mac_field bytea := '\x21'::bytea || secret;
+  message bytea := demand_field || node_id_field || incarnation_field || sequence_field || mac_field;
+begin
+  return translate(encode(message, 'base64'), E'+/=\n', '-_');
+end $$;
 
 create function spillway.added_state(state spillway.state, is_later boolean) returns text
 language sql stable

@@ -60,13 +60,16 @@ create function spillway.find(d int, filter jsonb, states spillway.state[], name
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
   direction text := case when jsonb_exists(filter, 'isDescending') then 'desc' else 'asc' end;
-  of_batch text := '(select row_id + 0 as rank, * from spillway.jobs
-    where demand = $1 and batch = $8 and state %1$s ''done'' and ''done'' %2$s any ($2)
-      and row_id + 0 > $4 and row_id + 0 <= $5 order by row_id + 0 %3$s limit 100000)';
-  of_named text := 'select row_id as rank, * from spillway.jobs
-    where row_id = any ($3) and row_id > $4 and row_id <= $5';
-  source text := 'select row_id + 0 as rank, * from spillway.jobs
-    where demand + 0 = $1 and row_id + 0 > $4 and row_id + 0 <= $5';
+  -- The query below reads its rows from one of these three, and its arguments from `given`.
+  of_batch text := '(select row_id + 0 as rank, jobs.* from spillway.jobs, given
+    where demand = given.d and batch = given.filter ->> ''batch''
+      and state %1$s ''done'' and ''done'' %2$s any (given.states)
+      and row_id + 0 > given.low and row_id + 0 <= given.high
+    order by row_id + 0 %3$s limit 100000)';
+  of_named text := 'select row_id as rank, jobs.* from spillway.jobs, given
+    where row_id = any (given.named) and row_id > given.low and row_id <= given.high';
+  source text := 'select row_id + 0 as rank, jobs.* from spillway.jobs, given
+    where demand + 0 = given.d and row_id + 0 > given.low and row_id + 0 <= given.high';
   adds bigint[];
   result jsonb;
 begin
@@ -88,33 +91,35 @@ begin
     source := format(of_batch, '<', '>', direction) || ' union all ' ||
       format(of_batch, '>=', '<=', direction);
   end if;
+  -- The planner inlines `given`, and so removes the conditions that the filter does not have.
   execute format($query$
-    with found as materialized (
+    with given (d, filter, states, named, low, high, most, older_than) as not materialized (
+      select $1, $2, $3, $4, $5, $6, $7, $8),
+    found as materialized (
       select * from (select *, row_number() over () = 100000 as is_last from (
-        select row_id, state, demand = $1 and state = any ($2)
-          and ($7 is null or coalesce(kind, '') = $7)
-          and ($8 is null or batch = $8)
-          and ($9 is null or fairness_key = $9)
-          and ($10 is null or $10 in (fairness_key, ordering_key, idempotency_key, unique_key))
-          and ($11 is null or code = $11 or (pattern is not null and left(code, -9) = $11))
-          and ($12 is null or coalesce(since_at, least(recorded_at, state_at)) <= $12)
-          and ($13 is null or idempotency_key = $13)
-          and ($14 is null or unique_key = $14)
-          and ($15 is null or ordering_key = $15)
-          and (not $16 or is_retry) as is_match
-        from (%s) i order by rank %s limit 100000) tested) numbered
-      where is_match or is_last limit $6)
-    select jsonb_build_object('through', $5,
-      'rowIds', array(select row_id from found where is_match and not $17),
+        select row_id, state, demand = d and state = any (states)
+          and (filter ->> 'kind' is null or coalesce(kind, '') = filter ->> 'kind')
+          and (filter ->> 'batch' is null or batch = filter ->> 'batch')
+          and (filter ->> 'fairnessKey' is null or fairness_key = filter ->> 'fairnessKey')
+          and (filter ->> 'idempotencyKey' is null or idempotency_key = filter ->> 'idempotencyKey')
+          and (filter ->> 'uniqueKey' is null or unique_key = filter ->> 'uniqueKey')
+          and (filter ->> 'orderingKey' is null or ordering_key = filter ->> 'orderingKey')
+          and (filter ->> 'key' is null
+            or filter ->> 'key' in (fairness_key, ordering_key, idempotency_key, unique_key))
+          and (filter ->> 'code' is null or code = filter ->> 'code'
+            or (pattern is not null and left(code, -9) = filter ->> 'code'))
+          and (older_than is null or coalesce(since_at, least(recorded_at, state_at)) <= older_than)
+          and (not jsonb_exists(filter, 'isRetry') or is_retry) as is_match
+        from (%s) i, given order by rank %s limit 100000) tested) numbered
+      where is_match or is_last limit (select most from given))
+    select jsonb_build_object('through', high,
+      'rowIds', array(select row_id from found where is_match and not jsonb_exists(filter, 'isCount')),
       'counts', (select coalesce(jsonb_object_agg(state, count), '{}')
         from (select state, count(*) from found where is_match group by state) g),
-      'last', case when count(*) = $6 or bool_or(is_last) then %s(row_id) end)
-    from found $query$,
+      'last', (select case when count(*) = most or bool_or(is_last) then %s(row_id) end from found))
+    from given $query$,
     source, direction, case direction when 'asc' then 'max' else 'min' end)
-  into result using d, states, named, low, high, most, filter ->> 'kind', filter ->> 'batch',
-    filter ->> 'fairnessKey', filter ->> 'key', filter ->> 'code',
-    now() - spillway.ms(nullif((filter ->> 'olderThanMs')::float8, 0)),
-    filter ->> 'idempotencyKey', filter ->> 'uniqueKey', filter ->> 'orderingKey',
-    jsonb_exists(filter, 'isRetry'), jsonb_exists(filter, 'isCount');
+  into result using d, filter, states, named, low, high, most,
+    now() - spillway.ms(nullif((filter ->> 'olderThanMs')::float8, 0));
   return result;
 end $$;
