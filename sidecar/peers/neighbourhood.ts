@@ -362,7 +362,7 @@ export class Neighbourhood {
     }
     const { streamCount, sentBytes, receivedBytes } = connection.stats;
     const rtt = connection.rttMs === undefined ? {} : { rttMs: connection.rttMs };
-    return { ...base, connected: true, lanes: streamCount, sentBytes, receivedBytes, ...rtt };
+    return { ...base, connected: true, streams: streamCount, sentBytes, receivedBytes, ...rtt };
   }
 }
 

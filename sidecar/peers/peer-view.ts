@@ -6,7 +6,7 @@ export interface PeerView {
   readonly sources: readonly string[];
   readonly connected: boolean;
   readonly rttMs?: number;
-  readonly lanes?: number;
+  readonly streams?: number;
   readonly sentBytes?: number;
   readonly receivedBytes?: number;
   /** Why the last dial has failed or the last connection has ended. Absent if there was none. */

@@ -22,7 +22,7 @@ const cases = [128, 4096].flatMap((sizeBytes) =>
 
 /**
  * `small` must end within 60 s, `real` within 4 min. Each case is warmed: what V8 has not compiled
- * yet says nothing of a lane that lives for days.
+ * yet says nothing of a stream that lives for days.
  */
 const plans: Readonly<Record<BenchSize, { rounds: number; durationMs: number; warmUpMs: number }>> =
   {

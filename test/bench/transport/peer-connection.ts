@@ -12,9 +12,9 @@ export function peerSessionSystem(pems: BenchPems): EchoSystem {
     async serve() {
       const transport = transportOf("server", await factoryOf(pems, "server"));
       transport.onConnection((session) => {
-        session.onStream((lane) => {
-          lane.onMessage((channel, message) => {
-            lane.send(channel, message);
+        session.onStream((stream) => {
+          stream.onMessage((channel, message) => {
+            stream.send(channel, message);
           });
         });
       });
@@ -24,14 +24,14 @@ export function peerSessionSystem(pems: BenchPems): EchoSystem {
     async connect(port) {
       const transport = transportOf("client", await factoryOf(pems, "client"));
       const session = await transport.dial({ nodeId: "server", host: "127.0.0.1", port });
-      const lane = session.openStream();
-      const channel = lane.openChannel();
+      const stream = session.openStream();
+      const channel = stream.openChannel();
       return {
         send: (message) => {
-          lane.send(channel, message);
+          stream.send(channel, message);
         },
         onEcho: (listener) => {
-          lane.onMessage((_channel, message) => {
+          stream.onMessage((_channel, message) => {
             listener(message.length);
           });
         },

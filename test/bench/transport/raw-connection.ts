@@ -9,12 +9,12 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
     async serve() {
       const factory = await factoryOf(pems, "server");
       const listener = await factory.listen({ host: "127.0.0.1", port: 0 }, (carrier) => {
-        carrier.onStream((lane) => {
-          const writer = writerTo(lane);
+        carrier.onStream((stream) => {
+          const writer = writerTo(stream);
           const reader = new FrameReader((message) => {
             writer.send(message);
           });
-          lane.onBytes((chunk) => {
+          stream.onBytes((chunk) => {
             reader.push(chunk);
           });
         });
@@ -25,8 +25,8 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
       const factory = await factoryOf(pems, "client");
       const target = { nodeId: "server", host: "127.0.0.1", port };
       const carrier = await factory.dial(target, AbortSignal.timeout(5_000));
-      const lane = carrier.openStream();
-      const writer = writerTo(lane);
+      const stream = carrier.openStream();
+      const writer = writerTo(stream);
       return {
         send: (message) => {
           writer.send(message);
@@ -35,7 +35,7 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
           const reader = new FrameReader((message) => {
             listener(message.length);
           });
-          lane.onBytes((chunk) => {
+          stream.onBytes((chunk) => {
             reader.push(chunk);
           });
         },
@@ -47,9 +47,9 @@ export function carrierSystem(pems: BenchPems): EchoSystem {
   };
 }
 
-function writerTo(lane: ByteStream): FrameWriter {
+function writerTo(stream: ByteStream): FrameWriter {
   const write = (bytes: Buffer) => {
-    lane.write(bytes);
+    stream.write(bytes);
   };
-  return new FrameWriter(write, true, lane.headroomBytes);
+  return new FrameWriter(write, true, stream.headroomBytes);
 }

@@ -113,9 +113,9 @@ export class Cluster {
     const stream = dialled.openStream();
     // A stream may show only once something was written on it.
     stream.send(0, new Uint8Array(0));
-    await this.harness.until(() => arrived.length === 1, 5_000, "the lane arrives");
+    await this.harness.until(() => arrived.length === 1, 5_000, "the stream arrives");
     const [other] = arrived;
-    if (other === undefined) throw new Error("no lane");
+    if (other === undefined) throw new Error("no stream");
     return { a, b, dialled, accepted, near: stream, far: other };
   }
 

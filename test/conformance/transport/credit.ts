@@ -52,7 +52,7 @@ export function describeCredit(create: HarnessFactory): void {
     test("empty messages use credit too", async ({ c }) => {
       const { near, far } = await c.pair();
       const atFar = record(far);
-      await c.harness.until(() => atFar.length === 1, 2_000, "the lane is there");
+      await c.harness.until(() => atFar.length === 1, 2_000, "the stream is there");
       far.pause(0);
       const count = 2 * Math.ceil(windowBytes / frameCostBytes);
       for (let i = 0; i < count; i++) near.send(0, new Uint8Array(0));

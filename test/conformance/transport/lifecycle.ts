@@ -73,7 +73,7 @@ export function describeLife(create: HarnessFactory): void {
       expect(await c.dial(a, b)).toBeDefined();
     });
 
-    test.for(["of sessions", "of lanes", "of the end"])(
+    test.for(["of sessions", "of streams", "of the end"])(
       "a listener %s that throws closes at most its connection, with INTERNAL",
       async (which, { c }) => {
         const a = await c.node("a");
@@ -85,13 +85,13 @@ export function describeLife(create: HarnessFactory): void {
         };
         b.transport.onConnection((connection) => {
           if (which === "of sessions") bug();
-          if (which === "of lanes") connection.onStream(bug);
+          if (which === "of streams") connection.onStream(bug);
           if (which === "of the end") connection.onClosed(bug);
           b.accepted.push(connection);
           connection.onClosed((end) => b.ends.push(end));
         });
         const dialled = await c.dial(a, b);
-        if (which === "of lanes") dialled.openStream().send(0, new Uint8Array(1));
+        if (which === "of streams") dialled.openStream().send(0, new Uint8Array(1));
         if (which === "of the end") dialled.close("IDLE", "nothing to do");
         await c.harness.until(() => a.ends.length === 1, 2_000, "the session ends");
         const code = which === "of the end" ? "IDLE" : "INTERNAL";

@@ -39,7 +39,7 @@ export class CarrierPair {
   readonly #dialler: WebTransportFactory;
   readonly #proxy: TcpProxy;
   readonly #accepted: RawConnection[];
-  readonly #lanes: ByteStream[];
+  readonly #streams: ByteStream[];
 
   private constructor(parts: {
     near: RawConnection;
@@ -48,7 +48,7 @@ export class CarrierPair {
     cluster: TestCluster;
     proxy: TcpProxy;
     accepted: RawConnection[];
-    lanes: ByteStream[];
+    streams: ByteStream[];
   }) {
     this.near = parts.near;
     this.listener = parts.listener;
@@ -56,7 +56,7 @@ export class CarrierPair {
     this.#cluster = parts.cluster;
     this.#proxy = parts.proxy;
     this.#accepted = parts.accepted;
-    this.#lanes = parts.lanes;
+    this.#streams = parts.streams;
   }
 
   /** Opens a pair: nodes `far` (accepting) and `near` (dialling) of cluster `test`. */
@@ -64,11 +64,11 @@ export class CarrierPair {
     const cluster = await createTestCluster();
     const factories = [await factoryIn(cluster, "far"), await factoryIn(cluster, "near")] as const;
     const accepted: RawConnection[] = [];
-    const lanes: ByteStream[] = [];
+    const streams: ByteStream[] = [];
     const listener = await factories[0].listen({ host: "127.0.0.1", port: 0 }, (carrier) => {
       if (accepted.length === 0) {
-        carrier.onStream((lane) => {
-          lanes.push(lane);
+        carrier.onStream((stream) => {
+          streams.push(stream);
         });
       }
       accepted.push(carrier);
@@ -77,7 +77,7 @@ export class CarrierPair {
     const target = { nodeId: "far", host: "127.0.0.1", port: proxy.port };
     const near = await factories[1].dial(target, AbortSignal.timeout(5_000));
     await eventually(() => accepted.length === 1);
-    return new CarrierPair({ near, listener, factories, cluster, proxy, accepted, lanes });
+    return new CarrierPair({ near, listener, factories, cluster, proxy, accepted, streams });
   }
 
   /** The accepting end of `near`. */
@@ -91,9 +91,9 @@ export class CarrierPair {
   readonly lastAccepted = async (): Promise<RawConnection> =>
     eventually(() => (this.#accepted.length > 1 ? this.#accepted.at(-1) : undefined));
 
-  /** Lanes that `near` opened, once there is one. */
-  readonly lanes = async (): Promise<readonly ByteStream[]> =>
-    eventually(() => (this.#lanes.length > 0 ? this.#lanes : undefined));
+  /** Streams that `near` opened, once there is one. */
+  readonly streams = async (): Promise<readonly ByteStream[]> =>
+    eventually(() => (this.#streams.length > 0 ? this.#streams : undefined));
 
   /** What a raw peer needs to be taken for node `raw`. */
   async rawOptions(): Promise<RawPeerOptions> {

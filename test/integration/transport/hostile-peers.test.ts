@@ -38,9 +38,9 @@ beforeAll(async () => {
 
 afterEach(async () => {
   // Whatever happened, the listener goes on and the session beside it is untouched.
-  const lane = pair.near.openStream();
-  lane.write(new Uint8Array(64).subarray(32));
-  await eventually(() => lane.bufferedBytes === 0);
+  const stream = pair.near.openStream();
+  stream.write(new Uint8Array(64).subarray(32));
+  await eventually(() => stream.bufferedBytes === 0);
   (await pair.dialAgain()).close("still there");
   expect(uncaught).toEqual([]);
 });
@@ -109,7 +109,7 @@ describe("raw capsule input", () => {
     ["an integer above 2^53", new Uint8Array(16).fill(0xff)],
     ["a close that is too long", Buffer.from([0x68, 0x43, 0x80, 0x10, 0, 0])],
     ["more than the window", beyondWindow()],
-    ["more streams than the limit", manyLanes(65)],
+    ["more streams than the limit", manyStreams(65)],
   ])("%s: MALFORMED, and the connection closes", async (_case, bytes) => {
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
@@ -262,7 +262,7 @@ describe("an interrupted or invalid handshake", () => {
   });
 });
 
-/** More than one lane's window, to a lane that nobody reads. */
+/** More than one stream's window, to a stream that nobody reads. */
 function beyondWindow(): Buffer {
   const bytes = 4 * 1024 * 1024 + 1;
   const header = Buffer.from([0x99, 0x0b, 0x4d, 0x3b, 0x80, 0, 0, 0, 1]);
@@ -270,7 +270,7 @@ function beyondWindow(): Buffer {
   return Buffer.concat([header, Buffer.alloc(bytes)]);
 }
 
-function manyLanes(count: number): Buffer {
+function manyStreams(count: number): Buffer {
   return Buffer.concat(
     Array.from({ length: count }, (_, index) =>
       encodeCapsule(capsuleType.streamData, [1 + 4 * index]),

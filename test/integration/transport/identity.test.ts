@@ -211,9 +211,9 @@ describe("updateCredentials", () => {
     expect(after.peer.fingerprint).toBe(server.factory.identity.fingerprint);
     const old = credentials(await cluster.leaf("near"), cluster, other);
     await expect(dial(old, server.port)).rejects.toMatchObject({ code: "DIAL_FAILED" });
-    const lane = before.openStream();
-    lane.write(new Uint8Array(64).subarray(32));
-    await eventually(() => lane.bufferedBytes === 0);
+    const stream = before.openStream();
+    stream.write(new Uint8Array(64).subarray(32));
+    await eventually(() => stream.bufferedBytes === 0);
     expect(closed).toBe(false);
   });
 

@@ -1,6 +1,6 @@
 /**
  * Where the package's promises resolve before a buffer is free (package-defects.test.ts), the
- * callback of our lanes is to be relied on: the memory of sends goes round by it.
+ * callback of our streams is to be relied on: the memory of sends goes round by it.
  */
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
@@ -11,10 +11,10 @@ test("a buffer reused after the stream's write callback arrives uncorrupted", as
   onTestFinished(() => {
     pair.close();
   });
-  const { near, lanes } = pair;
-  const lane = near.openStream();
-  const [far] = await lanes();
-  // Above the lane's window of 4 MiB: each write waits for it and goes out in parts.
+  const { near, streams } = pair;
+  const stream = near.openStream();
+  const [far] = await streams();
+  // Above the stream's window of 4 MiB: each write waits for it and goes out in parts.
   const sizeBytes = 6 * 1024 * 1024;
   const rounds = 4;
   const received: Uint8Array[] = [];
@@ -22,7 +22,7 @@ test("a buffer reused after the stream's write callback arrives uncorrupted", as
   const buffer = new Uint8Array(32 + sizeBytes).subarray(32);
   for (let round = 0; round < rounds; round += 1) {
     await new Promise<void>((resolve, reject) => {
-      lane.write(buffer.fill(round), (error) => {
+      stream.write(buffer.fill(round), (error) => {
         if (error === undefined || error === null) resolve();
         else reject(error);
       });

@@ -157,16 +157,16 @@ describe("a closed stream", () => {
     const accepted = await pair.lastAccepted();
     let opened = 0;
     let ended = 0;
-    accepted.onStream((lane) => {
+    accepted.onStream((stream) => {
       opened += 1;
-      lane.onEnd(() => {
+      stream.onEnd(() => {
         ended += 1;
       });
     });
     for (let index = 0; index < 200; index += 1) {
       raw.stream.write(encodeCapsule(capsuleType.streamDataEnd, [1 + 4 * index]));
     }
-    await eventually(() => ended === 200, { what: "every lane ends" });
+    await eventually(() => ended === 200, { what: "every stream ends" });
     expect(opened).toBe(200);
     raw.destroy();
   });
@@ -186,15 +186,15 @@ describe("default flow-control windows without a request callback", () => {
   });
 
   it("do not stall our transport: 32 MiB pass, more than both windows", async () => {
-    const { near, lanes } = await ours();
-    const lane = near.openStream();
+    const { near, streams } = await ours();
+    const stream = near.openStream();
     let bytes = 0;
-    void lanes().then(([far]) => {
+    void streams().then(([far]) => {
       far?.onBytes((chunk) => {
         bytes += chunk.length;
       });
     });
-    for (let index = 0; index < 512; index += 1) lane.write(withRoom(64 * 1024));
+    for (let index = 0; index < 512; index += 1) stream.write(withRoom(64 * 1024));
     await eventually(() => bytes === 32 * 1024 * 1024, { what: "all arrive" });
   });
 });
@@ -224,14 +224,14 @@ describe("unread bytes", () => {
   });
 
   it("stop at exactly the window in our transport", async () => {
-    const { near, lanes } = await ours();
-    const lane = near.openStream();
-    for (let index = 0; index < 96; index += 1) lane.write(withRoom(64 * 1024));
-    const [far] = await lanes();
+    const { near, streams } = await ours();
+    const stream = near.openStream();
+    for (let index = 0; index < 96; index += 1) stream.write(withRoom(64 * 1024));
+    const [far] = await streams();
     const restBytes = 96 * 64 * 1024 - streamWindowBytes;
-    await eventually(() => lane.bufferedBytes === restBytes, { what: "the window is used up" });
+    await eventually(() => stream.bufferedBytes === restBytes, { what: "the window is used up" });
     await delay(200);
-    expect(lane.bufferedBytes).toBe(restBytes);
+    expect(stream.bufferedBytes).toBe(restBytes);
     let bytes = 0;
     far?.onBytes((chunk) => {
       bytes += chunk.length;
@@ -269,11 +269,11 @@ describe("a write", () => {
   });
 
   it("takes one HTTP/2 write in our transport, for header and payload together", async () => {
-    const { near, lanes } = await ours();
-    const lane = near.openStream();
-    await lanes();
+    const { near, streams } = await ours();
+    const stream = near.openStream();
+    await streams();
     const count = countStreamWrites();
-    lane.write(withRoom(100));
+    stream.write(withRoom(100));
     expect(count.calls).toBe(1);
   });
 });
@@ -305,17 +305,17 @@ describe("a buffer that is reused after its write", () => {
   });
 
   it("is not overwritten by our transport, which puts headers only in the headroom", async () => {
-    const { near, lanes } = await ours();
-    const lane = near.openStream();
-    const [far] = await lanes();
+    const { near, streams } = await ours();
+    const stream = near.openStream();
+    const [far] = await streams();
     const received: Uint8Array[] = [];
     far?.onBytes((chunk) => received.push(Uint8Array.from(chunk)));
     // One slab, cut into neighbours with room between them, all written in one turn.
-    const room = lane.headroomBytes;
+    const room = stream.headroomBytes;
     const slab = new Uint8Array(64 * (room + 1_000));
     for (let index = 0; index < 64; index += 1) {
       const begin = index * (room + 1_000) + room;
-      lane.write(slab.subarray(begin, begin + 1_000).fill(index));
+      stream.write(slab.subarray(begin, begin + 1_000).fill(index));
     }
     await eventually(() => received.reduce((sum, one) => sum + one.length, 0) === 64_000);
     const all = Buffer.concat(received);
@@ -378,15 +378,15 @@ describe("a read into the reader's own buffer (BYOB)", () => {
 
   it("is never used by our transport, which bypasses the package's readers", async () => {
     const reader = vi.spyOn(ReadableStream.prototype, "getReader");
-    const { near, lanes } = await ours();
-    const lane = near.openStream();
-    const [far] = await lanes();
+    const { near, streams } = await ours();
+    const stream = near.openStream();
+    const [far] = await streams();
     const received = new Promise<number>((resolve) => {
       far?.onBytes((chunk) => {
         resolve(chunk.length);
       });
     });
-    lane.write(withRoom(100));
+    stream.write(withRoom(100));
     expect(await received).toBe(100);
     expect(reader).not.toHaveBeenCalled();
   });
@@ -408,12 +408,12 @@ describe("an aborted stream", () => {
     const pair = await ours();
     const raw = await openRawPeer(await pair.rawOptions());
     const accepted = await pair.lastAccepted();
-    const lane = await new Promise<{ onEnd(listener: () => void): void }>((resolve) => {
+    const stream = await new Promise<{ onEnd(listener: () => void): void }>((resolve) => {
       accepted.onStream(resolve);
       raw.stream.write(encodeCapsule(capsuleType.streamData, [1]));
     });
     const ended = new Promise<void>((resolve) => {
-      lane.onEnd(resolve);
+      stream.onEnd(resolve);
     });
     raw.stream.write(encodeCapsule(capsuleType.resetStream, [1, 0]));
     await ended;
@@ -481,14 +481,14 @@ describe("stopServer", () => {
   it("leaves connections open in our transport, and accepts no new ones", async () => {
     const pair = await ours();
     await pair.listener.close();
-    const lane = pair.near.openStream();
-    const [far] = await pair.lanes();
+    const stream = pair.near.openStream();
+    const [far] = await pair.streams();
     const chunk = new Promise((resolve) => {
       far?.onBytes((bytes) => {
         resolve(bytes.length);
       });
     });
-    lane.write(withRoom(10));
+    stream.write(withRoom(10));
     expect(await chunk).toBe(10);
     await expect(pair.dialAgain()).rejects.toMatchObject({ code: "DIAL_FAILED" });
   });
@@ -500,7 +500,7 @@ function endOf(carrier: RawConnection): Promise<{ readonly reason: string }> {
   });
 }
 
-/** A view with the room that a lane wants before it. */
+/** A view with the room that a stream wants before it. */
 function withRoom(bytes: number): Uint8Array {
   return new Uint8Array(32 + bytes).subarray(32);
 }

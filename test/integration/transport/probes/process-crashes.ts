@@ -28,8 +28,8 @@ async function ourFactory(cluster: TestCluster, nodeId: string) {
 async function ourListener(cluster: TestCluster) {
   const factory = await ourFactory(cluster, "server");
   const listener = await factory.listen({ host: "127.0.0.1", port: 0 }, (carrier) => {
-    carrier.onStream((lane) => {
-      lane.onBytes(() => undefined);
+    carrier.onStream((stream) => {
+      stream.onBytes(() => undefined);
     });
   });
   return { factory, port: listener.address.port };

@@ -22,23 +22,23 @@ async function connected(delayMs?: (from: string, to: string) => number, headroo
   if (acceptor === undefined) throw new Error("nobody accepted");
   const got: number[] = [];
   acceptor.onStream((stream) => stream.onBytes((chunk) => got.push(...chunk)));
-  return { time, network, dialled, acceptor, got, lane: dialled.openStream() };
+  return { time, network, dialled, acceptor, got, stream: dialled.openStream() };
 }
 
 describe("MemoryNetwork", () => {
   test("bytes arrive in order even when later ones would travel faster", async () => {
     const delays = [50, 1, 30, 0];
     let next = 0;
-    const { time, got, lane } = await connected(() => delays[next++ % delays.length] ?? 0);
-    for (let i = 0; i < 8; i++) lane.write(Uint8Array.of(i));
+    const { time, got, stream } = await connected(() => delays[next++ % delays.length] ?? 0);
+    for (let i = 0; i < 8; i++) stream.write(Uint8Array.of(i));
     await time.elapse(200);
     expect(got).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
   });
 
   test("bytes that are written during a partition arrive after it heals", async () => {
-    const { time, network, got, lane } = await connected();
+    const { time, network, got, stream } = await connected();
     network.halfOpen("a", "b");
-    lane.write(Uint8Array.of(1));
+    stream.write(Uint8Array.of(1));
     await time.elapse(100);
     expect(got).toEqual([]);
     network.heal("a", "b");
@@ -46,28 +46,28 @@ describe("MemoryNetwork", () => {
   });
 
   test("a partition can block one direction only", async () => {
-    const { time, network, got, lane, acceptor } = await connected();
+    const { time, network, got, stream, acceptor } = await connected();
     const closes: string[] = [];
     acceptor.onClose(({ reason }) => closes.push(reason));
     network.halfOpen("b", "a", { oneWay: true });
-    lane.write(Uint8Array.of(1));
+    stream.write(Uint8Array.of(1));
     await time.elapse(10);
     expect(got).toEqual([1]);
     expect(closes).toEqual([]);
   });
 
   test("a cut closes both sides and notifies each once", async () => {
-    const { time, network, dialled, acceptor, lane } = await connected();
+    const { time, network, dialled, acceptor, stream } = await connected();
     const notified: string[] = [];
     dialled.onClose(() => notified.push("a"));
     acceptor.onClose(() => notified.push("b"));
-    lane.onEnd(() => notified.push("lane"));
+    stream.onEnd(() => notified.push("stream"));
     network.cut("a", "b");
     network.cut("a", "b");
     await time.elapse(10);
-    expect(notified.sort()).toEqual(["a", "b", "lane"]);
+    expect(notified.sort()).toEqual(["a", "b", "stream"]);
     expect(network.connectionCount).toBe(0);
-    lane.write(Uint8Array.of(1));
+    stream.write(Uint8Array.of(1));
     await time.elapse(10);
   });
 
@@ -79,9 +79,9 @@ describe("MemoryNetwork", () => {
   });
 
   test("a write may overwrite the headroom in front of the given view", async () => {
-    const { time, got, lane } = await connected(undefined, 4);
+    const { time, got, stream } = await connected(undefined, 4);
     const buffer = Uint8Array.of(0, 0, 0, 0, 7);
-    lane.write(buffer.subarray(4));
+    stream.write(buffer.subarray(4));
     expect([...buffer.subarray(0, 4)]).toEqual([0xee, 0xee, 0xee, 0xee]);
     await time.elapse(10);
     expect(got).toEqual([7]);

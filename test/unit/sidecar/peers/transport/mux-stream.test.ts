@@ -6,7 +6,7 @@ import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-l
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 /** A stream whose raw connection only writes down, and whose ticks end when the test says so. */
-function lane() {
+function stream() {
   const written: Uint8Array[] = [];
   const ticks: (() => void)[] = [];
   const byteStream = {
@@ -40,7 +40,7 @@ function lane() {
 
 describe("MuxStream", () => {
   test("sends all messages of a tick in one write, and schedules the flush once", () => {
-    const { subject, written, ticks } = lane();
+    const { subject, written, ticks } = stream();
     const channel = subject.openChannel();
     for (let i = 0; i < 64; i++) subject.send(channel, new Uint8Array(128));
     expect(written).toEqual([]);
@@ -53,7 +53,7 @@ describe("MuxStream", () => {
   });
 
   test("writes nothing after stop", () => {
-    const { subject, written, ticks } = lane();
+    const { subject, written, ticks } = stream();
     subject.send(0, new Uint8Array(1));
     subject.stop();
     ticks[0]?.();

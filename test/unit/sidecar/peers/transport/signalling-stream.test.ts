@@ -6,7 +6,7 @@ import {
 import { SlabPool } from "../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 
 /** A signalling stream whose bytes the test hands in. */
-function lane(over: Partial<SignallingStreamOwner>) {
+function stream(over: Partial<SignallingStreamOwner>) {
   const failures: unknown[] = [];
   let receive: (chunk: Uint8Array) => void = () => undefined;
   const subject = new SignallingStream({
@@ -34,7 +34,7 @@ function lane(over: Partial<SignallingStreamOwner>) {
 
 test("an exception in onPreface is reported to the owner, not thrown at the raw connection", () => {
   const bug = new Error("a bug");
-  const { receive, failures } = lane({
+  const { receive, failures } = stream({
     onPreface: () => {
       throw bug;
     },
