@@ -22,7 +22,7 @@ test("the README's worker does the job of the README's producer, which then exit
   }
   // `npm install` makes this file.
   writeFileSync(join(cwd, "package.json"), "{}");
-  const commands = blocks.findLast(({ language }) => language === "sh")?.text ?? "";
+  const commands = blocks.find(({ language }) => language === "sh")?.text ?? "";
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("npm_"));
   const env = { ...Object.fromEntries(inherited), XDG_RUNTIME_DIR: temporaryFolder() };
   const shell = spawn("sh", ["-ec", commands], { cwd, env, detached: true });

@@ -123,11 +123,11 @@ describe("documentation pages", () => {
     expect(asLines(limitFindings(page, read))).toEqual([]);
   });
 
-  test("open the README with the two commands and the picture", () => {
-    const opening = (read("README.md") ?? "").split("\n").slice(0, 25).join("\n");
-    expect(opening).toContain("npm ci && npm start");
-    expect(opening).toContain("npm ci && npm test");
-    expect(opening).toContain("docs/images/thumbnails.png");
+  test("open the README with the code of a job, and have its two commands", () => {
+    const page = read("README.md") ?? "";
+    expect(/^```(\w+)/m.exec(page)?.[1]).toBe("ts");
+    expect(page).toContain("npm ci && npm start");
+    expect(page).toContain("npm ci && npm test");
   });
 });
 

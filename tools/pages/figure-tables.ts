@@ -25,7 +25,7 @@ function rowOf(benchCase: string, system: string, bench: string): BenchRow {
 
 function cell(benchCase: string, system: string, bench = "sessions"): string {
   const { median, unit } = rowOf(benchCase, system, bench);
-  return `${figure(median)} ${unit.replace("job", "job")}`;
+  return `${figure(median)} ${unit}`;
 }
 
 /** The figures of the default queue have a report of their own. */
@@ -122,11 +122,7 @@ function jobWorkloads(): string {
   return workloads(["jobs", "Spillway", "BullMQ"], "bullmq", {
     "adding jobs of 128 bytes in bulk": "bulk add of 128 bytes",
     "draining them with 16 slots": "drain of 128 bytes",
-    "draining jobs of 5 KB": "drain of 5 KB",
-    "adding jobs of 50 KB in bulk": "bulk add of 50 KB",
-    "draining them": "drain of 50 KB",
-    "+1 ms: jobs that take 10 ms, one slot": "+1 ms: jobs of 10 ms, one slot",
-    "the same with jobs of 1 to 80 ms": "+1 ms: jobs of 1 to 80 ms, one slot",
+    "draining jobs of 50 KB": "drain of 50 KB",
     "+1 ms: from add to start at 300 a second, median": "+1 ms: add to start, p50",
     "its CPU time, in all processes": "+1 ms: add to start, CPU",
   });
@@ -138,7 +134,6 @@ function expressWorkloads(): string {
     "1 request in 20 writes, median": "+0.5 ms: Express, 1 request in 20 writes, p50",
     "its 99th percentile": "+0.5 ms: Express, 1 request in 20 writes, p99",
     "its CPU time, in all processes": "+0.5 ms: Express, 1 request in 20 writes, CPU",
-    "every request misses the pod's table, median": "+0.5 ms: Express, every request misses, p50",
     "every request writes, median": "+0.5 ms: Express, every request writes, p50",
   });
 }
