@@ -5,10 +5,10 @@
 # Twice the same from the same sources and base image: `SOURCE_DATE_EPOCH=0 docker buildx build --output
 # type=image,rewrite-timestamp=true`, or `buildah bud --timestamp 0`.
 
-# By digest, so that a tag which is moved does not change the images. CONTRIBUTING.md tells how to update it.
-ARG NODE_IMAGE=node:24.21.0-trixie-slim@sha256:173f125896c3b47ddf056734c7ea789d04595a6a08769a8f78e0df642781fb66
+# By digest, so that a tag which is moved does not change the images. Dependabot updates it.
+FROM node:24.21.0-trixie-slim@sha256:173f125896c3b47ddf056734c7ea789d04595a6a08769a8f78e0df642781fb66 AS node-image
 
-FROM ${NODE_IMAGE} AS build
+FROM node-image AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -34,7 +34,7 @@ RUN npm run --silent bundle \
 
 # Node with the libraries that it is linked to, and libresolv for sharp's, at the places they had.
 # Their licences come along. Scanners find Debian's packages in status.d, as in a distroless image.
-FROM ${NODE_IMAGE} AS runtime
+FROM node-image AS runtime
 RUN mkdir -p /runtime/etc /runtime/tmp /runtime/var/lib/dpkg/status.d && cd /runtime \
  && ldd /usr/local/bin/node | grep -o '/[^ ]*' | xargs -I{} cp -L --parents {} . \
  && cp -L --parents /lib/*/libresolv.so.2 . \

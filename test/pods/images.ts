@@ -48,7 +48,7 @@ export function withImage<T>(
   }
 }
 
-/** Builds a Dockerfile whose base is its argument `NODE_IMAGE`. @param image `NAME:TAG`. */
+/** Builds a Dockerfile whose first `FROM` is Node's image. @param image `NAME:TAG`. */
 export function buildImage(
   image: string,
   archive: string,
@@ -67,7 +67,7 @@ export function buildImage(
   if (existsSync(join(clusterCache, "images/node-24.tar"))) {
     const script = join(clusterScripts, "build-image.sh");
     // Without a registry, the scripts make a base image with this name.
-    const base = ["--build-arg", "NODE_IMAGE=node:24-trixie-slim"];
+    const base = ["--from", "node:24-trixie-slim"];
     const args = [context, name, archive, ...flags, ...base, "--timestamp", "0"];
     runProgram(script, args, { timeoutMs: buildTimeoutMs });
   } else {

@@ -36,6 +36,16 @@ describe.each(packages)("the npm package %s", (name) => {
     expect(files.filter((it) => /\.map$|\.tsbuildinfo$|\.test\./.test(it))).toEqual([]);
   });
 
+  test("has a licence in the folder of each package that it contains", () => {
+    const files = tar("-tf", packedArchive(name)).split("\n");
+    const folders = new Set(
+      files.flatMap((it) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(it) ?? []),
+    );
+    const hasLicence = (folder: string) => files.some((it) => it.startsWith(`${folder}/LICENSE`));
+    expect(folders.size).toBeGreaterThan(0);
+    expect([...folders].filter((it) => !hasLicence(it))).toEqual([]);
+  });
+
   test("has the licences of the packages that it bundles", () => {
     for (const bundled of ["fastify", "wasmoon-lua5.1"]) {
       const licence = readFileSync(join(top, "node_modules", bundled, "LICENSE"), "utf8");

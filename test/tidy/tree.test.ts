@@ -50,8 +50,8 @@ describe("the repository", () => {
     const all = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name);
     const stages = ["scratch", ...all(/^FROM \S+ AS (\S+)/gm)];
     const bases = all(/^FROM (\S+)/gm).filter((name) => !stages.includes(name));
-    expect(new Set(bases)).toEqual(new Set(["${NODE_IMAGE}"]));
-    expect(text).toMatch(/^ARG NODE_IMAGE=\S+@sha256:[0-9a-f]{64}$/m);
+    // Dependabot would not update an image that an ARG names.
+    expect(bases).toEqual([expect.stringMatching(/^node:\S+@sha256:[0-9a-f]{64}$/)]);
   });
 
   test.each(lockFiles)("locks the packages of every platform in %s, as npm ci requires", (path) => {

@@ -37,6 +37,14 @@ interface Installed {
 /** Their install scripts only compile an addon if there is no binary for the platform. */
 const nativePackages = ["koffi", "lmdb"] as const;
 
+/** Buf's package has the same licence as ours, but lacks the text that each copy must include. */
+function licenceOfBuf(source: string): string {
+  const copyright = /Copyright \d.*/;
+  const [notice] = copyright.exec(readFileSync(join(source, "index.js"), "utf8")) ?? [];
+  if (notice === undefined) throw new Error(`${source}/index.js has no copyright notice`);
+  return readFileSync(join(top, "LICENSE"), "utf8").replace(copyright, notice);
+}
+
 /**
  * Copies a package and its dependencies into a folder's node_modules, without install scripts and
  * the C sources that those compile.
@@ -53,6 +61,7 @@ function bundleDependency(folder: string, name: string, importer = import.meta.f
   for (const path of globSync(needed, { cwd: source, exclude })) {
     cpSync(join(source, path), join(target, path));
   }
+  if (name === "@bufbuild/buf") writeFileSync(join(target, "LICENSE"), licenceOfBuf(source));
   const { optionalDependencies = {}, ...own }: Installed = JSON.parse(readFileSync(file, "utf8"));
   const fields = { ...own, scripts: undefined, bin: undefined, gypfile: undefined };
   writeFileSync(join(target, "package.json"), JSON.stringify(fields, undefined, 2));
