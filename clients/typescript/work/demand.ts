@@ -696,7 +696,9 @@ function checkManyArguments(requests: unknown, options: JobOptions | object): vo
   }
   if (typeof options === "function") return;
   checkOptions("addMany", options, jobOptionTypes);
-  const shared = (["idempotencyKey", "uniqueKey"] as const).find((it) => options[it] !== undefined);
+  const shared = (["idempotencyKey", "uniqueKey"] as const).find(
+    (it) => (options as JobOptions)[it] !== undefined,
+  );
   if (shared === undefined) return;
   const message = `addMany: one ${shared} would merge all jobs. Pass a function that returns the options of each.`;
   throw new SdkError("INVALID_OPTION", message);

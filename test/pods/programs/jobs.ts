@@ -8,13 +8,13 @@ import { text } from "node:stream/consumers";
 import { call } from "./call.ts";
 
 const [what = "", count = "0"] = process.argv.slice(2);
-const lanes = 32;
+const loops = 32;
 
 /** Does something for each, some at a time, and keeps their order. */
 async function forAll<T, R>(all: readonly T[], one: (it: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   let next = 0;
-  const lane = async (): Promise<void> => {
+  const loop = async (): Promise<void> => {
     while (next < all.length) {
       const index = next;
       next += 1;
@@ -22,7 +22,7 @@ async function forAll<T, R>(all: readonly T[], one: (it: T) => Promise<R>): Prom
       if (it !== undefined) results[index] = await one(it);
     }
   };
-  await Promise.all(Array.from({ length: lanes }, lane));
+  await Promise.all(Array.from({ length: loops }, loop));
   return results;
 }
 

@@ -124,10 +124,10 @@ async function count(index: number, retries: number, beganMs = Date.now()): Prom
 
 if (perSecond === undefined) {
   let next = from;
-  const lane = async (): Promise<void> => {
+  const loop = async (): Promise<void> => {
     while (next < to) await count(next++, 20);
   };
-  await Promise.all(Array.from({ length: 32 }, lane));
+  await Promise.all(Array.from({ length: 32 }, loop));
 } else {
   // The first call may come before the pod has reached the relief pods.
   const calls = [count(from, 20)];

@@ -93,7 +93,7 @@ describe("an outcome", () => {
     const adder = pods.role("forwarder");
     const feed = pods.feed(adder);
     const add = () => pods.add(adder, { withoutOutcome: true });
-    const _unwanted = await add();
+    await add();
     const wanted = await add();
     adder.work.watch(wanted, {});
     for (let count = 0; count < 2; count++) await pods.work();
