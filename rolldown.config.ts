@@ -1,4 +1,4 @@
-/** What the images run: one folder of JavaScript for each, with what it imports and nothing else. */
+/** Bundles the JavaScript of each container image into one folder, with only what it imports. */
 import { defineConfig, type OutputOptions, type RolldownOptions } from "rolldown";
 import { licences } from "./tools/licences.ts";
 

@@ -1,7 +1,7 @@
 /**
- * The times of cron expressions, as `croner` reads them. At a change to daylight saving time, a
- * time that does not exist comes at the moment of the change. At the change back, a fixed time of
- * day comes once, and an expression for every hour goes on through both hours.
+ * Computes when cron expressions fire, using `croner`. When daylight saving time begins, a skipped
+ * time fires at the moment of the change. When it ends, a fixed time of day fires once, and an
+ * hourly expression fires in both occurrences of the repeated hour.
  */
 import { Cron } from "croner";
 

@@ -1,6 +1,6 @@
 /**
  * Two operations on loopback TCP sockets of Linux that Node lacks: finding the owner, and listening
- * without accepting. The C library is loaded at the first use, which never comes in a pod.
+ * without accepting. The C library is loaded on first use, and pods never use these operations.
  *
  * The kernel is asked for one socket (sock_diag(7)). That takes microseconds, however many sockets
  * other users hold. Only where it does not answer, as in gVisor, is /proc/net/tcp searched. Where

@@ -1,4 +1,4 @@
-/** A web page in a local browser can reach loopback ports, including forwarded ones. */
+/** Detects requests from web pages: a local browser can reach loopback and forwarded ports. */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 

@@ -1,7 +1,7 @@
 /**
- * Names in package-lock.json the packages of platforms that the registry at hand did not serve.
- * Without them `npm ci` refuses the lock file on every platform; with them the others are left out
- * as they should be. `npm run lock` after adding a package; test/tidy fails when it was forgotten.
+ * Adds to package-lock.json the platform-specific packages that the current registry did not serve.
+ * Without them, `npm ci` refuses the lock file on every platform. With them, it skips those of
+ * other platforms. Run `npm run lock` after adding a package, or test/tidy fails.
  * It also asks the registry for each missing `integrity`, without which npm verifies nothing.
  */
 import { execFileSync } from "node:child_process";

@@ -1,6 +1,6 @@
 /**
- * What is made from resources: the files of crds/, the settings that sidecars read, the example's
- * resources. `npm run crds` writes them; test/tidy compares them with what is committed.
+ * Generates the files of crds/, the settings that sidecars read, and the example's resources from
+ * resources/. `npm run crds` writes them, and test/tidy compares them with the committed files.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

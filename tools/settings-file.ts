@@ -1,6 +1,6 @@
 /**
- * resources/settings/gen/settings.ts: the settings of each resource as plain types, and the table
- * that they are read by. Made from the schemas, so that a setting is declared once.
+ * Generates resources/settings/gen/settings.ts: plain types for each resource's settings, and the
+ * metadata for parsing them. Both derive from the schemas, so a setting is declared once.
  */
 import { schemas } from "../resources/index.ts";
 import type { SchemaDocument } from "../resources/schema/schema-document.ts";

@@ -1,4 +1,4 @@
-/** `spillway postgres`: prints the SQL that a database needs. It connects to none. */
+/** `spillway postgres`: prints the SQL that sets up a database, without connecting to it. */
 import { type Command, InvalidArgumentError } from "commander";
 import { resourceNamePattern } from "../../resources/index.ts";
 import { dropSql, schemaSql, schemaVersion } from "../../sidecar/work/postgres/index.ts";

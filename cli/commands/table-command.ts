@@ -1,4 +1,7 @@
-/** `spillway table FILE`: prints the statistics of a session table, even in use, or removes it. */
+/**
+ * `spillway table FILE`: prints a session table's statistics, even while it is in use, or removes
+ * the table.
+ */
 import type { Command } from "commander";
 import {
   type RemovedTable,

@@ -1,4 +1,7 @@
-/** The pages Overview, Demand and Workers. Only errors' messages and batches' ids need a token. */
+/**
+ * Builds the Overview, Demand and Workers pages. Only error messages and batch ids need a sidecar's
+ * token.
+ */
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import {
   fetchActivity,

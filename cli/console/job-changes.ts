@@ -1,4 +1,4 @@
-/** The changes of jobs, pauses and holds. The commands use them for a single job id. */
+/** Changes jobs, pauses and holds. The CLI commands also use this to change a single job. */
 import {
   bulkJobs,
   changeJobs,

@@ -1,4 +1,4 @@
-/** The pages Jobs and Job. `spillway jobs` uses the same list. */
+/** Builds the Jobs and Job pages. `spillway jobs` uses the same list. */
 import { JobIdSchema } from "../../proto/gen/spillway/work/v1/work_pb.ts";
 import { readMessage } from "../../runtime/pure/read-message.ts";
 import {

@@ -1,7 +1,7 @@
 /**
- * Changes that may take longer than a browser waits for a response. Such a change belongs to the
- * server, so it goes on when its page is closed. Each request waits for its end only briefly, and
- * otherwise gets the count so far, and an id with which it asks again.
+ * Changes that may take longer than a browser waits for a response. They run in the server, so they
+ * continue when the page is closed. If a change does not finish after a short wait, the request
+ * returns the count so far and an id to poll with.
  */
 import { randomUUID } from "node:crypto";
 import { LRUCache } from "lru-cache";

@@ -1,8 +1,8 @@
 /**
  * Adds up the activity of a Demand's queues. No I/O.
  *
- * The steps of all pods begin at the same times of the wall clock. A step is the sum over the pods
- * that know it: partial if some do not, and unknown if none does. History ends with its pod.
+ * All pods align their time steps to the wall clock. Each step is the sum over the pods with data
+ * for it: partial if some have none, and unknown if all have none. A pod's history is lost with it.
  */
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import type { ReportedActivity, ReportedStep } from "../inspect/index.ts";

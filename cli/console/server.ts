@@ -11,11 +11,11 @@
  *   be the console's own. A change needs POST, JSON and `Origin`. There are no CORS headers.
  * - **The list of routes is closed**, and no path is forwarded. The credentials of the kubeconfig
  *   and the tokens of sidecars stay in this process.
- * - **Payloads, errors and keys are written by strangers.** They leave only as JSON strings, and
- *   the page shows them as text. Should it fail to, the content security policy runs no inline
- *   script and lets no request leave the origin. Nothing is cached, and no other page may frame it.
- * - **Strangers cannot fill the process**, which under `spillway up` also runs the programs. It has
- *   the guards of every public listener, and all responses share one copy of the page's files.
+ * - **Payloads, errors and keys are untrusted input.** They leave only as JSON strings, and the
+ *   page shows them as text. Should it fail to, the content security policy runs no inline script
+ *   and lets no request leave the origin. Nothing is cached, and no other page may frame it.
+ * - **Clients cannot exhaust the process**, which under `spillway up` also runs the programs. It
+ *   has the guards of every public listener, and all responses share one copy of the page's files.
  * - **`--read-only` is enforced here**, and not by the page.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";

@@ -1,4 +1,4 @@
-/** The page Sessions. Only handles, times and counts leave this file. */
+/** Builds the Sessions page. It exposes only handles, times and counts. */
 import { z } from "zod";
 import {
   endSessions,

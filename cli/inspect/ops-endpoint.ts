@@ -1,4 +1,4 @@
-/** A sidecar as a `SidecarEndpoint`: its kept connections, and its token. */
+/** Implements `SidecarEndpoint` with a sidecar's keep-alive connections and its token. */
 import { z } from "zod";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { OpsClient, type OpsTransport } from "./ops-client.ts";

@@ -1,4 +1,4 @@
-/** What a relief node says about its disk and its load. In a cluster, `Degraded` says it. */
+/** Fetches a relief node's disk and load problems. In a cluster, `Degraded` reports them. */
 import { z } from "zod";
 import { overloadClause } from "../../resources/index.ts";
 import { type Problem, problem } from "./problem.ts";

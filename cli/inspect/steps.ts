@@ -1,6 +1,7 @@
 /**
  * Reads the checkpoint in which both clients save a job's steps, sleeps, batches and cursor. A
- * program that uses gRPC or HTTP may save any bytes, so every other form is only measured. No I/O.
+ * program that uses gRPC or HTTP may save any bytes, so only the size of other formats is reported.
+ * No I/O.
  */
 import { z } from "zod";
 import { formatExactJson, parseExactJson } from "../../sidecar/contract/exact-json.ts";

@@ -1,6 +1,6 @@
 /**
  * The members of a group agree on the best format that all of them support, so that they can be
- * upgraded one by one. What they negotiate is called a {@link Feature}, because a `Capability` of
+ * upgraded one by one. The negotiated unit is called a {@link Feature}, because a `Capability` of
  * the package `spillway` is a worker.
  * @module spillway/capabilities
  */

@@ -1,7 +1,7 @@
 /**
- * A {@link Demand} adds jobs to a queue and gets their outcomes. A {@link Capability} is a
- * worker, which does them. A {@link SessionCacheManager} stores sessions. All three use the sidecar
- * of `SPILLWAY_SOCKET`, unless `CML.Config` says otherwise.
+ * A {@link Demand} adds jobs to a queue and gets their outcomes. A {@link Capability} is a worker,
+ * which runs the jobs. A {@link SessionCacheManager} stores sessions. All three use the sidecar of
+ * `SPILLWAY_SOCKET`, unless `CML.Config` says otherwise.
  * @module spillway
  */
 import "./check-node.ts";

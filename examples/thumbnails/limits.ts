@@ -1,4 +1,4 @@
-/** Bounds that both programs of the example share. */
+/** Limits that both programs of the example share. */
 
 /** Largest file that is taken. */
 export const fileLimitBytes = 10 * 1024 * 1024;

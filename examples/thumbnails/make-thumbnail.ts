@@ -1,4 +1,4 @@
-/** The work itself: an image in, a smaller WebP out, or the reason why not. */
+/** Converts an image to a smaller WebP, or reports why it cannot. */
 import sharp, { type Metadata } from "sharp";
 import { RejectError } from "spillway";
 import type { ThumbnailRequest } from "./gen/thumbnail_pb.ts";

@@ -1,4 +1,4 @@
-/** What both programs of the example do at their start and end. */
+/** Startup and shutdown code that both programs of the example share. */
 
 /** How long the end waits for what is under way, ms. A cluster gives a pod more than `up` gives. */
 export const graceMs = Number(process.env["GRACE_SECONDS"] ?? "3") * 1_000;

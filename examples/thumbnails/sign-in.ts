@@ -1,7 +1,7 @@
 /**
- * Signing in with any name and no password: it shows sessions, not security. A session and a user's
- * thumbnails lie in a table that all processes of the pod read and write; signing out everywhere
- * revokes the sessions by their tag.
+ * Sign-in with any name and no password, to demonstrate sessions rather than security. Sessions and
+ * users' thumbnails are stored in a table that all processes of the pod share. Signing out
+ * everywhere revokes the sessions by their tag.
  */
 import { randomUUID } from "node:crypto";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";

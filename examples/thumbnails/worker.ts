@@ -1,4 +1,4 @@
-/** The worker program: makes thumbnails for every web program that wants some. */
+/** The worker program. It makes thumbnails for any web program that requests them. */
 import { hostname } from "node:os";
 import { Capability, CML } from "spillway";
 import { ThumbnailRequestSchema, ThumbnailSchema } from "./gen/thumbnail_pb.ts";

@@ -1,4 +1,4 @@
-/** Refusals about the messages that a sidecar sends, or fails to read. */
+/** The errors for a sidecar that sends unacceptable messages, or does not read its stream. */
 import { type Refusal, RefusalCode } from "../../proto/gen/spillway/control/v1/control_pb.ts";
 import { controlLimits } from "./control-limits.ts";
 import { refusal } from "./refusal.ts";

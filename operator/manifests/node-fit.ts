@@ -1,4 +1,7 @@
-/** Which Kubernetes nodes a pod may run on, apart from their free capacity, and which are lost. */
+/**
+ * Decides which Kubernetes nodes a pod may run on (ignoring free capacity), and which nodes are
+ * lost.
+ */
 import { selects } from "../../resources/index.ts";
 
 /** A taint of a node, or the taint that a toleration names. */

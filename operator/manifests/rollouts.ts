@@ -1,4 +1,4 @@
-/** Reads from a pod's metadata which rollouts replace it. */
+/** Identifies a pod's workload and revision from its metadata. */
 
 /** The value of `annotations.rollout` that ends the wait of a rollout. */
 export const rolloutProceeds = "proceed";

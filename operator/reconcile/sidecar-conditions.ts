@@ -1,4 +1,4 @@
-/** Turns a survey of the selected sidecars into conditions and their messages. */
+/** Turns the state of the selected sidecars (survey.ts) into conditions and their messages. */
 import { type Condition, formatSelector, type Selector } from "../../resources/index.ts";
 import type { ConditionValue } from "./conditions.ts";
 import type { Acknowledged, SelectedPod } from "./observed.ts";

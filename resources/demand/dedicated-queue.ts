@@ -1,4 +1,4 @@
-/** `spec.queue.dedicated` of a Demand: two pods that have only a sidecar keep its queue. */
+/** `spec.queue.dedicated` of a Demand: its queue is hosted by two pods that run only a sidecar. */
 import { z } from "zod";
 import { quantityField } from "../schema/quantity.ts";
 import { dedicatedPods } from "../tier/relief-pods.ts";

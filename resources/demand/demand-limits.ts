@@ -1,6 +1,6 @@
 /**
- * Limits and schedules. They hold for one queue, so they would multiply with the pods of a Demand
- * that has a queue in each. A cluster and `spillway up` refuse that.
+ * The limits and schedules of a Demand. They apply per queue, so they would multiply if each pod
+ * had its own queue. A cluster and `spillway up` refuse that combination.
  */
 import { z } from "zod";
 import { kindForm } from "../../runtime/pure/job-key.ts";

@@ -1,4 +1,7 @@
-/** What a Demand with durability Postgres must not have, and where its database is named. */
+/**
+ * The PostgreSQL connection settings, and the rules that refuse the fields of a Demand that
+ * durability Postgres does not support.
+ */
 import { z } from "zod";
 import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 import { celRule, refusedWith } from "../schema/rule.ts";

@@ -1,4 +1,4 @@
-/** `spec.indexes` of a SessionTier. Each is what one FT.CREATE would make. */
+/** `spec.indexes` of a SessionTier. Each entry defines one search index, like FT.CREATE. */
 import { z } from "zod";
 import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
 import { formattedField, type StringFormat } from "../schema/string-format.ts";

@@ -1,15 +1,15 @@
 /**
- * Trades memory for speed while a process is busy, and returns the memory when it rests.
+ * Trades memory for speed while a process is busy, and returns the memory when it is idle.
  *
  * **Busy.** In a container, V8 lets a heap grow only a little between two major collections, and it
  * counts new buffers against that allowance. A queue then spends a third of its CPU time on marking
  * the same jobs, and three quarters with payloads of 1 MiB. So the heap of a busy process may
  * triple, while the process uses less than half of its memory limit.
  *
- * **At rest.** A process would retain more garbage than live data, and glibc retains what is freed.
- * So one collection returns the free pages. It is incremental: one that blocks has stopped a relief
- * process on a busy host for 0.8 s, which is almost a whole lease. The process waits for a minute
- * first, because a burst that meets a shrunken heap is a quarter slower.
+ * **Idle.** A process would retain more garbage than live data, and glibc retains what is freed. So
+ * one collection returns the free pages. It is incremental: a blocking collection once paused a
+ * relief process on a busy host for 0.8 s, which is almost a whole lease. The process waits for a
+ * minute first, because a burst that meets a shrunken heap is a quarter slower.
  */
 import type { Clock } from "../pure/ports.ts";
 

@@ -1,6 +1,7 @@
 /**
  * The memory alarm of a sidecar. Each queue and buffer has its own limit, but their sum is more
- * than a container has. Queues are also charged beforehand (sidecar/work/core/memory-charge.ts).
+ * than a container has. Queues also account for their memory in advance
+ * (sidecar/work/core/memory-charge.ts).
  *
  * - `ok`: nothing is restricted.
  * - `high`: queues refuse adds beyond a small floor.

@@ -1,6 +1,6 @@
 /**
- * Why this system cannot have sessions, or undefined on Linux. Their table needs its shared memory
- * and its locks, and their store its boot id.
+ * Returns why this platform cannot run sessions, or undefined on Linux. The session table needs
+ * Linux's shared memory and locks, and the session store needs its boot id.
  */
 export function whyNoSessions(): string | undefined {
   if (process.platform === "linux") return undefined;

@@ -1,6 +1,6 @@
 /**
- * Everything that a process tells V8. `setFlagsFromString` is documented as unsafe for flags that
- * the running VM relies on, but V8 reads each of these whenever it decides.
+ * All V8 settings that a process changes. `setFlagsFromString` is documented as unsafe for flags
+ * that the running VM relies on, but V8 reads these flags again each time it uses them.
  * Source: V8 13.6, `src/heap/heap.cc` and `src/heap/heap-controller.cc`.
  */
 import { executionAsyncResource } from "node:async_hooks";

@@ -1,4 +1,4 @@
-/** Validates keys and kinds, for every API. */
+/** Validates the keys and kinds of jobs. All APIs share these checks. */
 
 /** Unicode characters, not bytes. */
 export const maxKeyLength = 256;

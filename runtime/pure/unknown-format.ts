@@ -1,4 +1,4 @@
-/** Another release has stored something that this one cannot read. It must be left as it is. */
+/** Thrown for stored data in a format that this release cannot read. The data must not change. */
 export class UnknownFormatError extends Error {
   /** @param what A noun phrase. The message begins with it, and has no last full stop. */
   constructor(what: string, version: number | string, known: readonly number[]) {

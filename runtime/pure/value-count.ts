@@ -6,8 +6,8 @@
  * In JSON every object, array, string, number, boolean and null is one value, which is what
  * `jq '[..] | length'` prints. In protobuf the message and every field on the wire is one value,
  * and so is each number of a packed list. A map entry, a Timestamp or a wrapper is one value, as in
- * JSON. So a message does not count more as protobuf than as JSON, but for the paths of a FieldMask
- * and for fields that JSON does not show.
+ * JSON. So a message does not count more as protobuf than as JSON, except for the paths of a
+ * FieldMask and for fields that JSON does not show.
  *
  * The walk over protobuf also validates. It refuses malformed bytes, and fields whose wire type is
  * not the declared one: protobuf-es would read those as garbage, or find values in them that were

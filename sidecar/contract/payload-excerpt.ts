@@ -1,4 +1,4 @@
-/** Shows the start of a payload to a person. */
+/** Renders the start of a payload in human-readable form. */
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { PayloadCodec } from "./contract-payload.ts";
 

@@ -1,4 +1,4 @@
-/** Makes a running node take its certificate files again when they have been renewed. */
+/** Reloads the certificate files of a running node when they are renewed. */
 import { readFileSync } from "node:fs";
 import type { Identity } from "../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { errorMessage } from "../../runtime/error-message.ts";

@@ -1,11 +1,11 @@
 /**
- * A sidecar's link to `spillway up`, which grants the terms of replicated queues. Both write lines
- * of protobuf JSON: the sidecar its `Member` and then each `QueueStatus`, and `up` each
+ * A sidecar's connection to `spillway up`, which grants the terms of replicated queues. Both write
+ * lines of protobuf JSON: the sidecar its `Member` and then each `QueueStatus`, and `up` each
  * `TermNotice`. A Demand's name stands for its uid. The socket is in a folder that only their user
  * can open, so they trust each other.
  *
- * `up` takes the end of the connection as proof that the sidecar has ended. So only the end of the
- * process closes it, and it is never made again: without `up`, the sidecar stops anyway.
+ * `up` treats a closed connection as proof that the sidecar has exited. So the sidecar leaves it
+ * open until it exits, and never reconnects: without `up`, it stops anyway.
  */
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";

@@ -1,10 +1,11 @@
 /**
  * Tokens for the routes of the operations listener that show or change jobs, or search.
  *
- * Whoever can call the application's listener may read all that anyway, and gets a token there. It
- * is its own expiry with an HMAC (RFC 2104), so the sidecar stores only one key, however many it
- * issues. The key never leaves the process: a token is useless at another sidecar and after a
- * restart. The expiry is on the monotonic clock, so setting the time does not prolong it.
+ * The application's listener issues the tokens, because its clients can read that data anyway. A
+ * token consists of its expiry time and an HMAC (RFC 2104), so the sidecar stores only one key,
+ * however many it issues. The key never leaves the process: a token is useless at another sidecar
+ * and after a restart. The expiry is on the monotonic clock, so setting the time does not prolong
+ * it.
  */
 import { createHmac, randomBytes } from "node:crypto";
 import type { FastifyInstance } from "fastify";

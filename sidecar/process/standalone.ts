@@ -1,6 +1,6 @@
 /**
- * A node without an operator that starts from an object. `spillway run`, `spillway/ring`, custom
- * relief and a SessionCacheManager with a relay all start here.
+ * Starts a node from a configuration object, without an operator. `spillway run`, `spillway/ring`,
+ * custom relief and a SessionCacheManager with a relay all start here.
  */
 import { randomBytes } from "node:crypto";
 import {

@@ -1,4 +1,6 @@
-/** The name of a session in a list. It can revoke the session, but cannot be used to sign in. */
+/**
+ * A handle identifies a session in a list. It can revoke the session, but cannot sign anyone in.
+ */
 export function handleOf(key: Uint8Array): string {
   return Buffer.from(key).toString("base64url");
 }

@@ -1,4 +1,7 @@
-/** Which pods are the members of a term, and which should be. queue-term.ts has their types. */
+/**
+ * Checks whether a pod is a member of a term, and ranks the candidates for primary and backup.
+ * queue-term.ts has the types.
+ */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 
 interface Named {

@@ -1,18 +1,19 @@
 /**
- * Standbys: workers whose sidecars keep a replicated queue while its producers cannot.
+ * Standbys are worker pods whose sidecars store a replicated queue while its producers cannot.
  *
  * **Problem.** A queue that lives only in its producers is lost when they all end at once, as with
  * `Recreate`, a Kubernetes Job, or the loss of their node. The workers' sidecars run anyway, with
  * the same code and in the same trust domain.
  *
- * **Naming.** The authority names two running workers, on different hosts if it can, and stores
+ * **Naming.** The authority names two running worker pods, on different hosts if it can, and stores
  * them with the term. Only stored standbys get the Demand, so a new operator knows them. They run
- * the same `QueuePod` as producers do, and `drawbackOf` in members.ts says when one is filled.
+ * the same `QueuePod` as producers do, and `drawbackOf` in members.ts says when one receives a
+ * replica.
  *
- * **Retiring.** A pod stays a standby while it is a member, is being filled, or has a replica that
- * may still be needed, even if it is no longer a worker or standbys were turned off. Once a staying
- * producer is the primary, such a pod is listed as stopping, and the primary replaces or releases
- * it like any other stopping backup.
+ * **Retiring.** A pod stays a standby while it is a member, is receiving a replica, or has one that
+ * may still be needed, even if it is no longer a worker or standbys were turned off. Once the
+ * primary is a producer that is not stopping, such a pod is listed as stopping, and the primary
+ * replaces or releases it like any other stopping backup.
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import { rendezvousRank } from "../../runtime/pure/rendezvous.ts";

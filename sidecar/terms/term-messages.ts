@@ -1,4 +1,4 @@
-/** Converts terms, and what pods and the operator say about them, to and from their messages. */
+/** Converts terms, and the related reports of pods and the operator, to and from messages. */
 import { create } from "@bufbuild/protobuf";
 import {
   type QueueStatus,

@@ -1,4 +1,4 @@
-/** Processes that a benchmark measures, and what they tell. */
+/** Exchanges messages with the child processes that a benchmark measures. */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 

@@ -1,4 +1,4 @@
-/** The chart's alerts and the dashboard's expressions, tried by promtool. */
+/** Tests the chart's alerts and the dashboard's expressions with promtool. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What a run of tests leaves for the end of the log: counts, times of files, failures. */
+/** The record of a test run for the final report: counts, durations of files, and failures. */
 
 /** One run of a suite, such as `npm run test:cluster`, or the part of it that ended. */
 export interface SuiteRecord {

@@ -1,6 +1,6 @@
 /**
- * Ends a test run with its failures, each with the command that runs it again. `.ci/run` names a
- * file in SUITE_RECORD, which gets the run's record, and has it also when the run hangs.
+ * Prints the failures at the end of a test run, each with a command to rerun it. The run's record
+ * is written to the file that `.ci/run` names in SUITE_RECORD, even if the run hangs.
  */
 import { writeFileSync } from "node:fs";
 import { relative } from "node:path";

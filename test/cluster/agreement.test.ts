@@ -1,6 +1,6 @@
 /**
- * `spillway up` and the API server agree about every edge of every field: each field of a full
- * manifest is set to values at, within and beyond its bounds and of other types.
+ * `spillway up` and the API server validate manifests alike. Each field of a full manifest is set
+ * to values at, within and beyond its limits, and to values of other types.
  */
 import { beforeAll, expect, test } from "vitest";
 import { check, type DefinedKind, schemas } from "../../resources/index.ts";

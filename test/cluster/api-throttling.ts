@@ -1,4 +1,4 @@
-/** An API server that has one seat for a user and refuses the rest with 429. */
+/** Limits a user to one concurrent request. The API server refuses further ones with 429. */
 import type { ApiClient } from "./api-client.ts";
 
 /**

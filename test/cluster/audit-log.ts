@@ -1,4 +1,4 @@
-/** What the API server wrote down: who asked for what, and with which answer. */
+/** Reads the API server's audit log, which has the user and the response of each request. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 

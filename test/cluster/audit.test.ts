@@ -1,8 +1,8 @@
 /**
- * The operator's roles are minimal: everything it does is provoked once, then what the roles grant
- * is held against what the audit log shows as used. The API server streams no lists here, so that
- * the operator's other way of listing is shown as well. Once for an operator of every namespace,
- * once for one of a single namespace, with a webhook.
+ * The operator's roles are minimal. The test triggers each of its actions once, and compares the
+ * granted permissions with those used in the audit log. Streaming lists are disabled, so that the
+ * operator's fallback is covered too. It runs for a cluster-wide operator, and for a
+ * single-namespace operator with a webhook.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";

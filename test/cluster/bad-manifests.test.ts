@@ -1,4 +1,4 @@
-/** What the API server refuses, in which words, and that `up` refuses the same. */
+/** Checks the API server's errors for invalid manifests, and that `up` refuses them too. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { type DefinedKind, definedKinds } from "../../resources/index.ts";
 import { type BadManifest, badManifest, badManifests } from "../support/bad-manifests.ts";

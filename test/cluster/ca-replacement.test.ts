@@ -1,8 +1,8 @@
 /**
- * The authority is replaced at once, by the commands of `docs/operations/upgrade.md`: two replicas,
- * injection by webhook, a sidecar of before. The test plays the kubelet and the Deployment: a pod
- * that is deleted is replaced at once, and the old one ends later. Then somebody writes another
- * authority into the Secret.
+ * Replaces the CA in one step with the commands of `docs/operations/upgrade.md`. There are two
+ * replicas, injection by webhook, and a sidecar that is already running. The test simulates the
+ * kubelet and the Deployment: a deleted pod is replaced at once, and terminates later. Finally,
+ * another CA is written into the Secret.
  */
 import { randomBytes, X509Certificate } from "node:crypto";
 import { spawnSync } from "node:child_process";

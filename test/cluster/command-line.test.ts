@@ -1,6 +1,6 @@
 /**
- * `spillway` against a cluster: a real API server, an operator and a sidecar, and a kubelet that is
- * played for port forwards. The tests are one story, in this order.
+ * Runs `spillway` against a real API server, an operator and a sidecar, with a fake kubelet for
+ * port forwards. The tests share state, and must run in order.
  */
 import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";

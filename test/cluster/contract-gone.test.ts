@@ -1,7 +1,7 @@
 /**
- * A contract's ConfigMap goes while no operator looks. The next operator cannot tell the resources
- * that need it: sidecars keep what they have, the status says so, and all is well once it is back.
- * The tests are one story, in this order.
+ * A contract's ConfigMap is deleted while no operator runs. The next operator cannot send out the
+ * resources that need it. Sidecars keep their configuration, the status reports the problem, and
+ * everything recovers once the ConfigMap is back. The tests share state, and must run in order.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";

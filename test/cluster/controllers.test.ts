@@ -1,4 +1,4 @@
-/** What the operator does with resources, targets and pods of a real API server. */
+/** Tests how the operator reconciles resources, targets and pods on a real API server. */
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";

@@ -1,4 +1,4 @@
-/** What injection adds to a pod's creation: dry runs by turns, one request at a time. */
+/** Measures the latency that injection adds to pod creation, with alternating, serial dry runs. */
 import { expect } from "vitest";
 import type { ApiObject } from "./api-client.ts";
 import { isInjected } from "./injecting-cluster.ts";

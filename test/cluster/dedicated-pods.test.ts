@@ -1,4 +1,4 @@
-/** What a real API server allows of a Demand's dedicated pods, and refuses. */
+/** Checks what a real API server allows and refuses for a Demand's dedicated pods. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { dedicatedObjects } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";

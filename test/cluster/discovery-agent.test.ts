@@ -1,7 +1,7 @@
 /**
- * The discovery agent before a real operator and a real API server: the compiled agent with the
- * token of its pod gets its certificate, and nobody else gets one by which sidecars would take him
- * for an agent.
+ * Runs the compiled discovery agent against a real operator and API server. It gets its certificate
+ * with its pod's token. No other client gets a certificate that sidecars would accept as an
+ * agent's.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** What a fault of the campaign was expected to do, and what it did: printed, a block each. */
+/** Prints the expected and the observed effect of each injected fault. */
 
 /** One fault. */
 export interface FaultReport {

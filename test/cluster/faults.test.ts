@@ -1,7 +1,7 @@
 /**
  * Faults between the operator and its API server, and of the operator itself. Each prints what was
- * expected, what was seen, and how long it took until everything was as it should be. Small sizes
- * here, real ones by `CAMPAIGN=real`.
+ * expected, what was seen, and how long it took to recover. Sizes are small by default, and
+ * realistic with `CAMPAIGN=real`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";

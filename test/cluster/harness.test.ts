@@ -1,4 +1,4 @@
-/** What the other cluster tests stand on. */
+/** Tests the harness that the other cluster tests use. */
 import { existsSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";

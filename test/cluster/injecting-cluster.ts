@@ -1,4 +1,4 @@
-/** A cluster whose API server injects, and pods as it would have them. */
+/** A cluster whose API server injects sidecars, with helpers to get the injected pods. */
 import type { Json } from "../../operator/injection/index.ts";
 import { admissionManifests } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";

@@ -1,6 +1,6 @@
 /**
- * What stands between a mistake and a silence: a pod that opted in and is not injected, a mark that
- * stands where nobody reads it, and that neither stops what controllers make.
+ * Tests the guards against silent mistakes: a pod that opted in but is not injected, and a
+ * misplaced label or annotation. Neither guard blocks the objects that controllers create.
  */
 import { beforeAll, describe, expect, test } from "vitest";
 import { admissionManifests, type Json, mutatingWebhook } from "../../operator/injection/index.ts";

@@ -1,4 +1,4 @@
-/** Which pods injection refuses, in which words, and which pods depend on nothing of it. */
+/** Checks which pods injection refuses, with which messages, and which pods it never affects. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { admissionManifests } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";

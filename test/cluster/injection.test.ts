@@ -1,4 +1,6 @@
-/** Injection by the API server's policy, and that the other two ways make the same of a pod. */
+/**
+ * Tests injection by admission policy. The webhook and `spillway inject` must give the same pod.
+ */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";

@@ -1,4 +1,4 @@
-/** A cluster in which the operator may run: its namespace, roles and policies, its pods. */
+/** Prepares a cluster with the operator's namespace, roles, policies and pods. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { installation } from "../../operator/injection/index.ts";

@@ -1,4 +1,4 @@
-/** The faults and counts that the campaign stands on, shown on their own. */
+/** Tests two tools of the cluster tests in isolation: API throttling and the permission audit. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { ApiRefusal, type Cluster, startCluster } from "./index.ts";

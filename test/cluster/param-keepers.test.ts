@@ -1,4 +1,4 @@
-/** An installation after an uninstallation injects by its own settings, on the same API server. */
+/** After an uninstall and a reinstall on the same API server, injection uses the new settings. */
 import { setTimeout as delay } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
 import { admissionManifests, sidecarName } from "../../operator/injection/index.ts";

@@ -1,6 +1,6 @@
 /**
- * Whether roles are minimal: what they grant, held against what the audit log shows as used. One
- * permission is a line, `VERB GROUP/RESOURCE[/SUBRESOURCE] SCOPE`, so that a difference reads well.
+ * Compares the permissions that roles grant with those that the audit log shows as used. Each
+ * permission is one line, `VERB GROUP/RESOURCE[/SUBRESOURCE] SCOPE`, so that diffs are readable.
  */
 import type { ApiClient, ApiObject } from "./api-client.ts";
 import type { AuditEvent, PolicyRule } from "./audit-log.ts";

@@ -1,6 +1,6 @@
 /**
- * Pods in the API where no kubelet is: a test plays the kubelet and says what became of them. Their
- * ServiceAccount tokens are real, bound to the pod, as a projected volume would hold them.
+ * Pods that exist only in the API. The test sets their status in place of a kubelet. Their
+ * ServiceAccount tokens are real and bound to the pod, like those in a projected volume.
  */
 import { sidecarArgument, sidecarName } from "../../operator/injection/index.ts";
 import type { ApiClient } from "./api-client.ts";

@@ -1,4 +1,4 @@
-/** Who is refused what by the admission policies of an installation, in which words. */
+/** Checks which requests of which users the admission policies deny, and with which messages. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import {

@@ -1,6 +1,6 @@
 /**
- * The operator is uninstalled and installed again, as Helm does both: an operator that ends has
- * lost its permissions by then, and cannot give its Lease back.
+ * The operator is uninstalled and reinstalled as Helm does it. The old operator loses its
+ * permissions before it terminates, so it cannot release its Lease.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { installation } from "../../operator/injection/index.ts";

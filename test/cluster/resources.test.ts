@@ -1,4 +1,4 @@
-/** The definitions of the resources on a real API server. */
+/** Tests the CustomResourceDefinitions on a real API server. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { customResourceDefinition, definedKinds, storedKinds } from "../../resources/index.ts";

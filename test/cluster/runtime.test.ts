@@ -1,4 +1,4 @@
-/** operator/kubernetes against a real API server: what its in-process server can only imitate. */
+/** Tests operator/kubernetes on a real API server, for behavior that the fake one only imitates. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

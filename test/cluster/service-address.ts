@@ -1,4 +1,4 @@
-/** An address in front of several, as a Service is: a new connection goes to one that listens. */
+/** A load balancer that acts like a Service: each new connection goes to a listening backend. */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 

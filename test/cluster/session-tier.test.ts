@@ -1,6 +1,6 @@
 /**
  * A SessionTier from its manifest to the sidecar's table and back to its status, on a real API
- * server. The tests are one story, in this order.
+ * server. The tests share state, and must run in order.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { relayDeployment, relayPolicies } from "../../operator/injection/index.ts";

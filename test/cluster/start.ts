@@ -1,4 +1,6 @@
-/** Before the first cluster test: compiled dist/, and the programs of a control plane. */
+/**
+ * Global setup of the cluster tests. It provides a compiled dist/ and the control plane binaries.
+ */
 import { setup as build } from "../support/build-once.ts";
 import { removeAbandoned } from "./cluster.ts";
 import { findPrograms } from "./programs.ts";

@@ -1,7 +1,7 @@
 /**
- * The main job in a cluster: the example's own manifests by kubectl, its own programs beside real
- * sidecars with real tokens, two operators. Pods exist in the API only; the test plays their
- * kubelet. The tests are one story, in this order; the output of the last run is its log.
+ * Tests the main use case end to end. It applies the example's manifests with kubectl, and runs its
+ * programs with real sidecars, real tokens and two operators. Pods exist only in the API, and the
+ * test simulates their kubelet. The tests must run in order. The last run's output is its log.
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";

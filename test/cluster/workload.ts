@@ -1,4 +1,4 @@
-/** Many Demands and Capabilities in one namespace, and whether the operator has seen them all. */
+/** Creates many Demands and Capabilities in a namespace, and checks that the operator saw them. */
 import { compileProto } from "../support/compile-proto.ts";
 import { eventually } from "../support/eventually.ts";
 import { imagesProto } from "../support/example-folder.ts";

@@ -1,4 +1,4 @@
-/** What a program may rely on with either framework: one suite, run with both. */
+/** One suite checks that the session stores of both frameworks give the same guarantees. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { SessionCacheManager } from "../../clients/typescript/index.ts";
 import {

@@ -1,4 +1,4 @@
-/** What a program of the SDK may rely on, whichever backend carries its work. */
+/** Tests the guarantees that the SDK gives a program with every backend. */
 import { join } from "node:path";
 import { type StringValue, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";

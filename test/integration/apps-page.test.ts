@@ -1,4 +1,4 @@
-/** The example of docs/reference/apps.md runs as it stands there, but for its port. */
+/** The example in docs/reference/apps.md runs unchanged, except for its port. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

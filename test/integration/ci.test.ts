@@ -1,4 +1,4 @@
-/** The end of `.ci/run`: what it says of failures, and that nothing holds it up. */
+/** Tests how `.ci/run` reports failures, and that a hung step cannot block it. */
 import { expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { processesOf } from "../support/up-process.ts";

@@ -1,4 +1,4 @@
-/** The Demands that the pages about queues show. */
+/** Checks the example Demands in the documentation of queues. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** This needs a process of its own, because V8 lays objects out by all that it has seen before. */
+/** This test needs its own process, because V8's object layout depends on what ran before. */
 import { expect, test } from "vitest";
 import { decodePodMessage, encodePodMessage } from "../../sidecar/work/wire/pod-codec.ts";
 import { collectGarbage } from "../support/collect-garbage.ts";

@@ -1,4 +1,4 @@
-/** The files and commands of the README run with the packed packages, as they stand there. */
+/** The files and commands of the README run unchanged with the packed packages. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

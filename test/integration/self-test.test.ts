@@ -1,4 +1,4 @@
-/** The program of `helm test`, on a sidecar of one machine. */
+/** Runs the program of `helm test` against a local sidecar. */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";

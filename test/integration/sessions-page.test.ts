@@ -1,4 +1,4 @@
-/** The programs of docs/sessions/ that need no sidecar run as shown, but for port and table. */
+/** Runs the programs of docs/sessions/ that need no sidecar, changing only their port and table. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";

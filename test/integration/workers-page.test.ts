@@ -1,6 +1,4 @@
-/**
- * The workers of docs/clients/http.md run as they stand there, and its calls answer what it shows.
- */
+/** The workers of docs/clients/http.md run unchanged, and its calls get the responses shown. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What the queues of the web pods counted, by the metrics of their sidecars. */
+/** Reads the counters of the web pods' queues from the metrics of their sidecars. */
 import type { ExamplePod } from "./example-pods.ts";
 import { kubectlAside } from "./pod-cluster.ts";
 

@@ -1,4 +1,4 @@
-/** The pods of the example and of the operator: who they are, ending them, all being well again. */
+/** Lists and terminates the pods of the example and the operator, and waits for their recovery. */
 import { eventually } from "../support/eventually.ts";
 import { kubectlAside, readAside, systemNamespace } from "./pod-cluster.ts";
 

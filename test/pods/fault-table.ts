@@ -1,4 +1,4 @@
-/** What a campaign of faults on pods came to, a row for each fault; and its sizes. */
+/** Defines the sizes of a fault campaign on pods, and prints a row of results for each fault. */
 import type { UploadCounts } from "./uploads.ts";
 
 const isReal = process.env["CAMPAIGN"] === "real";

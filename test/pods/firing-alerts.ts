@@ -1,6 +1,6 @@
 /**
- * Which alerts would fire if everything went on as it does: what the pods' `/metrics` say is handed
- * to promtool as an hour of samples, with the chart's rules.
+ * Finds the alerts that would fire if the current state lasted. It gives promtool the chart's rules
+ * and an hour of samples made from the pods' `/metrics`.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** What is asked from inside of a pod, by `kubectl exec`: needs no way from this machine to it. */
+/** Makes requests from inside a pod with `kubectl exec`, so no route to the pod is needed. */
 import { sidecarName } from "../../operator/injection/index.ts";
 import type { PeerView } from "../../sidecar/peers/peer-view.ts";
 import { kubectl } from "./pod-cluster.ts";

@@ -1,4 +1,4 @@
-/** What the places that people watch say of a situation: kubectl, spillway, /readyz, alerts. */
+/** Collects the symptoms of a failure from kubectl, `spillway`, `/readyz` and the alerts. */
 import { spawnSync } from "node:child_process";
 import type { Said, Situation } from "../support/situations/index.ts";
 import { top } from "../tidy/tree.ts";

@@ -1,4 +1,4 @@
-/** The cluster as a person with kubectl and helm has it. */
+/** Accesses the cluster with kubectl and helm, as a user does. */
 import { top } from "../tidy/tree.ts";
 import type { Rig } from "./rig.ts";
 import { type AsideOptions, runAside, runProgram, type RunOptions } from "./run-program.ts";

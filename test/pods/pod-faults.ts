@@ -1,4 +1,4 @@
-/** What a test does to one pod. */
+/** Injects faults into a single pod. */
 import { onTestFinished } from "vitest";
 import { sidecarName } from "../../operator/injection/index.ts";
 import type { PodName } from "./inside-pod.ts";

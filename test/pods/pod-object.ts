@@ -1,4 +1,4 @@
-/** A pod as the API has it, as far as tests look at it. */
+/** The fields of a Kubernetes Pod that tests read. */
 import { eventually } from "../support/eventually.ts";
 import type { PodName } from "./inside-pod.ts";
 import { read } from "./pod-cluster.ts";

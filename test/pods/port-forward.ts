@@ -1,4 +1,4 @@
-/** `kubectl port-forward`, as a person has it open in another shell. */
+/** Runs `kubectl port-forward` in the background, as a user does in a second shell. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { eventually } from "../support/eventually.ts";
 import { reservePort } from "../support/ports.ts";

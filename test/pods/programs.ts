@@ -1,4 +1,4 @@
-/** `node test/pods/programs.ts`: the programs of a namespace cluster, before tests need some. */
+/** `node test/pods/programs.ts` builds the programs of a namespace cluster ahead of the tests. */
 import { buildPrograms } from "./namespace-rig.ts";
 
 buildPrograms((line) => process.stderr.write(`${line}\n`));

@@ -1,6 +1,6 @@
 /**
- * The machine under a cluster: what a test does to it that no API does. One implementation for a
- * cluster of network namespaces (`namespace-rig.ts`), one for kind (`kind-rig.ts`).
+ * Operations on a cluster's hosts that the Kubernetes API does not offer. `namespace-rig.ts`
+ * implements them for a cluster of network namespaces, and `kind-rig.ts` for kind.
  */
 export interface Rig {
   /** Kubeconfig of somebody who may do everything. */

@@ -1,6 +1,6 @@
 /**
- * The least that hands work on: the Demand `asks` of pods labelled `app: asks`, the Capability
- * `does` of pods labelled `app: does`, with the contract of the example.
+ * The smallest set-up that delivers jobs: the Demand `asks` for pods labelled `app: asks`, and the
+ * Capability `does` for pods labelled `app: does`. Both use the example's contract.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

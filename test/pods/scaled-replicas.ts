@@ -1,6 +1,6 @@
 /**
- * What happens to a Deployment's replicas, seen by a watch: each change. A watch that ends with its
- * API server is begun again; of what changed meanwhile only the last is seen.
+ * Watches a Deployment and records each change of its replicas. If the API server stops, the watch
+ * restarts, and sees only the last of the changes that it missed.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

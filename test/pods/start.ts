@@ -1,4 +1,4 @@
-/** Before the first test on pods: a cluster and the images in it, see `open-rig.ts`. */
+/** Prepares a cluster and its images before the first test on pods. See `open-rig.ts`. */
 import type { TestProject } from "vitest/node";
 import { KindRig } from "./kind-rig.ts";
 import { loadImages, openRig } from "./open-rig.ts";

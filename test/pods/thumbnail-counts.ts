@@ -1,7 +1,7 @@
 /**
- * How many thumbnails the workers made, from what they print. Each worker pod's log is followed
- * while it lives, so that nothing is missed when the pod goes; lines are told apart by their
- * job ids and attempts, so that a log that is read twice counts once.
+ * Counts the thumbnails that the workers made, from their logs. Each worker pod's log is streamed,
+ * so that nothing is lost when the pod is deleted. Lines are deduplicated by job id and attempt, so
+ * a log that is read twice counts once.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

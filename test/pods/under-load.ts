@@ -1,4 +1,4 @@
-/** A fault while uploads run, and what became of them. */
+/** Injects a fault while uploads run, and reports their results. */
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../support/eventually.ts";
 import { allWell, endedBetween } from "./example-pods.ts";

@@ -1,6 +1,6 @@
 /**
- * One upload to the web program: an image of a colour, a width and an idempotency key of its own,
- * sent again when its connection breaks, until its thumbnail is there.
+ * Uploads one image to the web program, with its own colour, width and idempotency key. If the
+ * connection breaks, it retries until it gets the thumbnail.
  */
 import { request as httpRequest } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";

@@ -1,4 +1,4 @@
-/** A load of uploads, so many at once for as long as it is wanted, and what they came to. */
+/** Runs a fixed number of concurrent uploads until it is stopped, and counts their results. */
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { inventUpload, sendUpload, type UploadEnd } from "./upload.ts";

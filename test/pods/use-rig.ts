@@ -1,4 +1,4 @@
-/** In each test's process: the cluster that `start.ts` opened. */
+/** Gives each test process access to the cluster that `start.ts` opened. */
 import { inject } from "vitest";
 import { KindRig } from "./kind-rig.ts";
 import { NamespaceRig } from "./namespace-rig.ts";

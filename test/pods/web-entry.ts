@@ -1,7 +1,7 @@
 /**
- * The way of a load into the cluster: a node port, which a cluster of namespaces and one of kind
- * both let this machine reach. What comes in goes the way of any Service: to a ready web pod, by
- * the rules of kube-proxy, and no longer to one that is going.
+ * Test traffic enters the cluster through a node port, which this host can reach with both kind and
+ * a namespace cluster. As with any Service, kube-proxy routes it to a ready web pod, and not to a
+ * terminating one.
  */
 import { kubectl, openedRig } from "./pod-cluster.ts";
 

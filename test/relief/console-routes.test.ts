@@ -1,4 +1,4 @@
-/** What the console's routes, `spillway jobs` and `spillway explain` say about real sidecars. */
+/** Tests the console's routes, `spillway jobs` and `spillway explain` against real sidecars. */
 import { existsSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { isPortFree } from "../../cli/up/supervise/port-plan.ts";

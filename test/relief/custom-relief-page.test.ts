@@ -1,4 +1,4 @@
-/** The programs of docs/sessions/custom-relief.md run as they stand there. */
+/** The programs of docs/sessions/custom-relief.md run unchanged. */
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Sidecars that keep the sessions of one machine: what they know outlives them. */
+/** Persistent sessions on a single host outlive the sidecars that store them. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { writeFolder } from "../support/example-folder.ts";

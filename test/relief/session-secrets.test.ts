@@ -1,6 +1,6 @@
 /**
- * Whoever knows a session's id is let in as its user. So nothing that is made for other eyes tells
- * one, nor what a session holds, nor whose it is.
+ * Anyone who knows a session's id can act as its user. So no diagnostic output may reveal a
+ * session's id, its contents or its user.
  */
 import { join } from "node:path";
 import { rmSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * The programs of docs/sessions/sign-out.md and docs/sessions/direct.md run as they stand there,
- * under `up`, but for their ports. Each language gets its own tier.
+ * The programs of docs/sessions/sign-out.md and docs/sessions/direct.md run under `spillway up`,
+ * unchanged except for their ports. Each language gets its own tier.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";

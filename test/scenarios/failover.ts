@@ -1,4 +1,4 @@
-/** A queue in PostgreSQL goes on after its pod has died, or has lost its term. */
+/** A queue in PostgreSQL fails over after its primary has died or lost its term. */
 import { expect } from "vitest";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";

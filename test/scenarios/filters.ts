@@ -1,4 +1,4 @@
-/** The one filter, in lists and counts. */
+/** Lists and counts select jobs with the same filter. */
 import { expect } from "vitest";
 import type { JobFilter } from "../../clients/typescript/index.ts";
 import type { Json } from "../support/manifests.ts";

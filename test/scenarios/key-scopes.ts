@@ -1,4 +1,4 @@
-/** Where and how long a key holds, and which jobs it selects in a filter. */
+/** Tests the scope and the lifetime of a key, and which jobs it selects in a filter. */
 import { expect } from "vitest";
 import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 

@@ -1,4 +1,4 @@
-/** The scenarios on the real window and the real SQL. All their Demands share one table. */
+/** Runs the scenarios on the real window and the real SQL. All Demands share one SQL table. */
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { lackedBy } from "./differences.ts";
 import { addBystander, bystanderRows } from "./rig/bystander.ts";

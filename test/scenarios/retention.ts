@@ -1,4 +1,4 @@
-/** How long jobs stay after their end. keys.ts says how long their keys stay. */
+/** Tests how long finished jobs are retained. keys.ts covers the retention of their keys. */
 import { expect } from "vitest";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
 

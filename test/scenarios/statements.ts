@@ -1,6 +1,6 @@
 /**
- * The rules of the SQL that one program with one pod cannot observe: those for rivals, repeats,
- * limits and reports. test/integration/postgres has those that need two sessions.
+ * Tests the SQL rules that one program with one pod cannot observe: those for competing pods,
+ * retries, limits and reports. test/integration/postgres has those that need two connections.
  */
 import { expect } from "vitest";
 import { batchLimits } from "../../sidecar/work/core/batch-id.ts";

@@ -1,4 +1,4 @@
-/** Unique keys: replacing, keeping and debouncing, and where the id of each add leads. */
+/** Tests unique keys: replacing, keeping and debouncing, and which job each add's id refers to. */
 import { expect } from "vitest";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
 

@@ -1,5 +1,5 @@
 /**
- * The small size of the simulation of a queue on the disks of dedicated pods. The real size:
+ * A short run of the simulation of a queue on the disks of dedicated pods. The full run is
  * `npm run sim -- dedicated --seeds 2000`.
  */
 import { expect, test } from "vitest";

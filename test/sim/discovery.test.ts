@@ -1,6 +1,6 @@
 /**
- * Announcers on a simulated network: packets are lost, doubled, delayed and reordered, nodes crash
- * and start again, the network parts and heals. Everything follows from the seed.
+ * Runs announcers on a simulated network. Packets are lost, duplicated, delayed and reordered,
+ * nodes crash and restart, and partitions form and heal. The seed determines the whole run.
  */
 import { describe, expect, test } from "vitest";
 import type { Announcement } from "../../proto/gen/spillway/discovery/v1/announcement_pb.ts";

@@ -1,4 +1,4 @@
-/** The small size of the simulation of jobs. The real size: `npm run sim -- jobs --seeds 3000`. */
+/** A short run of the simulation of jobs. The full run is `npm run sim -- jobs --seeds 3000`. */
 import { expect, test } from "vitest";
 import { runJobsSimulation } from "./jobs/scenario.ts";
 

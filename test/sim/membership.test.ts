@@ -1,4 +1,4 @@
-/** The small size of `npm run sim -- membership --seeds 10000`. */
+/** A short version of `npm run sim -- membership --seeds 10000`. */
 import { expect, test } from "vitest";
 import { runMembershipSimulation } from "./membership/scenario.ts";
 

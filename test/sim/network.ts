@@ -1,8 +1,7 @@
 /**
- * A simulated network of sessions between nodes. A session delivers in order each way, with random
- * delays; sessions are independent of each other. It breaks as a whole: what is in flight is lost,
- * and each end notices in its own time, so that a new session can be open while one end still
- * believes in the old one.
+ * Simulates the connections between nodes. Each delivers in order in both directions, with random
+ * delays, and independently of the others. When one breaks, its messages in flight are lost. Each
+ * end notices at a different time, so a new connection can open while one end still uses the old.
  */
 import type { SeededRandom } from "../support/seeded-random.ts";
 import type { World } from "./world.ts";

@@ -1,5 +1,5 @@
 /**
- * The small size of the simulation of a queue in PostgreSQL. The real size:
+ * A short run of the simulation of a queue in PostgreSQL. The full run is
  * `npm run sim -- postgres --seeds 3000`.
  */
 import { expect, test } from "vitest";

@@ -1,5 +1,5 @@
 /**
- * The small size of the simulation of queues that outlive their pods. The real size:
+ * A short run of the simulation of queues that outlive their pods. The full run is
  * `npm run sim -- queues --seeds 10000`.
  */
 import { expect, test } from "vitest";

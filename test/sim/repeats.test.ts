@@ -1,5 +1,5 @@
 /**
- * The small size of the simulation of repeated adds. The real size:
+ * A short run of the simulation of repeated adds. The full run is
  * `npm run sim -- repeats --seeds 10000`.
  */
 import { expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * The simulations of operator/kubernetes, and proof that their checkers see: each damages the
- * engine on purpose. A red run prints its seed; the same seed gives the same run.
+ * Runs the simulations of operator/kubernetes, and breaks each engine on purpose to prove that the
+ * checkers notice. A failed run prints its seed, which reproduces it.
  */
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../support/seeded-random.ts";

@@ -1,4 +1,4 @@
-/** The small size of `npm run sim -- sessions --seeds 10000`. */
+/** A short version of `npm run sim -- sessions --seeds 10000`. */
 import { expect, test } from "vitest";
 import { promisedWaitsMs } from "./sessions/faults.ts";
 import { runSessionsSimulation } from "./sessions/scenario.ts";

@@ -1,4 +1,4 @@
-/** The small size of `npm run sim -- valkey --seeds 10000`. */
+/** A short version of `npm run sim -- valkey --seeds 10000`. */
 import { expect, test } from "vitest";
 import { runValkeySimulation } from "./sessions/scenario.ts";
 

@@ -1,6 +1,4 @@
-/**
- * The small size of the work simulation. The real size: `npm run sim -- work --seeds 2000`.
- */
+/** A short run of the work simulation. The full run is `npm run sim -- work --seeds 2000`. */
 import { expect, test } from "vitest";
 import { runExtremesSimulation } from "./work/extremes-scenario.ts";
 import { runWorkSimulation } from "./work/scenario.ts";

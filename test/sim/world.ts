@@ -1,4 +1,4 @@
-/** Simulated time: events in order, and the last of them remembered for whoever has to look. */
+/** Runs events in order in simulated time, and retains the most recent ones for debugging. */
 import { IndexedHeap } from "../../runtime/pure/collections/indexed-heap.ts";
 
 interface SimEvent {

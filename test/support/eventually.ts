@@ -1,6 +1,6 @@
 /**
- * Waiting for what another process does: ask again until it is so, with a deadline that names what
- * was waited for. Tests inside one process use a fake clock instead and never wait.
+ * Waits for another process by polling a condition. A timeout names the condition in its error.
+ * Tests inside one process use a fake clock instead, and never wait.
  */
 import { setTimeout as delay } from "node:timers/promises";
 

@@ -1,4 +1,4 @@
-/** A folder for `spillway up` in which `GET /4` at the web program has a worker price 4 pieces. */
+/** A folder for `spillway up`. `GET /4` at its web program asks a worker to price 4 pieces. */
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,7 +1,7 @@
 /**
- * What a machine may lack (root, network namespaces, Chromium) and how a test says so: skipped with
- * the reason in its name on a developer's machine, failed with the reason when CI=true, because a
- * skip nobody sees is a test nobody runs.
+ * Handles tests that need something a host may lack, such as root, network namespaces or Chromium.
+ * On a developer's machine, such a test is skipped with the reason in its name. With CI=true it
+ * fails with the reason, because nobody would notice a skip there.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";

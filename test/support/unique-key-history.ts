@@ -1,4 +1,4 @@
-/** The promises of unique keys in a table. The simulation and the torture check them alike. */
+/** Checks the guarantees of unique keys in PostgreSQL, for the simulation and the torture test. */
 
 export interface KeyedAdd {
   /** Its kind and its unique key. */

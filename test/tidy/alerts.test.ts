@@ -1,4 +1,7 @@
-/** Alerts name what exists, each has its page and its two cases. promtool: test/chart. */
+/**
+ * Each alert uses existing metrics, and has a runbook and two test cases. test/chart runs the cases
+ * with promtool.
+ */
 import { describe, expect, test } from "vitest";
 import { ownObjects } from "../../operator/manifests/index.ts";
 import {

@@ -1,4 +1,4 @@
-/** The Grafana dashboard. That it is what `npm run chart` makes: generated.test.ts. */
+/** Checks the Grafana dashboard. generated.test.ts compares it with what `npm run chart` writes. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** proto/: linted, formatted, compatible with what is on main, and generated anew. */
+/**
+ * Checks that proto/ is linted, formatted and compatible with the baseline, and that generated
+ * files are up to date.
+ */
 import { cpSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";

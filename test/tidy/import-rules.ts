@@ -1,6 +1,6 @@
 /**
- * Rules of dependency-cruiser, made from the table of modules. Names of rules say what they guard;
- * their comments say what to do instead.
+ * Builds the rules of dependency-cruiser from the list in modules.ts. A rule's name says what it
+ * guards, and its comment says what to do instead.
  */
 import type { IForbiddenRuleType } from "dependency-cruiser";
 import { type Module, moduleNamed, modules, shippedTrees, workLayers } from "./modules.ts";

@@ -1,6 +1,6 @@
 /**
  * The modules of the source tree, and what each may import. The import check (import-rules.ts) is
- * made from this table, and pages.test.ts compares it with ARCHITECTURE.md.
+ * made from this list, and pages.test.ts compares it with ARCHITECTURE.md.
  */
 
 /** One module: a folder, or the files at the top of one. */

@@ -1,6 +1,4 @@
-/**
- * Rules on the project's pages (Markdown): what they name must exist. Each returns what breaks it.
- */
+/** Everything that a Markdown page refers to must exist. Each rule returns its violations. */
 import { dirname, normalize } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { listedIn } from "../../site/navigation.ts";

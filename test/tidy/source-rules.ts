@@ -1,6 +1,6 @@
 /**
- * Rules on the text and the syntax of one source file. Each takes a file and returns what breaks
- * it; names.test.ts and source.test.ts run them over the tree and over snippets that must fail.
+ * Rules for the text and the syntax of one source file. Each returns the file's violations.
+ * names.test.ts and source.test.ts run them over the tree, and over snippets that must fail.
  */
 import ts from "typescript";
 import type { Finding, SourceFile } from "./tree.ts";

@@ -1,4 +1,4 @@
-/** Rules on names and words of files. Each returns what breaks it. */
+/** Rules for the names of files and the words in them. Each returns its violations. */
 import { dirname } from "node:path";
 import type { Finding, SourceFile } from "./tree.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The files that the checks read: everything tracked by git or about to be; where there is no git,
- * everything but what is built or installed.
+ * Lists the files that the checks read: all that git tracks or would add. Without git, it lists all
+ * files except build output and installed packages.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, readdirSync } from "node:fs";

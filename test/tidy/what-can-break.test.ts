@@ -1,6 +1,6 @@
 /**
- * docs/operations/what-can-break.md has a row for everything that can be told, and each row is
- * made.
+ * docs/operations/what-can-break.md has a row for every failure that Spillway can report, and a
+ * test reproduces each row.
  */
 import { readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";

@@ -1,4 +1,4 @@
-/** Values that carry their key, a number and a checksum: a reader knows whether one is whole. */
+/** Values that carry their key, a number and a checksum, so that a reader can detect torn reads. */
 import { crc32 } from "node:zlib";
 
 /** A value of this many bytes for a key. @param length at least key length + 10. */

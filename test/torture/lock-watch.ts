@@ -1,4 +1,4 @@
-/** Looks at a table's locks from outside: which are held by somebody who is gone. */
+/** Inspects a table's locks from outside, to find those that a dead process holds. */
 import { closeSync, openSync } from "node:fs";
 import { layoutOf, readHeader, TableMemory } from "../../sidecar/sessions/table/index.ts";
 import { isByteLocked, mapFile, type Mapping } from "../../sidecar/sessions/shm/libc.ts";

@@ -1,4 +1,7 @@
-/** `npm run torture -- NAME --kills N`: faults on real processes; the last line has every count. */
+/**
+ * `npm run torture -- NAME --kills N` injects faults into real processes. Its last line of output
+ * has all the counts.
+ */
 import { parseArgs } from "node:util";
 import { runCampaign } from "../linearizability/campaign.ts";
 import { tortureNewsletter } from "./newsletter.ts";

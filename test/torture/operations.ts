@@ -1,7 +1,7 @@
 /**
- * A day's work on one session table in minutes: processes read, write, touch and delete, and attach
- * anew from time to time. What they counted themselves is what the table's counters must say, and
- * nothing that a process holds may have grown.
+ * Runs a day's load on one session table in minutes. Processes read, write, touch and delete, and
+ * reattach from time to time. The table's counters must match the processes' own counts, and no
+ * process may leak resources.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

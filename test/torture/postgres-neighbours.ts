@@ -1,4 +1,4 @@
-/** The other Demands of the torture. They share the pods, the connections and the table. */
+/** The torture test's other Demands. They share its pods, its connections and its SQL table. */
 import { setTimeout as delay } from "node:timers/promises";
 import type pg from "pg";
 import type { Json } from "../support/manifests.ts";

@@ -1,6 +1,6 @@
 /**
  * Faults of a queue in PostgreSQL, on real sidecars and real servers. Each begins once all 20
- * Demands have resumed after the one before. The table `orders` says which transactions have
+ * Demands have resumed after the one before. The SQL table `orders` says which transactions have
  * committed.
  */
 import { writeFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * Writers of one table are killed, thousands of them, while others write and read. Around each kill
- * everybody stands still for a moment, so that what the killed one left can be counted.
+ * Kills thousands of writers of one table while other processes write and read. All processes pause
+ * around each kill, so that the test can count what the killed writer left behind.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

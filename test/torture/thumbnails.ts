@@ -1,6 +1,6 @@
 /**
- * The main job under fire: uploads spread over a minute while random workers and workers' sidecars
- * get SIGKILL. Every upload must get its own right thumbnail, from exactly one job.
+ * Runs the thumbnails example for a minute of uploads, while random workers and their sidecars get
+ * SIGKILL. Every upload must get the correct thumbnail, from exactly one job.
  */
 import { readFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";

@@ -1,6 +1,6 @@
 /**
- * Templates of the chart that are made from values: what `operator/manifests`, `operator/injection`
- * and `resources` say, with Helm's words in the places that an installation fills in.
+ * Generates the chart's templates from the objects that `operator/manifests`, `operator/injection`
+ * and `resources` define, with Helm expressions for the values that an installation sets.
  */
 import { Document, isScalar, Scalar, visit } from "yaml";
 

@@ -1,4 +1,4 @@
-/** What a panel of the Grafana dashboard is; `dashboard.ts` draws them. */
+/** Describes a panel of the Grafana dashboard. `dashboard.ts` renders the panels. */
 
 /** One line, or one number, of a panel. */
 export interface Query {

@@ -1,4 +1,4 @@
-/** Rows of the Grafana dashboard about work: queues, and who works them off. */
+/** The rows of the Grafana dashboard about queues and their workers. */
 import { ofNamespace, type RowSpec } from "./dashboard-panel.ts";
 
 const ofDemand = 'namespace=~"$namespace",demand=~"$demand"';

@@ -1,6 +1,6 @@
 /**
- * What programs and people rely on, as text: the types of the package and the help of the commands.
- * It is committed in test/golden, so that a review shows each change of it.
+ * Renders the public interface as text: the package's types and the commands' help. The text is
+ * committed in test/golden, so that each change to it shows in a review.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * docs/images/terminal.svg: what a newcomer sees, from the tutorial. A test does what the tutorial
- * says, so the picture shows what there is.
+ * Generates docs/images/terminal.svg from the terminal output in the tutorial. A test follows the
+ * tutorial, so the picture shows real output.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

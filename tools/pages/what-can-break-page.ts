@@ -1,4 +1,4 @@
-/** docs/operations/what-can-break.md, from the table in `situations/`. */
+/** Generates docs/operations/what-can-break.md from the list in `situations/`. */
 import { runbookOf } from "../../test/support/alerting-rules.ts";
 import { table } from "./page-table.ts";
 import { type Said, situationGroups } from "../../test/support/situations/index.ts";

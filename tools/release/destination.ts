@@ -1,6 +1,6 @@
 /**
- * Where releases go. No other file names these two. The project's owner replaces the placeholders,
- * and until then only a dry run is possible.
+ * The two destinations of a release, which no other file names. Only a dry run is possible until
+ * the project's owner replaces the placeholders.
  */
 
 /** The web address of the Git repository. */

@@ -1,4 +1,4 @@
-/** Finds the workloads whose replicas of a queue a drain may evict together. No I/O. */
+/** Finds the workloads in which a node drain may evict a queue's replicas together. No I/O. */
 import { formatSelector, selects } from "../../../resources/index.ts";
 import type { Budget, OwnResource, Workload } from "../resources.ts";
 import type { CheckLine } from "./check-line.ts";

@@ -1,8 +1,9 @@
 /**
  * Finds relief pods that share a node although another node could run one of them. The scheduler
  * only prefers to spread them, and never moves a pod: after a drain, or when a node is added, they
- * stay together until the operator moves one. With `watchNamespaces` it cannot. Pods on three or
- * more nodes are left out, because the ring keeps the replicas of a session apart there.
+ * stay together until the operator moves one. With `watchNamespaces` the operator cannot move them.
+ * Pods on three or more nodes are left out, because the ring keeps the replicas of a session apart
+ * there.
  */
 import {
   admits,

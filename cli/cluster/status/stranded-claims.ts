@@ -1,6 +1,6 @@
 /**
- * Claims that removed replicas of a StatefulSet have left behind. Nobody can look into a claim
- * without its pod, so each of them may hold a stranded queue.
+ * Finds the PersistentVolumeClaims left behind by removed replicas of a StatefulSet. A claim cannot
+ * be inspected without its pod, so each of them may hold a stranded queue.
  */
 import { type ApiObject, resourceType } from "../../../operator/kubernetes/index.ts";
 import { annotations } from "../../../operator/manifests/index.ts";

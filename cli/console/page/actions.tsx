@@ -1,4 +1,4 @@
-/** Every change asks first and names its count. Afterwards it reports how many it has made. */
+/** Asks the user to confirm each change with its count, and then reports how many were changed. */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ChangeResult, Changes } from "../api.ts";

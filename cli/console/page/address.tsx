@@ -1,4 +1,4 @@
-/** Every view and filter is in the address, so that back, reload and bookmarks work. */
+/** Every view and filter is stored in the URL, so that back, reload and bookmarks work. */
 import type { ComponentChildren, TargetedSubmitEvent } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { JobFilter } from "../api.ts";

@@ -1,8 +1,8 @@
 /**
  * The page of the console. It shows what the server has merged (`../api.ts`), and decides nothing.
  *
- * Payloads, errors and keys are written by strangers. They reach the document only as text nodes
- * and attribute values, and every link begins with a path of the console.
+ * Payloads, errors and keys are untrusted input. They reach the document only as text nodes and
+ * attribute values, and every link begins with a path of the console.
  */
 import { render } from "preact";
 import { useEffect, useRef } from "preact/hooks";

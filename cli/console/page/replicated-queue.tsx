@@ -1,4 +1,4 @@
-/** The parts of a Demand's page for its one queue, its pauses, limits, batches and schedules. */
+/** The sections of a Demand's page: replicated queue, pauses, limits, batches and schedules. */
 import type { DemandDetail, ReplicationRow, ScheduleRow, StalledBatchRow } from "../api.ts";
 import { LiftHolds, SetPaused } from "./actions.tsx";
 import { Link, parseBatchId, paths } from "./address.tsx";

@@ -1,4 +1,4 @@
-/** Single values, as all pages show them. */
+/** Components that display single values in the same way on all pages. */
 import type { JobState } from "../api.ts";
 import { formatNumber, formatRelative } from "./format.ts";
 

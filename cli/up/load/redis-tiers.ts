@@ -1,4 +1,4 @@
-/** Which SessionTier gives a program its Redis listener. */
+/** Selects the SessionTier that a program's Redis listener serves. */
 import { selects, type SessionTier } from "../../../resources/index.ts";
 import type { LocatedApp } from "./apps-file.ts";
 import type { Problem } from "../local-error.ts";

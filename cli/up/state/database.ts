@@ -1,6 +1,6 @@
 /**
- * Gives the database of a folder its schema. Elsewhere a person does that. It also registers the
- * Demands, so that a program can add in SQL as soon as it starts.
+ * Installs the schema in a folder's database, which is a manual step outside `spillway up`. Also
+ * registers the Demands, so that a program can add jobs in SQL as soon as it starts.
  */
 import { realClock, realTimers } from "../../../runtime/index.ts";
 import { parseDurationMs } from "../../../runtime/pure/duration-format.ts";

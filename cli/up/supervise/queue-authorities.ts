@@ -1,5 +1,5 @@
 /**
- * `spillway up` as the authority of replicated queues (sidecar/terms/term-authority.ts). The other
+ * `spillway up` grants the terms of replicated queues (sidecar/terms/term-authority.ts). The other
  * end of its socket is sidecar/process/authority-socket.ts.
  */
 import { mkdirSync, readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-"""What a test does with its Demand and its Capability."""
+"""Test helpers for using a Demand and its Capability."""
 
 import asyncio
 import json

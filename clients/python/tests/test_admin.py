@@ -1,4 +1,4 @@
-"""Counts, lists, pauses and bulk calls. test/scenarios has what all clients share."""
+"""Counts, lists, pauses and bulk calls. test/scenarios has the tests common to all clients."""
 
 import asyncio
 from collections.abc import Callable, Iterator

@@ -1,4 +1,4 @@
-"""Which handles are watched, and what a program can do with an id alone."""
+"""Tests which handles are watched, and the calls that need only a job id."""
 
 import asyncio
 import gc

@@ -1,4 +1,4 @@
-"""The programs of docs/clients/python.md run as they stand there, and print what the page shows."""
+"""Runs the programs in docs/clients/python.md unchanged, and checks their documented output."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""Generated programs do what a plain interpreter says, wherever they are suspended.
+"""Generated programs match a reference interpreter, wherever they are suspended.
 
 A step that fails does so only the first time, so a second run of it also changes the outcome.
 """

@@ -1,4 +1,4 @@
-"""What a job remembers of a step that has failed, and when it is retried."""
+"""Tests how a job saves the failure of a step, and when the step is retried."""
 
 import asyncio
 import json

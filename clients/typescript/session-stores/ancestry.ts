@@ -1,8 +1,9 @@
 /**
- * Lets a revocation reach the sessions that descend from those that it ends.
+ * Extends a revocation to the descendants of the revoked sessions.
  *
  * **The problem.** A route renews the session and puts its user back. In between, no stored session
- * has the user's tag, so a revocation finds nothing. A thief who loops on that route survives it.
+ * has the user's tag, so a revocation finds nothing. An attacker who calls that route in a loop
+ * stays signed in.
  *
  * **The rule.** When a revocation has returned, no session that descends from a revoked one has its
  * tag. A session descends from the one that its request read before `regenerate`.

@@ -1,4 +1,4 @@
-/** Events about the changes that this process makes to sessions. tier-events.ts has all pods. */
+/** Events for this process's changes to sessions. tier-events.ts covers changes by any pod. */
 import type { RemovalReason } from "../../../sidecar/sessions/table/index.ts";
 import { emitNodeWarning } from "../warning.ts";
 

@@ -1,7 +1,7 @@
 /**
- * Sessions that all pods of a tier share: read from the cache in this pod's table, and for
- * everything else through the sidecar's `Sessions` stream. Lists, searches and events are HTTP. A
- * tier whose table has an unknown layout is used in the same way, shared or not, without a cache.
+ * Sessions that all pods of a tier share. Reads try the cache in this pod's table. Lists, searches
+ * and events use HTTP, and everything else uses the sidecar's `Sessions` stream. A tier whose table
+ * has an unknown layout is used in the same way, shared or not, without a cache.
  *
  * This process retains no session, and two reads never share a request: the second may have begun
  * after a write that the first has not seen. So its calls are as linearizable as the table.

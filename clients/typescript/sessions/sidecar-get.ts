@@ -1,6 +1,6 @@
 /**
- * The rare calls to a sidecar, which are HTTP. The sidecar may be newer or older than the SDK, so
- * every field of its JSON is checked before it is used.
+ * Makes the infrequent sidecar calls, which use HTTP. The sidecar may be newer or older than the
+ * SDK, so every field of its JSON is checked before it is used.
  */
 import { type IncomingMessage, request } from "node:http";
 import { json as readJson } from "node:stream/consumers";

@@ -1,4 +1,4 @@
-/** All that a reset replaces: the node with its queues, the tables of sessions, and the clock. */
+/** The state that a reset replaces: the node with its queues, the session tables and the clock. */
 import {
   type DemandSettings,
   demandSettings,

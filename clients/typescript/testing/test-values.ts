@@ -1,4 +1,4 @@
-/** The public types. They stand apart, so that their declarations import nothing of the engine. */
+/** The public types. They have their own file so that their declarations import no engine code. */
 import type { DemandSettings, SessionTierSettings } from "../../../resources/settings/index.ts";
 import type { Optional } from "../work/demand-options.ts";
 import type { Outcome } from "../work/outcome.ts";

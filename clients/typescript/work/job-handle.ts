@@ -1,4 +1,4 @@
-/** Options of a wait for a result. */
+/** Options for waiting for a job's result. */
 export interface ResultOptions {
   /** Ends the wait, which then rejects with the signal's reason. The job continues. */
   readonly signal?: AbortSignal;

@@ -13,15 +13,14 @@
  * `watch`, and each pending add is sent again as a repeat.
  *
  * **Deduplication.** A producer has one random id for all its streams, and numbers its adds. The
- * queue stores a receipt for each (id, number), and responds to a repeat with the first id
- * (work/jobs/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent
- * in the order of their numbers, which also preserves the order within an ordering key.
+ * queue stores a receipt for each (id, number), and responds to a repeat with the original job id
+ * (work/jobs/receipts.ts). `confirmedThrough` tells it which receipts it may drop. Adds are sent in
+ * the order of their numbers, which also preserves the order within an ordering key.
  *
  * **Failures.**
- * - No stream for 60 s: what no sidecar has accepted fails with `SIDECAR_UNREACHABLE`. An add that
- *   was sent is marked `mayBeAdded`. Accepted jobs wait without a limit.
- * - The sidecar refuses the stream: new and unsent adds fail at once. Pending adds wait for the 60
- *   s.
+ * - No stream for 60 s: adds that no sidecar has accepted fail with `SIDECAR_UNREACHABLE`. An add
+ *   that was sent is marked `mayBeAdded`. Accepted jobs wait without a limit.
+ * - The sidecar refuses the stream: new and unsent adds fail at once. Pending adds wait the 60 s.
  * - The queue has lost an accepted job: the watch reports that, and the SDK does not add it again.
  * - A worker loses its stream: its leases end, its attempts are aborted, and the queue delivers the
  *   jobs again (worker.ts). So a job is added at most once, but may be attempted more than once.

@@ -1,4 +1,4 @@
-/** Warns of the refusals of `addWorkItem` that the program has not read. */
+/** Warns when `addWorkItem` refuses a job and the program does not read the error. */
 import type { WarningListener } from "../warning.ts";
 import type { SystemError } from "./outcome.ts";
 

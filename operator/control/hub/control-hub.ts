@@ -37,7 +37,7 @@
  * capabilities. The sidecar confirms which of them are idle. An order has a sequence number and a
  * TTL. A confirmation counts only for the current order and on the current stream.
  *
- * Terms. A sidecar sends its part in its replicated queues whenever that changes. The controller
+ * Terms. A sidecar reports its state in its replicated queues whenever that changes. The controller
  * decides and stores each term (`operator/controller/terms/term-loop.ts`). The hub then sends it to
  * the pods of the Demand, and marks the primary in the peers of all workers. Only the members of
  * the term also get the list of pods.

@@ -1,10 +1,11 @@
 /**
  * Builds the `Participants` message, which tells sidecars who takes part in a shared SessionTier.
  *
- * Relief pods accept forwarded channels only from the relays in their list, so their list contains
- * that of the fronts. They and the relays get a relay from the creation of its pod until its
- * process has ended. Fronts get it only while it is ready and is not being deleted. A front whose
- * list is empty connects to the relief pods, so sessions work while no relay does.
+ * Relief pods accept forwarded channels only from the relays in their list, so that list is a
+ * superset of the fronts' list. For relief pods and relays, a relay is listed from the creation of
+ * its pod until its process exits. For fronts, it is listed only while it is ready and is not being
+ * deleted. A front whose list is empty connects to the relief pods, so sessions work without any
+ * relay.
  */
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";

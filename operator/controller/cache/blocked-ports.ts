@@ -1,7 +1,7 @@
 /**
- * Tells a blocked peer port from a pod that is gone. A sidecar reports the peers to which every
- * dial has failed for 15 s, and each sidecar reports every 10 s. So a peer that the operator has
- * heard in those 15 s was running while the dials failed.
+ * Distinguishes a blocked peer port from a pod that is gone. A sidecar reports the peers to which
+ * every dial has failed for 15 s, and each sidecar reports every 10 s. So a peer that has reported
+ * in those 15 s was running while the dials failed.
  */
 import type { BlockedPort } from "../../reconcile/index.ts";
 import type { PodState } from "./reported.ts";

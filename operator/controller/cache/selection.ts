@@ -1,4 +1,4 @@
-/** Which pods get a resource. */
+/** Determines which pods a resource selects. */
 import { selects, type StoredTerm } from "../../../resources/index.ts";
 import type { CachedSpec } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";

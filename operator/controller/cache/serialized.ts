@@ -1,4 +1,4 @@
-/** Compact storage for what the informer caches hold by the thousand. */
+/** Compact storage for cached objects, because the informer caches hold thousands of them. */
 
 /**
  * An immutable value that is stored as JSON, because it is seldom read. As objects, a spec or a

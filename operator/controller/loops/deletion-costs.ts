@@ -8,14 +8,14 @@
  * **Precedence.** A pod has the first of these that applies:
  * 1. −1000, while `spec.scale` removes the pod (`reconcile/scaling/scaling.ts`). That chooses the
  *    members of a term last, and one at a time.
- * 2. The user's value, which is any that the operator never writes.
+ * 2. The user's value, meaning any value that the operator never writes.
  * 3. A positive cost for the size class of its backlog, while it is a primary. Small backlogs get
  *    none, because a cost overrides Kubernetes' preference for an even spread over nodes.
  *
  * **Failures.** The annotation is the only state, and the stored terms say who is a primary. So a
- * new leader removes a cost whose role or Demand has ended meanwhile. It lowers none while a
- * primary has not reported. A primary's cost is written only if the pod has not changed since it
- * was cached, so it never overwrites a value that takes precedence.
+ * new leader removes a cost whose role or Demand has ended meanwhile. It lowers no cost before the
+ * primary has reported. A primary's cost is written only if the pod has not changed since it was
+ * cached, so it never overwrites a value that takes precedence.
  *
  * Source: Kubernetes, "ReplicaSet" (pod deletion cost).
  */

@@ -1,4 +1,4 @@
-/** Requests that the API server rejects for a lasting reason are retried slowly, or not at all. */
+/** Requests that the API server rejects with a persistent error are retried slowly, or never. */
 import {
   ApiError,
   type ApiErrorCode,

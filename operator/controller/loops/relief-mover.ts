@@ -1,4 +1,4 @@
-/** Carries out the moves of `operator/reconcile/tier/spreading.ts`. */
+/** Moves relief pods between nodes, as `operator/reconcile/tier/spreading.ts` decides. */
 import type { StoredMetadata } from "../../../resources/index.ts";
 import {
   type ApiClient,

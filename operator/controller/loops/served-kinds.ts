@@ -1,4 +1,4 @@
-/** How the loops of Demands and SessionTiers collect their observed state. */
+/** Collects the observed state for the Demand and SessionTier loops. */
 import { dedicatedWorkloadOf } from "../../injection/index.ts";
 import { labels } from "../../manifests/index.ts";
 import {

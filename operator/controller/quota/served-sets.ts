@@ -1,6 +1,6 @@
 /**
- * The descriptor sets that resources of one kind are served with. They stay in memory for as long
- * as they are served, so each namespace has a limit.
+ * The descriptor sets sent to sidecars with the resources of one kind. They stay in memory for as
+ * long as they are served, so each namespace has a limit.
  */
 import type { DescriptorSetBytes } from "../../control/index.ts";
 import type { NamespaceQuota } from "./namespace-quota.ts";

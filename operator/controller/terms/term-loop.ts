@@ -1,18 +1,19 @@
 /**
- * The operator as the authority of replicated queues. `TermAuthority` decides,
+ * Grants the terms of replicated queues. `TermAuthority` decides,
  * `sidecar/work/replication/queue-pod.ts` explains the protocol, and `term-store.ts` has the
  * compare-and-set. This loop has its own work queue, so a term never waits for a contract or for
- * the pacing of statuses. It also runs while the Demand's reconcile is paused, and for an
- * existing queue while its namespace is full.
+ * the pacing of statuses. It also runs while the Demand's reconcile is paused, and for an existing
+ * queue while its namespace is full.
  *
  * **Invariants.**
- * - Pods hear only of terms that the API server has returned.
- * - A member of a term has ended only if the API server says so. If it is missing from the cache
- *   and its removal was not seen, the API server is asked, because the cache may be behind.
- * - A queue is not given up while a member that is no longer selected may still have it.
- * - A new leader gives the sidecars time to reconnect before it gives a queue up for lost.
+ * - Pods are sent only terms that the API server has returned.
+ * - A member of a term counts as terminated only if the API server says so. If it is missing from
+ *   the cache and its removal was not seen, the API server is asked, because the cache may be
+ *   behind.
+ * - A queue is not declared lost while a member that is no longer selected may still have it.
+ * - A new leader gives the sidecars time to reconnect before it declares a queue lost.
  * - Thousands of Demands may select thousands of pods. So an authority knows the pods only during a
- *   reconcile, and the notice and the pods' statuses are charged to the namespace's quota.
+ *   reconcile, and the `TermNotice` and the pods' statuses are charged to the namespace's quota.
  */
 import type { QueueReport } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { JobLoss, StoredTerm } from "../../../resources/index.ts";

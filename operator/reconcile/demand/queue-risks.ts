@@ -1,4 +1,4 @@
-/** The conditions of a Demand that come from where its pods run, and from their network. */
+/** The conditions of a Demand that warn of lost or shared nodes, backlogs and blocked ports. */
 import type { ConditionValue } from "../conditions.ts";
 import type { ObservedTerm, Placement, SelectedPod } from "../observed.ts";
 import { formatPodNames } from "../sidecar-conditions.ts";

@@ -2,23 +2,25 @@
  * Makes a rollout wait for a queue.
  *
  * **Problem.** Kubernetes stops an old pod when a new one is ready. If the new pods cannot reach a
- * queue, the rollout ends its adds or its work. If the old pods have the only replicas, it loses
- * the queue. So the operator *holds* a new pod, whose sidecar then fails its readiness probe.
+ * queue, jobs are no longer added or processed. If the old pods have the only replicas, the queue
+ * is lost. So the operator *holds* a new pod, whose sidecar then fails its readiness probe.
  *
- * **A pod is held** for each queue that it adds to or works for:
- * - until it reaches the queue, if a *sibling* does, which is a ready pod of the same workload. A
- *   worker only needs a connection, because a healthy one may get neither admission nor jobs.
- * - until a stop of the next pod cannot take the last replica. The term must name the new pod, or
- *   two pods that stay.
+ * **A pod is held** for each queue that it adds jobs to or takes jobs from:
+ * - until it reaches the queue, provided that a *sibling* (a ready pod of the same workload)
+ *   reaches it. A worker only needs a connection, because a healthy one may get neither admission
+ *   nor jobs.
+ * - until stopping the next old pod cannot destroy the last replica. The term must name the new
+ *   pod, or two pods that stay.
  *
  * **A hold is a lease** of 10 minutes, which the sidecar times (sidecar/process/readiness-hold.ts).
  * The operator renews it only while the new revision is to blame: a sibling of another revision
- * reaches the queue, and none of the pod's own revision does. So a broken rollout stalls for good,
- * while a scale-up, a copy and a pod whose operator has gone do not.
+ * reaches the queue, and none of the pod's own revision does. So a broken rollout stalls
+ * indefinitely, but the hold expires in a scale-up, during slow replication, or if the operator is
+ * gone.
  *
  * **Waiting must never cause an outage.** No pod is held without a sibling, for a database that no
- * sibling uses, or for pods that the operator has not heard for a minute. An annotation on one pod
- * releases its whole revision. A sidecar never waits again once it was ready or has restarted.
+ * sibling uses, or for pods that the operator has not heard from for a minute. An annotation on one
+ * pod releases its whole revision. A sidecar never waits again once it was ready or has restarted.
  * A release is final, so a hold outlasts a failover, during which no sibling reaches the queue.
  *
  * **Trust.** Only reports from the pod's own namespace count, and they cannot make a ready pod

@@ -1,4 +1,4 @@
-/** The replicated queues that a scale target's pods keep, or may have to. */
+/** The replicated queues that a scale target's pods host, or may have to take over. */
 
 /** A replicated queue of the route that has no dedicated pods. */
 export interface KeptQueue {

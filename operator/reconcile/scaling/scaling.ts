@@ -26,9 +26,10 @@
  *   after 30 s, and then no new candidate is chosen for another 30 s.
  * - terminating: it is being deleted, and stays quiesced until it is gone.
  *
- * **Workers that keep a queue** (`kept-queues.ts`). The members of a term are removed last, and one
- * at a time, so that each can hand over to a pod that stays. One replica stays, or is started,
- * while a queue with unfinished jobs, dead jobs or schedules has no producer that could keep it.
+ * **Workers that host a queue** (`kept-queues.ts`). The primary and the backup are removed last,
+ * and one at a time, so that each can hand over to a pod that stays. One replica stays, or is
+ * started, while a queue with unfinished jobs, dead jobs or schedules has no producer that could
+ * host it.
  *
  * **Failures.**
  *

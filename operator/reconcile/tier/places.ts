@@ -1,10 +1,10 @@
 /**
- * Where the members of a ring run, and what follows from that for their replicas.
+ * The locations of a ring's members, and their effect on replica placement.
  *
  * The relief pods choose the three owners of a partition from different zones as far as there are
  * enough, and then from different Kubernetes nodes (`sidecar/sessions/ring/owners.ts`). Zones and
  * nodes are the *failure domains*. A node without a zone is a zone of its own, and a member whose
- * place is unknown is a node of its own.
+ * location is unknown is a node of its own.
  */
 
 /** The number of replicas of each session. */

@@ -5,12 +5,12 @@
  * Membership changes in steps. First any new pods are started. Then writes go to both the old and
  * the new members, and then to the new members alone. Finally, surplus pods are removed.
  *
- * Replicas are placed by zone and by Kubernetes node (places.ts), so the members' places belong to
- * the epoch, and the ring follows pods that have moved by the same steps. It follows all of them in
- * one change, because the layouts in between may have a lone pod that must hold every session. Each
+ * Replicas are placed by zone and by Kubernetes node (places.ts), so the members' locations are
+ * part of the epoch. When pods move, the ring is updated by the same steps. One change covers all
+ * moved pods, because the layouts in between may have a lone pod that must hold every session. Each
  * partition keeps its first owner, which has the highest score wherever it runs. The ring does not
- * take a layout that would overfill a pod. Three members own every partition wherever they run, so
- * their places are only recorded when a fourth joins.
+ * adopt a layout that would overfill a pod. Three members own every partition wherever they run, so
+ * their locations are only recorded when a fourth joins.
  */
 import { maxLeaving, nextMembership } from "../../../runtime/pure/next-membership.ts";
 import type { FrontReport } from "../observed.ts";

@@ -1,12 +1,12 @@
 /**
  * Moves relief pods apart. The scheduler only prefers to spread them, and never moves a pod. So
- * after a drain two stay on one node, and its loss would stop their sessions. In a larger tier, a
- * node with too few pods has no room for its replica of every session.
+ * after a drain two stay on one node, and its loss would make their sessions unavailable. In a
+ * larger tier, a node with too few pods lacks the capacity for its replica of every session.
  *
- * The operator evicts a pod of the fullest node if a *free* node admits it, and all have been ready
- * and in sync for a while. A node is free if it has at least two relief pods fewer. The wait lets a
- * rollout finish, which ignores the disruption budget. The budget keeps the eviction apart from
- * those of drains.
+ * The operator evicts a pod of the fullest node if a *free* node admits it, and all relief pods
+ * have been ready and in sync for a while. A node is free if it has at least two relief pods fewer.
+ * The wait lets a rollout finish, which ignores the disruption budget. The budget prevents the
+ * eviction from overlapping with those of node drains.
  *
  * Only the scheduler knows whether the pod and its disk fit the free node. If the pods end up on
  * the same nodes and no more evenly, the operator stops until that changes, or until a later search

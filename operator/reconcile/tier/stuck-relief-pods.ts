@@ -1,16 +1,18 @@
 /**
- * Relief pods on dead nodes. Kubernetes removes a pod only when its kubelet has confirmed its end,
- * and a StatefulSet creates no second pod of the same name. So a pod on a dead node stays
- * `Terminating`, and its sessions stay one replica short.
+ * Replaces relief pods on dead nodes. Kubernetes removes a pod only when its kubelet has confirmed
+ * its termination, and a StatefulSet creates no second pod of the same name. So a pod on a dead
+ * node stays `Terminating`, and its sessions stay one replica short.
  *
  * The operator deletes such a pod by force if every other owner of its partitions is in sync and
  * reporting. The node may only be cut off, so the old process may still run. That is safe for one
  * owner of a partition: the others reject it once its successor has copied from them. Two owners
- * that are replaced together could form a second majority with each other. The rule needs no memory
- * to prevent that, because a deleted pod is not in sync, and neither is its successor until it has
- * copied. Pods that the ring has on one of three or more nodes share no partition (places.ts).
+ * that are replaced together could form a second majority with each other. The rule needs no stored
+ * state to prevent that, because a deleted pod is not in sync, and neither is its successor until
+ * it has copied. If the ring spans three or more nodes, pods on the same node share no partition
+ * (places.ts).
  *
- * A pod with a claim is left to a person, because its successor would open the same file.
+ * A pod with a PersistentVolumeClaim is left to an administrator, because its successor would open
+ * the same file.
  *
  * Source: Kubernetes, "Force Delete StatefulSet Pods".
  */

@@ -1,7 +1,7 @@
 /**
  * A Map for entries that come and go quickly. After many deletions, V8 moves a Map's entries to a
- * new table, and the old table retains both its entries and a pointer to the new one. Once one such
- * table is in the old generation, all its successors survive every minor collection, with
+ * new backing store, and the old one retains both its entries and a pointer to the new one. Once
+ * one such store is in the old generation, all its successors survive every minor collection, with
  * everything that has passed through the Map. Replacing the Map from time to time cuts that chain.
  * Source: V8, src/objects/ordered-hash-table.cc (`SetNextTable`).
  */

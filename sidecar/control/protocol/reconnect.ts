@@ -4,8 +4,8 @@
  * Otherwise the wait grows exponentially with full jitter, so that sidecars do not all connect in
  * the same second. Source: AWS Architecture Blog, "Exponential Backoff And Jitter".
  *
- * The loss of a steady stream may be the loss of the leader's Kubernetes node. Every attempt then
- * fails until its lease has expired, and every second one until the Service has dropped its pod,
+ * When a stable stream breaks, the leader's Kubernetes node may have failed. Every attempt then
+ * fails until its lease has expired, and half of them fail until the Service has dropped its pod,
  * which takes 50 s. A backoff would have grown to half a minute by then.
  */
 import { type Refusal, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";

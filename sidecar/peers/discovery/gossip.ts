@@ -7,7 +7,7 @@
  * **Rumors.** Each node describes itself in a *rumor*: its id, addresses, demands and services. It
  * issues a new version after each change, and at least every 8 s. A rumor lives for 25 s, and is
  * passed on with the time that is left, so no clocks are compared. Nobody declares another node
- * dead: its rumor expires. A node that stops in order issues a last rumor that says so.
+ * dead: its rumor expires. A node that shuts down gracefully issues a last rumor that says so.
  *
  * **Dissemination.** Each accepted rumor gets the next number of a local sequence, and each
  * connected peer has a cursor into that sequence. A *round* sends peers what is beyond their

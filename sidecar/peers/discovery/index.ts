@@ -1,7 +1,7 @@
 /**
- * Which nodes exist, and how to reach them. The entry points are `Announcer`, `NeighbourList` and
- * `Dialler`, and neighbour-list.ts explains the protocol. This module has no I/O and no keys:
- * sidecar/peers/signed-announcement.ts verifies packets before they arrive here.
+ * Discovers which nodes exist and how to reach them. The entry points are `Announcer`,
+ * `NeighbourList` and `Dialler`, and neighbour-list.ts explains the protocol. This module has no
+ * I/O and no keys: sidecar/peers/signed-announcement.ts verifies packets before they arrive here.
  */
 export {
   AgentReconnector,

@@ -1,9 +1,11 @@
 /**
- * Moves a tag from a deleted session to its successor, without a gap for a revocation to fall into.
+ * Moves a tag from a deleted session to its successor, so that no concurrent revocation can miss
+ * it.
  *
  * **The problem.** The two keys have different primaries, and there are no transactions.
  *
- * **The protocol** is hand over hand. The ancestor's tombstone retains the tag (retained-tags.ts).
+ * **The protocol** resembles hand-over-hand locking. The ancestor's tombstone retains the tag
+ * (retained-tags.ts).
  *
  * 1. The successor's key retains it too. A search now finds that key, and a read does not.
  * 2. The front checks that the ancestor still retains the tag, and that it is not barred there.
@@ -11,7 +13,7 @@
  *
  * A revocation that bars the ancestor before step 2 is seen there. One that bars it later has met a
  * key without a live session, so it searches again, and finds the successor. The session is written
- * last, so a front that fails leaves none behind that was not checked. No step compares clocks.
+ * last, so a front that crashes never leaves an unchecked session behind. No step compares clocks.
  *
  * **The fence.** A thief who renews faster than the revocation searches would make it fail. So a
  * revocation that is being outrun stores a record that stops all inheritance of its tag, and clears

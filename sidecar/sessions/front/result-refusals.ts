@@ -1,4 +1,4 @@
-/** The refusals that a program gets for the results of calls to the relief pods. */
+/** Maps the results of failed calls to relief pods to the refusals that a program receives. */
 import { type Refusal, refusal } from "../../refusals/refusal.ts";
 import type { RouterResult } from "../protocol/router.ts";
 import { endedSession, versionConflict, unknownSession } from "../session-refusals.ts";

@@ -1,6 +1,6 @@
 /**
- * The sessions of a tier that all its pods share, as the programs of this pod use them. A read is
- * served from the table while its lease lasts. Every other call goes to the primary of its key.
+ * Gives this pod's programs access to the sessions of a shared tier. A read is served from the
+ * table while its lease lasts. Every other call goes to the primary of its key.
  */
 import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 import { stampMs } from "../../../runtime/pure/stamp.ts";

@@ -11,8 +11,8 @@
  * other nodes take the newest epoch that a source reports, and keep it while they have no source.
  *
  * **Fronts without a manifest.** The state includes the tier's settings and its allowed
- * certificates. A front that does not have them yet believes only the nodes that it is connected
- * to, which are those of its configuration.
+ * certificates. A front that does not have them yet trusts only the nodes that it is connected to,
+ * which are the ones listed in its configuration.
  *
  * **Losses.** The ring survives the loss of one store at a time. A member that has lost its store
  * says so until it is in sync again, and a relief node that sees two of them reports a loss.

@@ -1,4 +1,4 @@
-/** The state of consensus.ts as a message of ring.proto, and as a file. */
+/** Serializes the state of consensus.ts, as a ring.proto message and as a file. */
 import {
   closeSync,
   existsSync,

@@ -8,9 +8,10 @@
  * write it. A Redis client can write a value without tags: PHP and Laravel reuse the id of the
  * cookie, and nobody could sign in again if they could not store a CSRF token. That is safe only if
  * the revoked value had a tag, since a late save of it is then recognized. Only such a tombstone
- * has `barredUntilMs`, and any other revoked key takes no write at all. Each later record carries
- * the end of the bar unchanged, also a tombstone. It is retained that long, because the revoked
- * tombstone's expiry is among its former ones. retained-tags.ts explains the bar of a single tag.
+ * has `barredUntilMs`, and any other revoked key rejects all writes. Every later record of the key,
+ * even a tombstone, carries that time unchanged. The record is retained until then, because its
+ * former expiry times include that of the revoked tombstone. retained-tags.ts explains the bar of a
+ * single tag.
  */
 import {
   isExpected,

@@ -1,19 +1,20 @@
 /**
- * Carries out the calls of the partitions that this pod leads, one after the other for each key.
- * It does not know where records are stored: it asks for them to be loaded and stored.
+ * Executes the calls for the partitions that this pod leads, one at a time for each key. It does
+ * not know where records are stored: it asks for them to be loaded and stored.
  *
  * A call *loads* its record, and checks that its term still lasts. If it changes the record, it
  * then *stores* the new one and invalidates the holders at the same time, and responds after both.
  * Reads wait in the same queue, so nobody sees a record before the write of it could be
  * acknowledged.
  *
- * **Overload.** Calls wait here, where that costs nothing, and not among the votes and
- * acknowledgements, where it would end terms.
+ * **Overload.** Calls queue here, where waiting is harmless. If they queued with the votes and
+ * acknowledgements, the delay would make primaries lose their terms.
  * - Calls start in *slices*. After each, the primary yields until the host has handled all that has
  *   arrived meanwhile. So the more slowly a pod responds, the fewer calls it admits.
  * - The calls that use the backend at once are limited. One that waits for a holder does not count.
  *   The limit shrinks with each slow response, so that a fast pod does not flood slow owners.
- * - The channels take turns, so that the burst of one front does not hold up the others.
+ * - The channels are served round-robin, so that the burst of one front does not hold up the
+ *   others.
  * - A call that cannot start within the time that its front has given it is refused.
  *
  * A *straggler* is an owner that is slower than the quorum. Writes do not wait for it, because it

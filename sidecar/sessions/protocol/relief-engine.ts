@@ -23,22 +23,23 @@
  * from the pod that served it. Each response renews the lease for 1 s from the request.
  *
  * **Invariant.** While a program can use a cache entry, the pod that served it holds a majority of
- * the partition's votes, and no later write has been acknowledged. A lead lasts 1.5 s from the
- * request for votes, a lease that is granted in it 1 s longer, and a vote 2.5 % more than both. A
- * pod that stops leading recalls its entries before it renews another lease. This assumes monotonic
- * clocks that run within 1 % of true speed.
+ * the partition's votes, and no later write has been acknowledged. Leadership lasts 1.5 s from the
+ * request for votes. A lease granted in that time may last 1 s longer, and a vote lasts 2.5 %
+ * longer than the two together. A pod that stops leading recalls its entries before it renews
+ * another lease. This assumes monotonic clocks that run within 1 % of true speed.
  *
  * **Failures.**
  * - A front dies or is cut off: writes of the keys that it holds wait for its lease, 1 s.
  * - A primary dies or is cut off: its entries are hidden when the leases end. The next owner takes
  *   over when the votes have expired, within 4 s. Calls wait meanwhile.
- * - A primary stops in order: it recalls its entries and releases its votes, which takes a few
- *   round trips.
+ * - A primary shuts down gracefully: it recalls its entries and releases its votes, which takes a
+ *   few round trips.
  * - An owner restarts: with its old store it votes again one vote time later. A new store first
  *   copies records and terms from all other owners. sessions/ring/owner.ts explains both, and how a
  *   pod that has been replaced is kept out.
  * - Two owners lose power or their stores at once: the last writes may be lost, which is reported.
- * - A pod is overloaded: calls wait for their turn, or are refused unchanged. Terms go on.
+ * - A pod is overloaded: calls queue, or are refused without any effect. Primaries keep their
+ *   terms.
  * - No majority is left: calls fail, and never say "not found".
  *
  * **Backends.** This describes a tier whose relief pods store the records (ring-backend.ts).

@@ -15,9 +15,9 @@
  * That is safe because the SDK's store refuses every later save of a request that began before it.
  * The renewing request may still bring a tag back, so those that it *inherits* stay retained.
  *
- * **The limit.** The first 8 tags never make room for a newer one, and one that comes back keeps
- * its place. So a thief who signs in with many accounts cannot push out the victim's, which was
- * there first. The other 4 places are for the latest tags, which a successor may inherit.
+ * **The limit.** The first 8 tags are never evicted for a newer one, and a tag that returns keeps
+ * its slot. So a thief who signs in with many accounts cannot push out the victim's, which was
+ * there first. The other 4 slots are for the latest tags, which a successor may inherit.
  */
 import {
   latestExpiryMs,

@@ -14,11 +14,13 @@
  *
  * A write that still runs when its caller gives up has an unknown outcome. So a call must start
  * well before its deadline, here and at the primary, and is refused otherwise. A write that has
- * been sent gets `overtimeMs` more. A pod that is short of CPU pauses and then responds, so a
- * silent channel with such writes is given up later than others. It gets no new calls meanwhile.
+ * been sent gets `overtimeMs` more. A pod that is short of CPU pauses and then responds, so an
+ * unresponsive channel with such writes in flight gets a longer timeout. It gets no new calls
+ * meanwhile.
  *
  * A front that *rests* lets its leases lapse. That only hides its entries, and it still confirms
- * invalidations. The next read is a miss, whose response shows all entries of that pod again.
+ * invalidations. The next read is a miss, and its response makes all entries from that pod visible
+ * again.
  *
  * A response may limit the time for which its entry is used. The front drops such an entry before
  * it renews the lease beyond that time, so programs need not know the limit.

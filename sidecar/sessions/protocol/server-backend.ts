@@ -1,7 +1,7 @@
 /**
- * The backend whose records are stored by an external server, a Valkey, a Redis or a store of the
- * user's. The relief pods elect primaries and invalidate cache entries as relief-engine.ts
- * explains, but their own stores hold no records.
+ * The backend whose records are stored by an external server: Valkey, Redis or a custom store. The
+ * relief pods elect primaries and invalidate cache entries as relief-engine.ts explains, but their
+ * own stores hold no records.
  *
  * **Fencing.** The server does not know the terms, so a write of an old primary may arrive at any
  * time, even after that primary has died. Three rules make it harmless:
@@ -15,8 +15,8 @@
  * these lose their stores, a term that a record still has must not be used again.
  *
  * **Failures.**
- * - A pod loses the server: it ends its terms and does not stand. It still votes, so a pod that
- *   reaches the server takes over.
+ * - A pod loses the server: it ends its terms and does not run for election. It still votes, so a
+ *   pod that reaches the server takes over.
  * - The server restarts or fails over, and may have lost acknowledged writes: its `run_id` changes,
  *   which ends the terms and so recalls all cache entries.
  * - The server loses records silently, by eviction or FLUSHALL: a cache entry is used for 5 s

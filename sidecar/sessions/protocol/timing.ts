@@ -1,4 +1,4 @@
-/** The times of the protocol, ms. relief-engine.ts explains how they depend on each other. */
+/** The protocol's durations, in ms. relief-engine.ts explains how they depend on each other. */
 
 /** A front may serve its cache entries for this long after it sent a request. */
 export const leaseMs = 1_000;

@@ -1,5 +1,5 @@
 /**
- * Reads the text at a path of `redis.tags` from a stored value.
+ * Reads the string at a path of `redis.tags` from a stored value.
  *
  * It follows the value's structure, and never looks inside a string of the session. So what a user
  * has typed into another field cannot pass for the wanted one. Nor can it hide that field: there is

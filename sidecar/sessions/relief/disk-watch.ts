@@ -1,11 +1,11 @@
 /**
- * Decides what a relief pod does about slow disks. Reads always go on.
+ * Decides what a relief pod does about slow disks. Reads are always served.
  *
  * A disk is *slow* if its checkpoint was older than promised in the last minute. That is only
  * reported. It is *behind* while it holds too many pages (store/transactions.ts). A primary's
- * writes then wait at their fronts. A disk that is both is *stalled*, and writes are refused, as
- * they are if stalled disks leave their owners without a quorum. Touches, revocations and the
- * rewrites that reads need use a reserve.
+ * writes then wait at their fronts. A disk that is both is *stalled*, and its pod refuses writes. A
+ * write is also refused if stalled disks leave the owners of its key without a quorum. Touches,
+ * revocations and the rewrites that reads need use a reserve.
  *
  * A pod whose disk is the only slow one hands its partitions over once it has stalled, because the
  * others can write without it.

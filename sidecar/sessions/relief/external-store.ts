@@ -1,7 +1,7 @@
 /**
- * Carries out a relief engine's requests at a `ReliefStore`: a Valkey, or a store of the user's. It
- * translates records into bytes and keys into ASCII, and guarantees what the engine relies on:
- * each request gets one response, in time, whatever the store does.
+ * Executes a relief engine's requests against a `ReliefStore`: Valkey or a custom store. It
+ * translates records into bytes and keys into ASCII, and guarantees what the engine relies on: each
+ * request gets one response, in time, whatever the store does.
  */
 import { createHash } from "node:crypto";
 import type { Logger, Timers, WallClock } from "../../../runtime/index.ts";

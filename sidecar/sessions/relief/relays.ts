@@ -10,8 +10,9 @@
  * other, in order and without decoding them. When one half is lost, it closes the other. Only
  * fronts dial relays, and only relays dial relief pods.
  *
- * **Trust.** A relay admits the tier's fronts, and names each as its connection does. A relief pod
- * believes that name of the tier's relays only, and admits it only if it is a front.
+ * **Trust.** A relay admits the tier's fronts, and passes on the name that each has on its
+ * connection. A relief pod trusts such a name only from the tier's relays, and only if it belongs
+ * to a front.
  *
  * **Invariant.** The two halves behave as one channel, so the protocol of relief-engine.ts is
  * unchanged. A relay has no lease and no cache. It cannot stretch a lease by being slow, because a

@@ -1,4 +1,4 @@
-/** This node as a relief pod of one tier: its file, its host and its health. */
+/** Runs this node as a relief pod of one tier, with its file, its host and its health status. */
 import {
   existsSync,
   mkdirSync,

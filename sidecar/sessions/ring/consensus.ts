@@ -2,8 +2,9 @@
  * How relief nodes without an operator agree on the epochs of their ring.
  *
  * **The problem.** The ring is safe only if each epoch number has one list of members. In
- * Kubernetes the API server sees to that. Here the members must, although two administrators may
- * act at once, and any node may crash, be cut off, or come back with an empty disk.
+ * Kubernetes the API server guarantees that. Here the members must do so themselves, although two
+ * administrators may act at once, and any node may crash, be cut off, or come back with an empty
+ * disk.
  *
  * **Paxos.** Each epoch is one instance of single-decree Paxos. Its acceptors are the members of
  * the epoch before. While those change, a quorum is a majority of the old and one of the next.
@@ -35,7 +36,8 @@
  * **Aborting.** A change ends only when all next members are in sync. So it is aborted when one of
  * them stays unreachable, or when an administrator asks for its opposite. The old members have had
  * every write. A majority of them is enough to choose the abort, because a joining node never
- * becomes a voter while a member is dead. That is safe: every other quorum contains one too.
+ * becomes a voter while a member is dead. That is safe: every other quorum also contains a majority
+ * of the old members.
  *
  * Sources: L. Lamport, "Paxos Made Simple", 2001; D. Ongaro, J. Ousterhout, "In Search of an
  * Understandable Consensus Algorithm", 2014, §6, for joint quorums; B. Liskov, J. Cowling,

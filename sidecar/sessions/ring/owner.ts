@@ -1,5 +1,5 @@
 /**
- * An owner: it stores records, responds to reads and writes, and copies the records that it lacks.
+ * An owner stores records, responds to reads and writes, and copies the records that it lacks.
  *
  * **The problem.** A majority is only worth something if its members remember what they have
  * acknowledged. But a relief pod may restart with all of its store, with a part of it, or with
@@ -19,12 +19,13 @@
  *
  * **A power cut** leaves the records and terms of a few seconds before (store/flushed-file.ts). The
  * owner keeps them, but is a new store. Until it is in sync again it *may lack writes* that it has
- * acknowledged, as an empty store does, and says so in each page that others copy. Such a write is
- * lost only if its second owner has lost it too. Then the first of the two to catch up has copied
- * from the other while both said so, and reports a loss. So does an owner that is alone. A
- * partition without a term has had no writes, so the first start of a tier reports nothing.
+ * acknowledged, as an empty store does, and flags this in each page that others copy. Such a write
+ * is lost only if its second owner has lost it too. Then the first of the two to catch up has
+ * copied from the other while both had the flag, and reports a loss. So does an owner that is
+ * alone. A partition without a term has had no writes, so the first start of a tier reports
+ * nothing.
  *
- * **A higher generation of the own member** means one of two things.
+ * **A higher generation of this pod's own member** has one of two causes.
  * - All other owners have accepted this pod before. Then it has been *replaced*. It deletes its
  *   records and takes no further part, also after a restart. If it came back with a new generation,
  *   it would evict its successor, and so lose a store at an uncontrolled moment.

@@ -1,4 +1,4 @@
-/** A search as HTTP and the SDK take it, and its results. */
+/** The options and results of a search in the HTTP API and the SDK. */
 
 /** A value that is computed for each group. */
 export interface SearchReducer {

@@ -1,4 +1,4 @@
-/** Turns the arguments of a search into what a scan needs. Fronts and owners do it alike. */
+/** Builds the plan of a scan from the arguments of a search. Both fronts and owners use it. */
 import { apiLimits } from "../../http/limits.ts";
 import { type SessionKeys, toLatin1 } from "../session-keys.ts";
 import { textOf } from "./documents.ts";

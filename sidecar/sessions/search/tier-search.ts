@@ -18,12 +18,12 @@
  * 100,000 sessions does not carry them all.
  *
  * **Invariant.** A session that was ended before the search began is neither returned nor counted.
- * One that matches from before the search until its end is. A search is not a snapshot: of a
- * session that changes meanwhile it sees one state or another.
+ * A session that matches throughout the search is always included. A search is not a snapshot: if a
+ * session changes meanwhile, the search may see either state.
  *
  * **Failures.** If an owner does not respond, the next one takes its remaining partitions. If the
- * epoch changes, the scan starts again. Beyond a limit the search is refused, and never returns a
- * part.
+ * epoch changes, the scan starts again. A search that exceeds a limit is refused, and never returns
+ * partial results.
  */
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import type { Request, Schema } from "./engine/index.ts";

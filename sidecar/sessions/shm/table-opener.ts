@@ -23,8 +23,9 @@
  * table. The kernel frees the old table when the last process has unmapped it.
  *
  * **Another release's layout** is never mapped. A sidecar that starts replaces such a table with an
- * empty one, because its programs can go on through its socket. Another creator does so only if no
- * process is attached. A running process never does, or two would keep replacing each other's.
+ * empty one, because its programs can fall back to its socket. Another creator does so only if no
+ * process is attached. A process that is already running never does, or two processes would keep
+ * replacing each other's table.
  *
  * **Failures.**
  * - The creator dies: the kernel releases the file lock, and the next creator removes `T.tmp`. Any

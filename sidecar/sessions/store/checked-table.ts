@@ -1,10 +1,11 @@
 /**
- * A database of an LMDB file that notices damage. LMDB itself has no checksums.
+ * A database in an LMDB file, with corruption detection. LMDB itself has no checksums.
  *
  * Each value is stored after a CRC-32 of its key and itself, which every read checks. A damaged key
  * would also hide entries from a search. But a binary search that was misled ends beside the key
- * that misled it, or between two keys that do not enclose the wanted one. So a key counts as
- * absent, and a range as begun, only if both neighbours are intact and in their place.
+ * that misled it, or between two keys that do not enclose the wanted one. So a lookup that finds
+ * nothing, or the start of a range, is trusted only if both neighbouring keys are intact and in
+ * order.
  *
  * Damage to LMDB's own structures can hide entries too, or end the process with a signal.
  * file-check.ts finds it before a file is opened. A damaged file is never repaired: its owner

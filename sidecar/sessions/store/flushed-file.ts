@@ -10,10 +10,10 @@
  * checkpoint *pins* the newest snapshot with a read transaction, which keeps its pages from being
  * reused. It flushes the file in the background, then saves the meta pages in `FILE.checkpoint`.
  * Only when these are flushed too is the previous snapshot unpinned. `FILE.checkpoint` has two
- * checksummed slots that take turns, so a torn write leaves the other one, and a full volume cannot
- * refuse it.
+ * checksummed slots that are overwritten alternately, so a torn write leaves the other intact, and
+ * the write succeeds even on a full volume.
  *
- * **Invariant.** The pages of the newest valid slot on the disk are on the disk, and unchanged.
+ * **Invariant.** All pages that the newest valid slot on disk refers to are flushed and unchanged.
  *
  * **Recovery.** `FILE.state` names the boot and the pod that use the file, or says `flushed` after
  * a clean close. Any other content means a power cut, or a volume that was restored from a

@@ -6,9 +6,9 @@
  * each change has a *cost*, an upper estimate of the pages that it copies, and a transaction takes
  * only the changes whose cost fits into the free space that is not held.
  *
- * **Backpressure.** A disk that cannot keep up holds more and more. Callers ask `canTake` before
- * they accept a change, so that no commit has to wait for the disk. Only a commit that would
- * overflow the volume all the same reclaims the held pages at once, and waits for a flush then.
+ * **Backpressure.** A disk that cannot keep up holds more and more pages. Callers check `canTake`
+ * before they accept a change, so that no commit has to wait for the disk. If a commit would still
+ * overflow the volume, it reclaims the held pages at once, and only then waits for a flush.
  */
 import { rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";

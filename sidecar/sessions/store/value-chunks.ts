@@ -3,8 +3,9 @@
  * adjacent pages, which a full file may not have however many are free, and would copy all of them
  * for each touch.
  *
- * The entry of such a record is a zero, which is no layout, the u32 length of the value, and the
- * record with an empty value. The key of a chunk is that of the record, and a u16 index.
+ * The entry of such a record consists of a zero (which is not a valid layout number), the u32
+ * length of the value, and the record with an empty value. The key of a chunk is that of the
+ * record, and a u16 index.
  */
 import { type CheckedTable, checksumBytes } from "./checked-table.ts";
 import { pageBytes } from "./flushed-file.ts";

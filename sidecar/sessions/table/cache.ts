@@ -1,5 +1,5 @@
 /**
- * A table as the cache of sessions that pods share. One process, the sidecar, writes the entries.
+ * Uses a table to cache the sessions that pods share. One process, the sidecar, writes the entries.
  * Programs read them without it, also while it is paused or dead. `protocol/relief-engine.ts` has
  * the protocol that this serves.
  *
@@ -9,9 +9,9 @@
  *
  * **Grants.** The table has a word for each partition, its *grant*: the pod whose entries count,
  * and a serial number. An entry stores its partition and the grant under which it was written, and
- * is *current* while the grant is unchanged. So one store drops all entries of a partition, without
- * a lock and whatever the size of the table. The sweep frees their slots later. A grant does not
- * come back before 2^24 others, so a lease word can be given to another pod.
+ * is *current* while the grant is unchanged. So one memory write drops all entries of a partition,
+ * without a lock and whatever the size of the table. The sweep frees their slots later. A grant's
+ * value repeats only after 2^24 other grants, so a lease word can be given to another pod.
  *
  * **Order.** The writer drops entries before it renews a lease. A reader loads the lease word, then
  * the grant, then the set's seqlock. So a reader that sees a renewal sees every earlier drop.

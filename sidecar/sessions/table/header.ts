@@ -3,8 +3,9 @@
  * does not understand. It is written before the file becomes visible. Of these fields, only `state`
  * and `frozen` change later.
  *
- * Every later layout must keep the mark, the version, the state and the seed where they are. By
- * them a sidecar retires the table of another release, and an SDK computes handles beside one.
+ * Every later layout must keep the magic number, the version, the state and the seed at the same
+ * offsets. With a table of another release, a sidecar needs them to retire it, and an SDK to
+ * compute handles.
  */
 import {
   type Geometry,

@@ -1,9 +1,9 @@
 /**
  * The session table over a given buffer: layout, keys, locks, entries and revoked tags.
- * `sidecar/sessions/shm` maps the buffer. It is shared by processes that may be killed at any
- * store.
+ * `sidecar/sessions/shm` maps the buffer. It is shared by processes that may be killed between any
+ * two memory writes.
  *
- * Invariant: PURE. Every store goes through `TableMemory`. A killed process loses at most the entry
+ * Invariant: PURE. Every write goes through `TableMemory`. A killed process loses at most the entry
  * that it was writing, and blocks no other process. set-locks.ts explains how.
  */
 export type { Cache, SessionToCache } from "./cache.ts";

@@ -13,19 +13,20 @@
  *    they load, as in Dekker's algorithm. Locks of dead processes are repaired as always.
  * 3. Copy. The old table no longer changes, and nobody else sees the new one. Each live session is
  *    written with its version, expiry times, ttl and tags, and so is each tombstone. Sessions whose
- *    tag was revoked stay behind, so watermarks can replace the revoked tags (revocations.ts).
- *    Cache entries stay behind too, because they would miss invalidations meanwhile.
+ *    tag was revoked are not copied, so watermarks can replace the revoked tags (revocations.ts).
+ *    Cache entries are not copied either, because they would miss invalidations meanwhile.
  * 4. Switch. The old table is retired, and only then does the new one get its name. So no process
  *    reads the old table after another has written to the new one. The old one stays frozen.
  *
  * If a live process holds a lock for too long in step 2, the old table is thawed and stays in use.
  * If the migrating process dies in steps 1 to 3, the kernel frees the file lock, and any writer
  * thaws the old table, which is unchanged. If it dies between the two halves of step 4, the
- * sessions are lost, but none comes back.
+ * sessions are lost, but no ended session is revived.
  *
  * A session that does not fit into a smaller table or a smaller entry counts as evicted. So does
- * one with tags if the hash seed changes: tags are stored as hashes, so nobody could revoke it.
- * A revoked id gives way only to another one, when a set of the new table has nothing else.
+ * one with tags if the hash seed changes: tags are stored as hashes, so nobody could revoke it. The
+ * tombstone of a revoked id is evicted only for another such tombstone, and only if its set in the
+ * new table holds nothing else.
  */
 import { counter, type Counters } from "./counters.ts";
 import type { KeyLock } from "./key-lock.ts";

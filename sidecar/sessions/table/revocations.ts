@@ -1,7 +1,7 @@
 /**
- * The table of revoked tags. An entry is revoked if it has such a tag and was written at or before
- * the revocation. Readers check this, so revoking needs no scan of the entries. A tag's hash
- * selects a bucket of eight rows.
+ * The region of a table that stores revoked tags. An entry is revoked if it has such a tag and was
+ * written at or before the revocation. Readers check this, so revoking needs no scan of the
+ * entries. A tag's hash selects a bucket of eight rows.
  *
  * Times are whole milliseconds since 1970. Each is written with one store, so a reader never sees a
  * torn value. Writers hold the region's lock. Readers take no lock: a row's tag is cleared while

@@ -1,8 +1,8 @@
 /**
  * Fairness between the keys of one queue. The grantable jobs of one key and one priority form a
- * lane, and the lanes of a priority take turns. This is deficit round robin in which every job
- * costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so its job
- * waits for at most one grant of each other key.
+ * lane, and the lanes of a priority are served in rotation. This is deficit round robin in which
+ * every job costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so
+ * its job waits for at most one grant of each other key.
  *
  * Source: M. Shreedhar, G. Varghese, "Efficient Fair Queuing Using Deficit Round Robin", 1995.
  */

@@ -1,7 +1,7 @@
 /**
- * The counters of one job have 32 bits in messages and records, but a job can be released or
- * held without end. So counts stop, and identifying numbers wrap, far below the limit at which pods
- * reject a record.
+ * The counters of one job have 32 bits in messages and records, but a job can be released or held
+ * any number of times. So counts saturate, and delivery and generation numbers wrap around, far
+ * below the limit at which pods reject a record.
  */
 const maxCount = 2 ** 30;
 

@@ -1,7 +1,7 @@
 /**
- * The two opaque identifiers that applications see. An id identifies a job, and is the
- * base64url of a work.v1.JobId. A lease token identifies one delivery, and consists of the job id,
- * a dot and the base64url of a work.v1.LeaseToken.
+ * The two opaque identifiers that applications see. A job id is the base64url of a work.v1.JobId. A
+ * lease token identifies one delivery, and consists of the job id, a dot and the base64url of a
+ * work.v1.LeaseToken.
  */
 import { LeaseTokenSchema, JobIdSchema } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Incarnation, NodeId } from "../../../runtime/pure/ports.ts";

@@ -1,5 +1,5 @@
 /**
- * The memory that queues are charged, so that a queue accepts only what it can hand over.
+ * Memory accounting for queues, so that a queue accepts only jobs that also fit at its backup.
  *
  * **Problem.** A measurement shows what a queue takes now, at its primary. It must also fit at its
  * backup, and during a change of role, when a pod has each record twice but each payload once.
@@ -8,20 +8,21 @@
  * its changes. Each pod adds up its queues and replicas (host/memory-ledger.ts). A backup sends its
  * limit, and the charge of its other Demands, with each confirmation.
  *
- * **The limit** holds for adds. One is refused unless it fits at the primary and at every pod that
- * has a replica or is being filled. A nearly empty queue is exempt, so that none starves another.
+ * **The limit** applies to adds. An add is refused unless it fits at the primary and at every pod
+ * that has a replica or is receiving one (a *fill*). A nearly empty queue is exempt, so that none
+ * starves another.
  *
- * **The reserve** is an eighth more. It takes what grows without an add (results and errors), and
- * the adds that several primaries admit before they hear of each other. So a new pod with the same
- * limit can take a full queue. Beyond the reserve:
+ * **The reserve** is an extra eighth of the limit. It absorbs data that grows without an add
+ * (results and errors), and the adds that several primaries admit before they hear of each other.
+ * So a new pod with the same limit can take a full queue. Beyond the reserve:
  * - a pod declines a fill whose open jobs do not fit, unless it is the backup already;
  * - a pod that is being filled drops its old replica, unless it is the backup.
  *
  * Checkpoints may use the reserve too (../jobs/checkpoints.ts), and so may one page of each level
  * of batches (../queue/batch-calls.ts). A queue that is full could not end its jobs otherwise.
  *
- * **Ended jobs give way.** Outcomes, dead jobs and retained keys have limits for each Demand, but
- * many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
+ * **Finished jobs are evicted.** Outcomes, dead jobs and retained keys have limits for each Demand,
+ * but many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
  * ones, until they take half of the charge. Beyond the reserve they keep only 1/32.
  *
  * **Expendable records go first.** Nobody needs the records of ended batches

@@ -1,4 +1,4 @@
-/** Errors stay visible in `spillway status` for a while, for a person who looks a little later. */
+/** Retains recent errors, so that `spillway status` still shows them for a while afterwards. */
 
 /** How long an error is reported after its last occurrence. */
 const recentWindowMs = 300_000;

@@ -1,6 +1,6 @@
 /**
- * Runs the pod of one Demand's store (store.ts). It supplies the time, connects the pod to its
- * authority, other pods and workers, and returns replies to their callers.
+ * Runs the `Pod`, the pure state machine of one Demand's store (store.ts). It supplies the time,
+ * connects the pod to its authority, other pods and workers, and returns replies to their callers.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { nextCronEpochMs } from "../../../runtime/calendar.ts";

@@ -1,4 +1,4 @@
-/** The refusals of a `DemandHost`: of a job that it does not have, and of an unanswered call. */
+/** The refusals that a `DemandHost` returns for a missing job, or for a call that got no reply. */
 import type { Refusal } from "../../refusals/refusal.ts";
 import type { JobIdParts } from "../core/job-id.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";

@@ -1,9 +1,9 @@
 /**
- * A queue in the write-ahead log. replication/replica-log.ts explains what is written.
+ * Stores a queue in the write-ahead log. replication/replica-log.ts explains what is written.
  *
- * The queue has two *slots* in the log, which take turns. One has the stored replica: its records
- * by sequence, and a header. A fill goes to the other, and gets its header last. Of two slots with
- * a header, the higher generation counts.
+ * The queue has two *slots* in the log, which are used alternately. One has the stored replica: its
+ * records by sequence, and a header. A new replica is written to the other slot, with its header
+ * last. If both slots have a header, the one with the higher generation is current.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { JobSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";

@@ -1,4 +1,4 @@
-/** Delivers outcomes to subscribers, and to calls that wait for one job id. */
+/** Delivers outcomes to subscribers, and to calls that wait for one job. */
 import type { OutcomeEvent, ProducerService, Unsubscribe } from "../service/work-service.ts";
 import type { Timers } from "../../../runtime/index.ts";
 

@@ -1,6 +1,7 @@
 /**
- * The lists and bulk changes of a queue in PostgreSQL. The database selects, and the engine acts.
- * It tests the filter again, because a job may have changed since. Cursors are ids of rows.
+ * Lists and bulk changes for a queue in PostgreSQL. The database selects the jobs, and the engine
+ * acts on them. The engine rechecks the filter, because a job may have changed. Cursors are row
+ * ids.
  */
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";

@@ -1,7 +1,7 @@
 /**
- * The store of a queue whose jobs are rows. It runs the statements of its `WindowPod`, inserts
- * adds and pages, and has the upkeep of the database while the pod is the primary.
- * ../window/window.ts explains the protocol.
+ * The store of a queue whose jobs are rows in PostgreSQL. It runs the statements of its
+ * `WindowPod`, inserts new jobs and batch pages, and runs database maintenance (`Upkeep`) while the
+ * pod is the primary. ../window/window.ts explains the protocol.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";

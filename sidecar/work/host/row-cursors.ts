@@ -1,6 +1,6 @@
 /**
- * The cursors of the list of a pod's own jobs. That list merges two sources, the newest first:
- * the queues in memory, which are ordered by age, and the rows of its database, which are by id.
+ * Cursors for listing a pod's own jobs. The list merges two sources, newest first: the queues in
+ * memory, ordered by age, and the rows in the database, ordered by id.
  */
 import type { Age } from "../jobs/age-index.ts";
 import type { JobRow, RowPage } from "../service/own-queue-service.ts";

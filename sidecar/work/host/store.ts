@@ -2,9 +2,10 @@
  * The interface between a `DemandHost` and the place where its jobs are stored. One engine, the
  * `DemandQueue`, decides about jobs in every store, and the host connects it to workers and pods.
  *
- * - replica-store.ts has `Memory`, `Disk` and `Replicated`. Its engine has all jobs.
- * - postgres-store.ts has `Postgres`. Its engine has a window on the rows, so this store loads the
- *   jobs that a call needs, and replaces the engine's numbers with those of the database.
+ * - replica-store.ts implements `Memory`, `Disk` and `Replicated`. Its engine has all jobs.
+ * - postgres-store.ts implements `Postgres`. Its engine holds only a window of the rows, so this
+ *   store loads the jobs that a call needs, and replaces the engine's counts with those of the
+ *   database.
  */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";

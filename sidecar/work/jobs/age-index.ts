@@ -1,4 +1,4 @@
-/** A job's rank by age. A node's queues share their sequences, so no two jobs have the same. */
+/** A job's sort key by age. It is unique, because a node's queues share one sequence counter. */
 export interface Age {
   readonly createdAtMs: number;
   readonly sequence: number;

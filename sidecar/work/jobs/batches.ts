@@ -3,23 +3,24 @@
  *
  * **Problem.** The usual design decrements a counter at each child's end, and wakes the parent at
  * zero. An event that is lost leaves the parent asleep, and one that is repeated wakes it early.
- * Here no queue calls another, and no event wakes anybody. The parent is an ordinary job that
- * looks, sleeps and looks again (clients/typescript/work/steps/batch.ts).
+ * Here no queue calls another, and no event wakes anybody. The parent is an ordinary job that polls
+ * the batch and sleeps in between (clients/typescript/work/steps/batch.ts).
  *
  * **The record** of a batch is in its children's queue. It has the number of pages, the cursor of
  * the next one, whether the batch is sealed, and how its jobs have ended. It changes in the tick
  * that changes a job, so every replica has both changes or neither. Open jobs are counted from
  * the jobs themselves.
  *
- * **Pages** are added whole or not at all, and only the next one is. So a parent that has crashed,
- * a former parent that was frozen, and a page that has changed since, repeat and skip nothing. The
- * last page seals the batch. ../queue/batch-calls.ts says when a page fits.
+ * **Pages** are added whole or not at all, and only the next one is. So no job is repeated or
+ * skipped if a parent crashes, a frozen earlier attempt resumes, or a page's content has changed.
+ * The last page seals the batch. ../queue/batch-calls.ts says when a page fits.
  *
  * **Eviction.** A record without open jobs is *expendable* (../core/memory-charge.ts) once its
  * parent has saved the result. A parent that was cancelled or has expired never does, but it looks
  * like one that waits behind a backlog. So unsaved records are expendable only beyond half of a
- * pod's memory, the oldest first. A parent takes more than its record, so the backlog of a whole
- * pod fits. A record is *abandoned* after an idle hour, and those keep only an eighth.
+ * pod's memory, the oldest first. A parent uses more memory than its record, so the backlog of a
+ * whole pod fits. A record is *abandoned* after an idle hour, and abandoned records may use only an
+ * eighth of the memory.
  *
  * The Demands of a pod divide both shares by the square roots of their unsaved bytes. With equal
  * parts, nearly empty Demands would waste theirs. With proportional parts, a flood in one Demand
@@ -28,15 +29,15 @@
  * A forgotten batch looks like a new one. Two rules keep its first page from being added again:
  * - **The pin** is for later attempts. A record is not expendable before its parent has saved that
  *   it has a page. From then on, every attempt notices the loss.
- * - **The fence** is for former attempts, however long they were frozen. A parent looks, saves a
- *   checkpoint, and sends its first page with the fence from that look. The save proves that no
+ * - **The fence** is for former attempts, however long they were frozen. A parent polls, saves a
+ *   checkpoint, and sends its first page with the fence from that poll. The save proves that no
  *   later attempt had begun, so the batch had not been forgotten then. The fence is the lowest
  *   sequence that its record can have, and the page is ignored if the queue has since forgotten a
  *   record that new. A live parent then saves and sends it again, which a former one cannot. A
  *   restored queue assumes that it has forgotten any earlier sequence, so this needs no record.
  *
  * **Invariants.**
- * - Never early: a look reads one committed state, so a batch that is sealed and has no open job
+ * - Never early: a poll reads one committed state, so a batch that is sealed and has no open job
  *   there has ended.
  * - Never stuck: a parent depends on no message. A record never ends while it has open jobs.
  *   If the queue has lost it, the parent finds fewer pages than it saved.

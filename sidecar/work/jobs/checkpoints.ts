@@ -1,20 +1,21 @@
 /**
- * Checkpoints let a long job go on where its last attempt has stopped.
+ * Checkpoints let a long job resume where its last attempt stopped.
  *
- * A job has one, which is a part of its record. Only the live lease writes it, and the worker
- * hears of that only after the commit, so each later delivery has every acknowledged checkpoint. A
- * retry and a redrive keep it. It ends with the job, unless that is dead. Only the names and ids
- * of its batches stay with the outcome, because a parent's children may outlive it.
+ * A job has one checkpoint, stored in its record. Only the current lease can write it, and the
+ * write is acknowledged only after the commit, so each later delivery has every acknowledged
+ * checkpoint. A retry and a redrive keep it. It is deleted when the job ends, unless the job is
+ * dead. Only the names and ids of its batches stay with the outcome, because a parent's children
+ * may outlive it.
  *
- * **Progress is not failure.** A new checkpoint restarts `maxRuntime`. An attempt that ends with
- * another checkpoint than it began with restarts the count of failures, and its own failure is the
- * first. `maxFailures` ends a job that always saves something and then fails.
+ * **Progress is not failure.** A new checkpoint restarts `maxRuntime`. An attempt that has changed
+ * the checkpoint resets the failure count, so its own failure counts as the first. `maxFailures`
+ * ends a job that always saves something and then fails.
  *
- * **Memory.** Checkpoints do not count towards `queue.maxBytes`, but they are charged. Adds may
- * fill the whole limit of a pod, so checkpoints need its reserve (../core/memory-charge.ts). A
- * first one may use half of it, and one that grows all. If all had to grow beyond that, none could
- * ever end, so a few jobs may overdraw until they end. Any other is refused, and its worker gives
- * the job back.
+ * **Memory.** Checkpoints do not count towards `queue.maxBytes`, but they do towards the pod's
+ * memory limit. Adds may fill the whole limit of a pod, so checkpoints need its reserve
+ * (../core/memory-charge.ts). A job's first checkpoint may use half of the reserve, and a growing
+ * one all of it. If every job needed more, none could finish, so a few may exceed the reserve until
+ * they end. Other saves are refused, and the worker releases the job.
  */
 import { type Checkpoint, checkpointBytes, type Job } from "../core/job.ts";
 import { onlyBatches } from "../core/job-batches.ts";

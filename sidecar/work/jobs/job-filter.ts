@@ -1,8 +1,8 @@
 /**
- * The one filter of lists, counts and bulk calls. Payloads are never read.
+ * The filter shared by lists, counts and bulk calls. Payloads are never read.
  *
- * These calls go through a queue by sequence. The next primary has the same sequences, so their
- * cursors outlive a failover, and no job is met twice.
+ * These calls scan a queue in sequence order. The next primary has the same sequences, so their
+ * cursors outlive a failover, and no job is seen twice.
  */
 import { validateKind } from "../../../runtime/pure/job-key.ts";
 import {

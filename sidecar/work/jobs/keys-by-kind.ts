@@ -1,6 +1,7 @@
 /**
- * An index of idempotency keys or unique keys. Both hold within a kind, so that the receipt of an
- * order does not swallow its parcel. Having no kind counts as one kind.
+ * An index of idempotency keys or unique keys. Both are scoped to a job kind, so a receipt job and
+ * a shipping job with the same order number as their key are not duplicates. Having no kind counts
+ * as one kind.
  *
  * Each kind has a map of its own. One map of joined strings would store every key twice, and could
  * not find a key in all kinds.

@@ -1,4 +1,4 @@
-/** The counts of a queue by kind, and the kinds for which its workers have no code. */
+/** Counts a queue's jobs by kind, and tracks the kinds for which its workers have no handler. */
 import type { DemandReport, JobCounts } from "../../reports/demand-report.ts";
 import { RecentMap } from "../../../runtime/pure/collections/recent-map.ts";
 import type { JobState, KnownJob } from "../core/job.ts";

@@ -1,4 +1,4 @@
-/** Why a queue grants nothing, and since when. Each cause is a record, and survives failover. */
+/** Tracks why and since when a queue is paused. Each cause is a record, and survives failover. */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { Calendar } from "../core/ports.ts";
 import type { RestoredRecord, StateRecords } from "./state-records.ts";

@@ -4,9 +4,9 @@
  * weighted round robin: while k lower priorities wait, each gets one of 9 + k grants. Time plays no
  * part, so a backlog of any age never delays an urgent job. A new primary counts from 0.
  *
- * Within a priority the fairness keys take turns (fairness.ts), and each key is first in, first
- * out. A job that holds its key goes to the back. That does not help the key's jobs of lower
- * priorities, so the first grant after a hold goes to the key's oldest job.
+ * Within a priority the fairness keys are served round-robin (fairness.ts), and each key is first
+ * in, first out. A job that puts its key on hold goes to the back. That does not help the key's
+ * jobs of lower priorities, so the first grant after a hold goes to the key's oldest job.
  *
  * An ordering key lists all its open jobs by position, whether they are ready, delayed or running.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order

@@ -1,7 +1,7 @@
 /**
  * The jobs that wait for a retry, and the rule by which a queue reports failing work. With the
- * default retries no job is dead for two hours, so dead jobs come too late for that. Work fails
- * while one of these holds:
+ * default retries no job is dead for two hours, so dead jobs would be too late a signal. Work
+ * counts as failing while one of these holds:
  * - A job that waits for its retry has failed three times in a row.
  * - At least five jobs wait for a retry, or five attempts have failed in the last minute. Either
  *   number must also reach a quarter of the jobs that were done meanwhile, so that the stray

@@ -1,20 +1,22 @@
 /**
- * Schedules add jobs at the times of a cron expression. Each time adds at most one job.
+ * Schedules add jobs at the times of a cron expression. Each occurrence adds at most one job.
  *
- * The last time that a schedule has handled is a record. It changes in the tick that adds the job,
- * and the changes of a tick are committed together. So the next primary has both or neither, and
- * neither skips nor repeats a time, even if its wall clock is behind.
+ * A schedule's last handled occurrence is stored as a record. It changes in the tick that adds the
+ * job, and the changes of a tick are committed together. So the next primary has both or neither,
+ * and neither skips nor repeats an occurrence, even if its wall clock is behind.
  *
- * A time adds no job, and is counted as skipped, if the schedule's previous job is still open, or
- * if a later time is already due too. A schedule that is new, or whose expression or time zone has
- * changed, has no missed times. A queue that is ending leaves its times to the next one. A previous
- * job that only waits for a retry is superseded: it ends, and the new one is added.
+ * An occurrence adds no job, and is counted as skipped, if the schedule's previous job is still
+ * open, or if a later occurrence is also due. A schedule that is new, or whose expression or time
+ * zone has changed, has no missed occurrences. A queue that is shutting down leaves due occurrences
+ * to its successor. A previous job that only waits for a retry is superseded: it ends, and the new
+ * one is added.
  *
- * **Wrong clocks.** A clock that is a little behind the last time is waited for. One that is far
- * behind was wrong then or is wrong now, and nobody can tell which. So the schedule rewinds to it,
- * and records where it was. If the clock then jumps back there, or the next primary's is there, the
- * schedule returns too, and repeats no time. If the clock gets there by running, the earlier date
- * was the wrong one, and the time is due. The two limits are those of Vixie cron.
+ * **Wrong clocks.** If the clock is slightly behind the last occurrence, the schedule waits. If it
+ * is far behind, it was wrong then or is wrong now, and nobody can tell which. So the schedule
+ * rewinds to the clock, and records its old position. If the clock later jumps to that position, or
+ * the next primary's clock is there, the schedule returns to it and repeats nothing. If the clock
+ * reaches it normally, the old position was wrong, and the occurrence is due. The two thresholds, 5
+ * minutes and 3 hours, are those of Vixie cron.
  */
 import type { Schedule } from "./demand-options.ts";
 import type { Calendar } from "../core/ports.ts";

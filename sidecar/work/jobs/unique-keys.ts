@@ -1,20 +1,21 @@
 /**
- * Unique keys merge adds that have not run yet. They promise that one job of a key has a lease at
- * a time, that no request is granted after a newer one, and that the newest one is not lost.
- * A key holds within a kind, so the same string in two kinds is two keys.
+ * Unique keys merge adds that have not run yet. They promise that only one job of a key has a lease
+ * at a time, that no request is granted after a newer one, and that the newest one is not lost. A
+ * key is scoped to a kind, so the same string in two kinds is two keys.
  *
  * The open jobs of a key form a FIFO list, of which only the first can be granted. An add replaces
  * the request of the last one, unless that is running, has a checkpoint or was redriven, and
- * otherwise stands behind it. So a list has at most two jobs.
+ * otherwise is queued behind it. So a list has at most two jobs.
  * - **Retries.** A replaced job starts afresh: its attempts and errors were those of another
  *   request. A lapsed lease is withdrawn, or its late result would complete the new request.
  * - **Two in a list.** Once the first has failed and the second is ready, the first ends as
  *   SUPERSEDED. It is retried until then, so a job that has added its next run loses no retry.
  * - **Redrive.** A grant marks the key's dead job as superseded. The mark is in the dead job's
  *   record, so it outlives the newer job. If that is cancelled before a grant, there is no mark.
- * - **Debounce.** Each add moves the start to the end of its own delay. Ten delays after the first
- *   of several adds with one delay, it moves no further. Adds whose delays keep changing end at ten
- *   times the longest. A limit from the shortest would start a job that was postponed too early.
+ * - **Debounce.** Each add moves the start to the end of its own delay. Repeated adds with the same
+ *   delay postpone it by at most ten times that delay, counted from the first. If the delays keep
+ *   changing, the limit is ten times the longest. Using the shortest would start a postponed job
+ *   too early.
  */
 import { checkpointBytes, type Debounce, hasFailedAndWaits, type Job } from "../core/job.ts";
 import { KeysByKind } from "./keys-by-kind.ts";

@@ -1,17 +1,17 @@
 /**
- * The router of calls (../service/calls.ts). It runs each one here, or sends it to its home on a
- * channel (queue-responder.ts).
+ * Routes calls (../service/calls.ts). Each runs locally, or goes over a channel to its *home*, the
+ * pod that has the queue (queue-responder.ts).
  *
- * An id has one home, and only that can say that the job is unknown or lost. `QUEUE_LOST` makes
- * a program add its job again, so any doubt gives `QUEUE_AWAY` instead.
+ * A job id has one home, and only that pod can say that the job is unknown or lost. `QUEUE_LOST`
+ * makes a program add its job again, so any doubt gives `QUEUE_AWAY` instead.
  *
  * **Replicated.** The home is the primary. Its own calls take the channel too, so every pod gives
  * the same responses. While no primary responds, a call is repeated for about the time of a
  * failover.
  *
  * **A group of one.** The home is the pod that issued the job id. A pod that continues from a disk
- * has another id, so with `Disk` all pods are asked if the issuer is not among them. Nobody proves
- * that a pod has ended: waits give up after a minute without the issuer.
+ * has a new node id, so with `Disk` all pods are asked if the issuer is not among them. There is no
+ * proof that a pod has terminated, so waits fail once the issuer has been unreachable for a minute.
  */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";

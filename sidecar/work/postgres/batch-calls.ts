@@ -1,4 +1,4 @@
-/** Runs the pages and looks of a sidecar's programs. sql/batches.sql explains them. */
+/** Adds pages to batches and polls batches for a sidecar's programs. See sql/batches.sql. */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { parseBatchId } from "../core/batch-id.ts";

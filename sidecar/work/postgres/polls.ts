@@ -1,6 +1,6 @@
 /**
- * Asks for all Demands of a pod with one statement whether they have new work. So a Demand that has
- * none costs a few index lookups, and neither a scan nor a tick of its engine.
+ * Polls for new work for all Demands of a pod in one statement. So an idle Demand costs a few index
+ * lookups, and needs neither a scan nor a tick of its engine.
  */
 import { nextMultipleMs, restAfterMs } from "../window/index.ts";
 import type { Connection } from "./connection.ts";

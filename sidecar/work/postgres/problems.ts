@@ -1,4 +1,4 @@
-/** Turns the errors of a database into one sentence with the remedy. None has the password. */
+/** Turns a database error into one sentence with a remedy. It never includes the password. */
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 

@@ -1,11 +1,11 @@
 /**
  * The Demands of a pod share statements, because a connection runs only one in each round trip.
- * Calls of one function join until the connection is free for them, as in a group commit. So a call
- * waits for no timer, and a hundred Demands need about as many round trips as one. Adds and writes
- * even share their `insert` and `update`, because preparing one for all indexes takes the server
- * longer than changing a row.
+ * Calls of one function are batched until the connection is free for them, as in a group commit. So
+ * a call waits for no timer, and a hundred Demands need about as many round trips as one. Adds and
+ * writes even share their `insert` and `update`, because preparing one for all indexes takes the
+ * server longer than changing a row.
  *
- * **Size.** Each call says which share of a statement it fills, and the others wait for the next.
+ * **Size.** Each call declares its share of a statement. Calls that do not fit wait for the next.
  *
  * **Errors.** A shared statement is one transaction. If the server has refused it, and so has
  * rolled it back, each call is repeated alone. Only the Demand that has caused the error then gets

@@ -1,5 +1,5 @@
 /**
- * What a primary does beside its window: it counts rows, deletes old ones, and finds those of lists
+ * Besides maintaining its window, a primary counts rows, deletes old ones, and finds rows for lists
  * and bulk changes. A counter row would be simpler, but every add would queue on it.
  */
 import type { Timers } from "../../../runtime/index.ts";

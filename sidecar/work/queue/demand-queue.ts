@@ -39,7 +39,7 @@
  * - A job has at most one live lease, and each run of a job has exactly one outcome.
  * - An outcome is recorded before the settlement is confirmed.
  * - The queue never delivers beyond a channel's limit, and a worker pod's outstanding credit over
- * all   channels never exceeds its free slots and what it leases ahead.
+ *   all channels never exceeds its free slots and what it leases ahead.
  * - An application gets a job only when it has a free slot.
  *
  * **Failures.**

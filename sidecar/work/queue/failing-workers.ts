@@ -5,8 +5,9 @@
  * uses up a job's attempts before a good worker has a free slot.
  *
  * **Outliers.** A worker pod is an outlier if it has failed more attempts in a row than another one
- * that could take its jobs. So the only worker pod never is one, and none is once all fail again
- * and again. One result ends it. A retry goes to an outlier only if no other worker has credit.
+ * that could take its jobs. So there is no outlier if there is only one worker pod, or if all keep
+ * failing. One successful attempt clears the status. A retry goes to an outlier only if no other
+ * worker has credit.
  *
  * **Restriction.** After each failure, an outlier gets only first attempts for a while, and only
  * those for which no other worker has credit. Retries stay in their places in the ready queue, so
@@ -14,9 +15,9 @@
  * over, the outlier gets any one job as a probe, so that it can show that it has recovered. No
  * retry waits for ever: the other worker's leases end, and then it takes jobs or stops counting.
  *
- * Nothing here is a record. After a failover or a reconnect, the next failure finds the outlier
- * again. We do not track which worker pods have failed a job, because five broken workers would
- * still use up five attempts.
+ * This state is not replicated or stored. After a failover or a reconnect, the next failure finds
+ * the outlier again. We do not track which worker pods have failed a job, because five broken
+ * workers would still use up five attempts.
  *
  * Source: Envoy, "Outlier detection", by consecutive errors.
  */

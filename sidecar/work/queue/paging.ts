@@ -1,4 +1,4 @@
-/** Moves jobs into and out of a queue whose jobs are rows. ../window/window.ts explains it. */
+/** Moves jobs between PostgreSQL and the queue in memory. ../window/window.ts explains it. */
 import { Job, type KnownJob } from "../core/job.ts";
 import type { RestoredRecord } from "../jobs/state-records.ts";
 import { startAfter } from "../jobs/unique-keys.ts";

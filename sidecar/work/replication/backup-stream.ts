@@ -2,7 +2,7 @@
  * The primary's stream to one pod, which fills its replica and then keeps it up to date. replica.ts
  * is the other end.
  *
- * Each changed job is sent as one record, as it is when its message leaves. So a job that
+ * Each changed job is sent as one record, with its state at the time of sending. So a job that
  * changes again while it waits is sent once. A large request goes only with its first record.
  */
 import type { Record as QueueRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";

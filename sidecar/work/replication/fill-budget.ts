@@ -3,15 +3,15 @@
  *
  * **Problem.** In a rollout all queues of a pod need a new backup at once, and their messages share
  * one connection. If each had a window of its own, the windows would exhaust the sender's memory,
- * and confirmations would take so long that a working pod seemed silent.
+ * and confirmations would take so long that a working pod would time out.
  *
- * **Turns.** A large fill begins with an empty message, which the receiver confirms or declines. So
- * a pod that is dead or full takes nothing of the budget. Each receiver then gets one fill at a
- * time: one that a queue waits for, or else the shortest. Moves of a working backup come last. The
- * other fills send only heartbeats. A small fill needs no turn (backup-stream.ts).
+ * **Scheduling.** A large fill begins with an empty message, which the receiver confirms or
+ * declines. So a pod that is dead or full takes nothing of the budget. Each receiver then gets one
+ * fill at a time: one that a queue waits for, or else the shortest. Moves of a working backup come
+ * last. The other fills send only heartbeats. A small fill does not wait (backup-stream.ts).
  *
  * **Progress.** Any message may wait behind the fill of another Demand. So while a fill advances
- * between two pods, neither is silent for any Demand of the other.
+ * between two pods, no Demand treats either of them as timed out.
  *
  * Source: L. Schrage, "A Proof of the Optimality of the Shortest Remaining Processing Time
  * Discipline", 1968. Elasticsearch limits the recoveries of a node in a similar way.

@@ -1,5 +1,5 @@
 /**
- * A pod's adds on their way to the primary, and the job ids whose outcomes it awaits.
+ * Forwards a pod's adds to the primary, and watches the jobs whose outcomes the pod awaits.
  *
  * **Watches.** The primary knows which pods watch a job id, and each pod knows its own waiters,
  * such as HTTP requests. A watch ends with the outcome or with its last waiter. Waiters are objects

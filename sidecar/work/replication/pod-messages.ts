@@ -1,4 +1,4 @@
-/** Makes the messages of terms, charges and confirmations, and splits long lists into messages. */
+/** Builds Term, Charge and Confirmed messages, and splits long lists over several messages. */
 import { create } from "@bufbuild/protobuf";
 import {
   type Charge as ChargeMessage,

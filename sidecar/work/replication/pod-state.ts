@@ -1,4 +1,4 @@
-/** The phases of a `QueuePod`, which queue-pod.ts explains, its times and its components. */
+/** The phases, timeouts and components of a `QueuePod`. queue-pod.ts explains the phases. */
 import type { Member, QueueVersion, Term } from "../../terms/queue-term.ts";
 import type { PodMemory } from "../core/memory-charge.ts";
 import type { WorkRefusal } from "../core/refusal.ts";

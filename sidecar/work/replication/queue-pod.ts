@@ -19,11 +19,11 @@
  * (worker/lease-renewal.ts).
  *
  * **A new backup** is filled first, and then proposed. From then on it confirms everything until
- * the term changes, and it may take over, because the authority may have agreed unheard. A
- * backup on the primary's host is replaced in the same way once a pod runs on another host. These
- * steps and the switchover also spread the queues of many Demands over the pods (spread.ts).
- * The large fills of a sidecar take turns (fill-budget.ts). A fill is abandoned only if its
- * receiver stops, declines it, or makes no progress. All new pods of a broken rollout may be
+ * the term changes, and it may take over, because the authority may have agreed and its response
+ * been lost. A backup on the primary's host is replaced in the same way once a pod runs on another
+ * host. These steps and the switchover also spread the queues of many Demands over the pods
+ * (spread.ts). The large fills of a sidecar take turns (fill-budget.ts). A fill is abandoned only
+ * if its receiver stops, declines it, or makes no progress. All new pods of a broken rollout may be
  * unreachable, so after one silent receiver the primary prefers pods that answer its probes.
  *
  * **A change of role** converts every record, from the replica to a queue or back (replica.ts). On
@@ -43,24 +43,26 @@
  * Kubernetes Job is the last choice. As the backup, either is replaced once a better pod is filled.
  * As the primary, it changes places with a backup of a lower tier (`tierOf`).
  *
- * **A stopping pod** waits only for something that can come. If no third pod runs or starts within
- * 3 s, a primary that stays asks for a term without its stopping backup. The last primary works off
- * its jobs, does the same, and closes the queue. A pod with an old replica waits while no member
- * stays and another pod can come. A pod that is no longer needed *leaves*: it never acts for this
- * queue again, and reports that. So the authority can tell a clean end from a loss. Other Demands
- * may keep its process alive, so it retains an old replica, but does not wait for its sake. If both
- * members end meanwhile, the authority *recalls* it to begin a new queue with that replica.
+ * **A stopping pod** waits only while a replacement can still arrive. If no third pod runs or
+ * starts within 3 s, a primary that stays asks for a term without its stopping backup. The last
+ * primary works off its jobs, does the same, and closes the queue. A pod with an old replica waits
+ * while no member stays and another pod can come. A pod that is no longer needed *leaves*: it never
+ * acts for this queue again, and reports that. So the authority can tell a clean end from a loss.
+ * Other Demands may keep its process alive, so it retains an old replica, but does not wait for its
+ * sake. If both members end meanwhile, the authority *recalls* it to begin a new queue with that
+ * replica.
  *
  * **Heartbeats.** A pod may have 50 Demands, most of them idle. So a queue without leases becomes
  * *quiescent*: its last heartbeat says so, and then the pings of the connection, which all Demands
  * share, stand in for it. A change, a notice or a lost channel wakes it. Heartbeats only decide
- * when a term is asked for, so no invariant rests on them. CockroachDB quiesces its ranges so.
+ * when a term is asked for, so no invariant rests on them. CockroachDB quiesces its ranges in the
+ * same way.
  *
  * **Forwarding.** Every pod makes the ids of its own adds, and sends them to the primary with
  * the (id, number) of jobs/receipts.ts (forwarder.ts). It repeats all open adds, in order, to
  * each new primary and on each new connection, with the job ids whose outcomes it awaits. A
- * pod that is the primary again ignores what was sent to it in its earlier time, because those adds
- * may have finished elsewhere, and their receipts may be gone.
+ * pod that is the primary again ignores what was sent to it when it last had that role, because
+ * those adds may have finished elsewhere, and their receipts may be gone.
  *
  * **Memory.** A queue accepts only what fits at its backup too, and a pod declines a fill that does
  * not fit (../core/memory-charge.ts).

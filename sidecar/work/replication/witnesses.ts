@@ -1,4 +1,4 @@
-/** Decides when a silent partner is given up. */
+/** Decides when a primary or a backup treats its unresponsive partner as failed. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { drawbackOf, tierOf } from "../../terms/members.ts";
 import { type DemandPod, hasEnded, type Member } from "../../terms/queue-term.ts";

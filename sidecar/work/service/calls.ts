@@ -1,6 +1,6 @@
 /**
  * The calls to a queue, other than adds. Each is a case of `Call` in work.proto of spillway.app.v1,
- * or of `ToQueue` in queues.proto if gRPC does not offer it. All take the same way:
+ * or of `ToQueue` in queues.proto if gRPC does not offer it. All follow the same path:
  * 1. An API passes the message to `ProducerService.call`.
  * 2. The guard, `Demands.guard`, finds its Demand, and refuses a caller that may not see that.
  * 3. The router, ../pods/queue-calls.ts, sends it to the pod with the queue, which guards it too.

@@ -1,4 +1,4 @@
-/** The rows that a queue has as jobs. It decides when each leaves. window.ts explains it. */
+/** Tracks the rows that are loaded as jobs, and decides when to evict each. See window.ts. */
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { Job, type KnownJob } from "../core/job.ts";
 import { failureOf } from "../jobs/job-attempts.ts";

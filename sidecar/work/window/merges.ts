@@ -23,8 +23,7 @@
  * - One write has a merge and its effect on the job. If that is lost, the add is still unmerged,
  *   and the next primary decides again.
  * - Whatever reads the jobs of a key also merges its adds, as far as the statement has room. A
- *   call by a row id waits for the adds up to that row id, and a search waits for all adds before
- * it.
+ *   call about one row waits for the adds up to its row id, and a search for all earlier adds.
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { LoadCause, LoadedRows } from "./loaded-rows.ts";

@@ -1,9 +1,9 @@
 /**
- * What each pod of a Demand runs if its queue is in PostgreSQL. window.ts explains the queue.
+ * Each pod of a Demand runs this if its queue is in PostgreSQL. window.ts explains the queue.
  *
  * Each pod *claims* the term every second. For the primary that is a renewal. The others learn the
  * term from it, and take it once it has expired. A pod that drains commits its last changes and
- * resigns. Its channels then close, at which the others claim at once.
+ * resigns. Its channels then close, which makes the others claim at once.
  *
  * **Terms spread** because a pod with several Demands waits before it takes one. One half of the
  * wait grows with its share of their terms. The other is random, because many terms expire at once.

@@ -9,8 +9,8 @@
  * of a schedule, which must be committed with the schedule's record. It takes a spare row id.
  *
  * **Terms** are a row (window-pod.ts). Each write checks the term and the server's start time under
- * a lock, so safety rests on no timeout. A failed statement ends the term, so nobody must find out
- * whether it was committed. A new primary loads the running rows and the last outcomes.
+ * a lock, so safety rests on no timeout. A failed statement ends the term, so there is no need to
+ * find out whether it was committed. A new primary loads the running rows and the last outcomes.
  *
  * **Locks.** The database commits a statement only when it has sent the response, and a frozen pod
  * reads none. So no lock is held while a large response is sent. No statement waits for the lock of
@@ -28,11 +28,11 @@
  * age. A *scan* finds up to 500 lanes of each priority, round robin. They share 1,000 jobs, and
  * each is refilled at half (lanes.ts). No cursor decides what exists, because transactions commit
  * out of order: a scan reads each lane from its head, and loads start at the time that it has
- * found. Only scans must cross dead rows, so they run beside the writes, with a rest after
- * each (scans.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY
- * would serialize the application's commits.
+ * found. Only scans must cross dead rows, so they run beside the writes, with a pause after each
+ * (scans.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY would
+ * serialize the application's commits.
  *
- * A *round* leads once through the keys of a priority. It takes in about a page of lanes that have
+ * A *round* is one pass over the keys of a priority. It includes about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
  *
  * **Unserved kinds.** When workers only give the jobs of a kind back, these stay delayed in the

@@ -1,7 +1,7 @@
 /**
  * The worker pod's side of leases and credit. A Capability is the resource that declares a kind of
  * work, and each node that offers it is one worker pod. A pool is that worker pod's state machine:
- * the worker slots of one Capability on one node. Demands see it as a worker pod.
+ * the worker slots of one Capability on one node.
  *
  * The pool divides its free slots among the demands as credit, renews its leases, and retains each
  * settlement until the demand has confirmed it. demand-queue.ts explains that protocol, and

@@ -10,9 +10,10 @@
  * every joined demand (Admit), because a parked job would count towards `maxRunning` and
  * `rateLimit`.
  *
- * **A worker that turns slow** gives back what has not started within `aheadParkMs`, without an
- * attempt. It then forgets its run times, so it leases nothing ahead until jobs end quickly again.
- * A worker that holds a fairness key gives them back at once.
+ * **A worker that turns slow** gives back what has not started within `aheadParkMs`, without
+ * counting an attempt. It then forgets its run times, so it leases nothing ahead until jobs end
+ * quickly again. When a job puts its fairness key on hold, the worker releases the parked jobs at
+ * once.
  */
 
 /** How much work is leased ahead. It is rounded up to whole jobs. */

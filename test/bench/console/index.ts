@@ -1,6 +1,7 @@
 /**
- * What an open console costs a busy sidecar. A producer and a worker use the SDK and real sidecars,
- * with 64 jobs in flight. The real `spillway console` is polled as each of its pages does it.
+ * Measures what an open console costs a busy sidecar. A producer and a worker use the SDK and real
+ * sidecars, with 64 jobs in flight. The real `spillway console` is polled as each of its pages does
+ * it.
  *
  * The cases take turns, and each is compared with the closed console of its own round. The console
  * runs on the same cores, so the rate includes its cost too. The sidecar's CPU time does not. The

@@ -3,7 +3,7 @@
  * Method: the operator's loops against the tests' API server, and its hub without sockets, on fake
  * time. The pods are replaced five at a time. Their sidecars are scripted: a primary asks for the
  * newest pod in place of a stopping backup, and changes places when it stops itself.
- * Not asked: the peers and the configuration that the same streams carry.
+ * Not measured: the peers and the configuration that the same streams carry.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {

@@ -1,4 +1,4 @@
-/** What the benchmark and its operator say to each other. */
+/** The messages between the benchmark and its operator process. */
 import type { TestPod } from "../../support/control-rig.ts";
 
 /** To the operator. Each is answered once. */

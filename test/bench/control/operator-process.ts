@@ -1,4 +1,4 @@
-/** The operator's end of the control stream in a process of its own, told by its parent. */
+/** Runs the operator's end of the control stream in a child process that the benchmark controls. */
 import { createHash } from "node:crypto";
 import {
   CertificateAuthority,

@@ -1,4 +1,4 @@
-/** Edits of Demands: how long until the operator has said what it thinks of each. */
+/** Edits Demands, and measures how long the operator takes to update the status of each. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { ApiClient, ApiObject } from "../../cluster/index.ts";
 import { collection, conditionOf } from "../../cluster/workload.ts";

@@ -1,4 +1,4 @@
-/** What a process costs, read from the kernel. */
+/** Reads the memory and CPU usage of a process from /proc. */
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 

@@ -1,6 +1,6 @@
 /**
- * What injection adds to the creation of a pod: dry runs on the API server, in turns in a namespace
- * that opted in and in one that did not. One request at a time, on one connection.
+ * Measures the latency that injection adds to pod creation. Dry runs alternate between a namespace
+ * that opted in and one that did not. They are sent one at a time, on one connection.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { ApiClient, type ApiObject } from "../../cluster/api-client.ts";

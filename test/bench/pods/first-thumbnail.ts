@@ -1,6 +1,6 @@
 /**
- * From `helm install` to the first thumbnail: the chart, a namespace, the example, an upload again
- * and again until it is answered. Images are on the nodes already.
+ * Measures the time from `helm install` to the first thumbnail. It installs the chart, a namespace
+ * and the example, and retries an upload until it succeeds. The nodes already have the images.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { drawPlain, samples } from "../../../examples/thumbnails/draw-samples.ts";

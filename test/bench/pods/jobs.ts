@@ -1,6 +1,6 @@
 /**
- * A job from end to end: an application adds it at its sidecar and has the outcome, one job at a
- * time; the application that does it answers at once. Both on one node, then on two.
+ * Measures the time from adding a job to receiving its outcome, one job at a time. The worker
+ * responds at once. Producer and worker run on one Kubernetes node, and then on two.
  */
 import { eventually } from "../../support/eventually.ts";
 import { kubectl, read } from "../../pods/pod-cluster.ts";

@@ -1,4 +1,4 @@
-/** What a container's main process costs, asked from inside of the container. */
+/** Reads the resource usage of a container's main process from inside the container. */
 import { type PodName, runInside } from "../../pods/inside-pod.ts";
 
 /** Memory, and since when it runs. */

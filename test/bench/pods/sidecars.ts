@@ -1,7 +1,7 @@
 /**
- * A sidecar in a pod: from the start of its process to its word that it is ready, which is after
- * its certificate and configuration have come, and what it holds once it has nothing to do. The
- * pods start one at a time.
+ * Measures a sidecar's startup time and idle memory in a pod. Startup lasts from the start of the
+ * process until it reports ready, which needs its certificate and configuration. The pods start one
+ * at a time.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { sidecarName } from "../../../operator/injection/index.ts";

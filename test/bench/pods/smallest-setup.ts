@@ -1,4 +1,6 @@
-/** What two operators, three relief pods and four sidecars request, and what they use when idle. */
+/**
+ * Measures resource requests and idle usage of two operators, three relief pods and four sidecars.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { sidecarName } from "../../../operator/injection/index.ts";
 import { millicores } from "../../../resources/index.ts";

@@ -2,10 +2,10 @@
  * Question: does a backlog of ten million rows slow a queue in PostgreSQL down? ../workloads
  * compares it with its rivals.
  * Method: one server with its default settings, so that commits are flushed. Jobs have 128 bytes,
- * and one worker process has 64 slots. Spillway has the SDK, two sidecars of the Demand and the
- * worker's. `idle` compares sidecars that have no such Demand with those of the last commit without
- * this feature.
- * Not asked: a database on another machine, or several workers.
+ * and one worker process has 64 slots. Spillway runs with the SDK, two sidecars for the Demand and
+ * one for the worker. `idle` compares sidecars that have no such Demand with those of the last
+ * commit without this feature.
+ * Not measured: a database on another machine, or several workers.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync } from "node:fs";

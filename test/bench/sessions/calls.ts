@@ -1,5 +1,5 @@
 /**
- * The other calls of a program, with the SDK and with plain HTTP, beside Redis as in writes.ts.
+ * Compares the other session calls, through the SDK and plain HTTP, with Redis as in writes.ts.
  * Reads are of sessions that the pod has cached, except for the miss.
  */
 import { setTimeout as delay } from "node:timers/promises";

@@ -1,6 +1,6 @@
 /**
  * A tier with 100 fronts, beside one with 2. Every front is a real sidecar, and has cache entries
- * from all relief pods. Nobody reads them, so the front rests and renews no leases. Unlike a
+ * from all relief pods. Nobody reads them, so the front is idle and renews no leases. Unlike a
  * sidecar in a cluster, it has no control stream to an operator.
  *
  * In each tier one program writes as in writes.ts, and the other fronts are idle. Their CPU time

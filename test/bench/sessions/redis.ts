@@ -1,4 +1,4 @@
-/** Redis as Debian has it: a server and its replica, over TCP with TLS. */
+/** Runs Debian's Redis as a server and a replica, over TCP with TLS. */
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

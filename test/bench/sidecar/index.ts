@@ -1,8 +1,7 @@
 /**
- * What a sidecar costs when it has nothing to do: time from the start of the process until its
- * listeners are open, and memory twelve seconds after that. Measured on the bundle, started
- * as `spillway up` starts it, with one demand, one capability and multicast on loopback. Beside it:
- * a Node process that does nothing.
+ * Measures an idle sidecar: the time from the start of the process until its listeners are open,
+ * and its memory twelve seconds later. The bundle is started as `spillway up` starts it, with one
+ * demand, one capability and multicast on loopback. The baseline is an idle Node process.
  * Not measured: memory under load (the torture run prints peaks).
  */
 import { type ChildProcess, spawn } from "node:child_process";

@@ -1,4 +1,4 @@
-/** Which part of requests finds its session in a table for a tenth of them, beside an exact LRU. */
+/** Compares the hit ratio of a table that holds a tenth of the sessions with an exact LRU's. */
 import { Keys } from "./keys.ts";
 import { type LocalStore, lruStore, spillwayStore, valueBytes } from "./local-stores.ts";
 

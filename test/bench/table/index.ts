@@ -3,11 +3,11 @@
  * (`lru-cache`, the bare Map), an embedded database (LMDB) and servers behind a unix socket (Redis,
  * memcached)?
  * Method: 100,000 keys of 24 bytes, values of 256; every key is a fresh string, every write has a
- * value of its own and every value is read, as an application does; rounds visit cases and systems
- * in turn, medians; time of the processor for what answers at once, of the wall for servers. The
- * table has an end, a tag and its counters on. What keys, values and calls take by themselves is
- * measured on a store that does nothing, and is no part of the ratios.
- * Not asked: networks, values of many kilobytes.
+ * value of its own and every value is read, as an application does. Rounds alternate between cases
+ * and systems, and medians are reported: CPU time for in-process stores, and wall time for servers.
+ * The table uses a TTL, a tag and its counters. The overhead of keys, values and calls is measured
+ * on a store that does nothing, and is no part of the ratios.
+ * Not measured: networks, values of many kilobytes.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

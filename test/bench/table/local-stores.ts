@@ -1,4 +1,4 @@
-/** Stores that answer at once, in the process that asks. */
+/** The synchronous stores, which run in the caller's process. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Stores behind a unix socket: Redis and memcached, as Debian has them. */
+/** Runs Debian's Redis and memcached, each behind a unix socket. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";

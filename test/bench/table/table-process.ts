@@ -1,6 +1,6 @@
 /**
- * Works on a table that another process works on as well, and tells what an operation takes of the
- * processor, ns. Arguments: the table's file, the size of the key space, how many operations.
+ * Uses a table concurrently with another process, and reports the CPU time per operation in ns. The
+ * arguments are the table's file, the size of the key space and the number of operations.
  */
 import { Keys } from "./keys.ts";
 import { spillwayStoreAt, valueBytes } from "./local-stores.ts";

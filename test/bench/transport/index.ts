@@ -2,9 +2,10 @@
  * Question: how much of plain TCP's speed is left for a message on a peer channel, with mutual TLS,
  * framing, credit and heartbeat on, and how does that compare with gRPC and with the bare package?
  * Method: two processes per system, echo of 128 B and 4 KiB with 1 and 64 in flight; rounds visit
- * the systems in turn, so that a slow moment of the machine meets all of them; medians. Once with
- * all processes on one core, once wherever the scheduler puts them: its choice moves TCP by 3 ×.
- * Not asked: many peers, real networks, large messages.
+ * the systems in turn, so that a slow moment of the machine affects all of them. Medians are
+ * reported. It runs once with all processes on one core, once wherever the scheduler puts them:
+ * placement changes TCP's speed threefold.
+ * Not measured: many peers, real networks, large messages.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

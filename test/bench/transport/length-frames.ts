@@ -1,6 +1,6 @@
 /**
- * Length-prefixed messages over any byte pipe: what a user of plain TCP would write. The same code
- * frames every system that has no messages of its own, so that only what is beneath differs.
+ * Length-prefixed messages over any byte stream, as a user of plain TCP would write them. All
+ * systems without their own framing use this code, so that only the transport differs.
  */
 
 /** Joins the messages of one event-loop turn into one write, or writes each on its own. */

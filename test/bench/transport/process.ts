@@ -1,7 +1,6 @@
 /**
- * One end of one system, in a process of its own: `process.ts SYSTEM PEMS_JSON [PORT]`, which
- * serves without a port and connects with one.
- * The parent asks for a run by a message and gets its rate back.
+ * `process.ts SYSTEM PEMS_JSON [PORT]` runs one end of a system: the client if PORT is given, and
+ * otherwise the server. The parent requests a run with a message, and gets the rate back.
  */
 import type { BenchPems } from "./bench-credentials.ts";
 import type { EchoClient } from "./system.ts";

@@ -1,4 +1,4 @@
-/** What is measured: something that sends a message and gets it back from another process. */
+/** A system under test sends a message to another process, which echoes it. */
 export interface EchoClient {
   /** Sends one message. */
   send(message: Buffer): void;

@@ -5,7 +5,7 @@
  * worker runs, one job at a time or 500 with each call. A worker with 1 or 64 slots then drains
  * them. A job does nothing, or sleeps for 10 ms. Rounds visit the systems in turn. For the memory,
  * the sidecars of this checkout and of an earlier one get the same burst, and then rest.
- * Not asked: several workers, and jobs that need CPU time.
+ * Not measured: several workers, and jobs that need CPU time.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync } from "node:fs";

@@ -8,7 +8,7 @@
  * the add of the parent to its result. For the cancel, the queue may hold a tenth more than the
  * jobs that are cancelled, so that other adds have room. Plain jobs are added and drained by the
  * programs and sidecars of this checkout and of an earlier one, in turn.
- * Not asked: PostgreSQL, and children that work.
+ * Not measured: PostgreSQL, and children that work.
  */
 import { type ChildProcess, execFileSync, fork, spawn } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync } from "node:fs";

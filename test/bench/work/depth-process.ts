@@ -1,6 +1,6 @@
 /**
- * What a queue costs with 100,000 waiting jobs, beside one with 1,000, in a process of its own:
- * its memory is measured too. Prints `DepthFigures` as JSON.
+ * Compares the cost of a queue with 100,000 waiting jobs and one with 1,000. It runs in its own
+ * process, so that its memory can be measured too. Prints `DepthFigures` as JSON.
  */
 import { DemandRig } from "../../support/demand-rig.ts";
 

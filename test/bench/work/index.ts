@@ -20,7 +20,7 @@
  * are in backlog.ts, `faults` and `many` in replicated.ts, and `batches` in batches.ts. The part
  * `python` compares the Python client with Celery, and `general` is everything else.
  * Their rows measure `Memory`, unless they name `Disk`.
- * Not asked: several workers, real networks.
+ * Not measured: several workers, real networks.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";

@@ -8,7 +8,7 @@
  * For fairness, a forwarder adds the jobs while no worker runs.
  * With 50 Demands the same adds go to each in turn. The idle CPU time is that of the busiest
  * producer's sidecar, beside a second set of pods with one Demand, after the queues have spread.
- * Not asked: the operator and the API server, which add their delays to each change of the term.
+ * Not measured: the operator and the API server, which add their delays to each change of the term.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";

@@ -1,7 +1,4 @@
-/**
- * Servers of the rivals: Debian's own programs, on a free port of loopback, in a folder of their
- * own.
- */
+/** Runs the rivals' servers from Debian, each on a free loopback port and in its own folder. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";

@@ -1,7 +1,7 @@
 /**
- * The two Express apps of ../sessions/express.ts get 500 requests a second, and users change
- * replica with each. The round trip lies between an app and its store, and not between the users
- * and the app.
+ * The two Express apps of ../sessions/express.ts get 500 requests a second, and users switch
+ * replicas on every request. The added latency is between an app and its store, and not between the
+ * users and the app.
  */
 import { eventually } from "../../support/eventually.ts";
 import { socketCall } from "../../support/socket-client.ts";

@@ -5,7 +5,7 @@
  * trip that is added to all TCP alike, in a network namespace of its own. That needs root, gcc and
  * iptables. The head of each part's file has the details. If `BEFORE` names another built checkout,
  * its queues take turns with the others, so that a change can be judged.
- * Not asked: lost packets, limited bandwidth, and several workers.
+ * Not measured: lost packets, limited bandwidth, and several workers.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { nextMessage } from "../children.ts";

@@ -1,8 +1,8 @@
 /**
  * Queues in PostgreSQL, with JSON jobs of 128 bytes and a worker with 64 slots. Each system has a
  * server of its own. The part `postgres` adds a backlog in pages of 1,000 jobs, and drains it. The
- * part `demands` adds single jobs at a rate, to one queue or to 100 in turn. Then all rest.
- * Spillway has its slots for each queue, and graphile-worker for all together. Few are ever busy.
+ * part `demands` adds single jobs at a rate, to one queue or to 100 in turn. Then all systems idle.
+ * Spillway's slots are per queue, while graphile-worker's are shared. Few are ever busy.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { ratio } from "../report.ts";

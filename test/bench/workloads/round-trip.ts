@@ -1,4 +1,4 @@
-/** Adds a round trip to all TCP of this network namespace, so that all systems get the same. */
+/** Adds latency to all TCP traffic in this network namespace, so that all systems get the same. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempDisposableSync, readlinkSync } from "node:fs";

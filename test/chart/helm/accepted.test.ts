@@ -1,4 +1,4 @@
-/** The API server takes what the chart makes: strictly, whatever the values, without a warning. */
+/** The API server's strict validation accepts the chart without warnings, whatever the values. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What `spillway check` says of an installation by Helm; its remedies do what they say. */
+/** Runs `spillway check` on a Helm installation, and verifies that its remedies work. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type CheckLine, runChecks } from "../../../cli/cluster/index.ts";

@@ -1,4 +1,4 @@
-/** Helm, and the chart as it renders it. */
+/** Runs Helm and renders the chart. */
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
-/** What `helm test` makes, in which order, and what it leaves. The test plays the kubelet. */
+/**
+ * Checks which objects `helm test` creates, in which order, and which it leaves behind. The test
+ * simulates the kubelet.
+ */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cluster, startCluster } from "../../cluster/index.ts";
 import { eventually } from "../../support/eventually.ts";

@@ -1,4 +1,4 @@
-/** Installations that the chart is tried with: every value that changes what is made. */
+/** The chart's test configurations. They cover every value that changes the rendered objects. */
 import type { Installation } from "./helm.ts";
 
 /** The API of injection without a webhook. */

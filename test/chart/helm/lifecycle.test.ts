@@ -1,6 +1,6 @@
 /**
- * The life of an installation: upgrade from an earlier chart, rollback, uninstall, and install
- * again elsewhere. What people made outlives all of it.
+ * Tests an upgrade from an earlier chart, a rollback, an uninstall, and a reinstall elsewhere. The
+ * resources that users created survive all of these.
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * Pods with a sidecar in namespaces with quotas and limit ranges: the table of
- * docs/reference/kubernetes.md.
+ * Pods with a sidecar behave as docs/reference/kubernetes.md says in namespaces with quotas and
+ * limit ranges.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cluster, startCluster } from "../../cluster/index.ts";

@@ -1,4 +1,4 @@
-/** The chart's NetworkPolicies against the ports of kubernetes: who reaches what. */
+/** Checks which clients can reach which ports under the chart's NetworkPolicies. */
 import fc from "fast-check";
 import { beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";

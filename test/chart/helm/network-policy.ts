@@ -1,7 +1,7 @@
 /**
- * What NetworkPolicies let through: a small PURE evaluator, for clusters that enforce none. Ports
- * by number, peers by labels and address blocks; names of ports are refused, since the chart has
- * none.
+ * A small, pure evaluator of NetworkPolicies, for clusters that do not enforce them. It matches
+ * ports by number, and peers by labels and address blocks. It rejects named ports, since the chart
+ * has none.
  * Source: Kubernetes, "Network Policies".
  */
 import { BlockList } from "node:net";

@@ -1,4 +1,4 @@
-/** What an installation says at its end. Commands in it are those that work for it. */
+/** Tests the notes that Helm prints after an install. Their commands must fit that installation. */
 import { describe, expect, test } from "vitest";
 import { chartFolder, helm } from "./helm.ts";
 

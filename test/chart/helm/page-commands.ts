@@ -1,4 +1,4 @@
-/** Commands of a page, as they stand there. */
+/** Extracts the commands of a documentation page verbatim. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf } from "../../tidy/page-rules.ts";

@@ -1,4 +1,4 @@
-/** Values that an installation refuses. */
+/** The chart rejects invalid values. */
 import { expect, test } from "vitest";
 import { tryTemplate } from "./helm.ts";
 

@@ -1,4 +1,4 @@
-/** What the chart makes, as Helm renders it: no cluster is asked. */
+/** Checks the objects that Helm renders from the chart, without a cluster. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** A few nodes on one harness, with what their connections told them written down. */
+/** Runs a few nodes on one harness, and records the events of their connections. */
 import { silentLogger } from "../../../runtime/index.ts";
 import {
   type RawConnection,

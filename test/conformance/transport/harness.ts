@@ -1,4 +1,4 @@
-/** What the suite needs of an implementation: carriers, their time, and ways to break a path. */
+/** Each transport gives the suite its connections, a clock, and ways to inject network faults. */
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Timers } from "../../../runtime/index.ts";
 import type {

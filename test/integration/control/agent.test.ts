@@ -1,6 +1,6 @@
 /**
- * The discovery agent as a process runs it: to the operator a pod with a role, to sidecars a way to
- * each other. The sidecars are told of no peers and multicast nothing.
+ * Tests the whole discovery agent. The operator sees it as a pod with a role, and sidecars discover
+ * each other through it. The sidecars get no list of peers, and do not use multicast.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Two sidecars that know each other by the operator alone: sessions, certificates, QUIESCE. */
+/** Two sidecars find each other only through the operator: connections, certificates, QUIESCE. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type Peer, PeerSchema } from "../../../proto/gen/spillway/control/v1/control_pb.ts";

@@ -1,4 +1,4 @@
-/** A sidecar without a configuration, how it gets one, and what it keeps of it. */
+/** Tests how a sidecar starts without a configuration, receives one, and stores it. */
 import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";

@@ -1,6 +1,7 @@
 /**
  * The owner of a database cannot run code as the administrator who uses our SQL. The statements of
- * sidecars and clients meet planted names in jobs.test.ts, queue.test.ts and transactions.test.ts.
+ * sidecars and clients are tested against `search_path` attacks in jobs.test.ts, queue.test.ts and
+ * transactions.test.ts.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LoadedFolder } from "../../../cli/up/load/load-folder.ts";

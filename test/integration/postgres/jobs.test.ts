@@ -1,6 +1,6 @@
 /**
  * Kinds, filters, checkpoints and batches in a real PostgreSQL, through gRPC. Each test has a
- * Demand of its own. test/scenarios has all that one pod and one session can show.
+ * Demand of its own. test/scenarios covers all that needs only one pod and one connection.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Capability, Demand, type WorkContext } from "../../../clients/typescript/index.ts";

@@ -1,4 +1,4 @@
-/** The locks of a primary's statements, as other sessions see them. */
+/** Tests the locks of a primary's statements, as other database connections see them. */
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { realClock, realTimers } from "../../../runtime/index.ts";

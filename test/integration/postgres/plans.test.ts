@@ -1,5 +1,5 @@
 /**
- * The same calls run on the same rows of one Demand, in tables with different histories.
+ * The same calls run on the same rows of one Demand, in SQL tables with different histories.
  * sidecar/work/postgres/sql/settings.sql has the rules by which a statement passes.
  */
 import pg from "pg";

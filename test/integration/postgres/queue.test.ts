@@ -1,6 +1,6 @@
 /**
  * Queues in a real PostgreSQL, on two sidecars of `spillway run` and a worker's. Each test has a
- * Demand of its own. test/scenarios has all that one pod and one session can show.
+ * Demand of its own. test/scenarios covers all that needs only one pod and one connection.
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";

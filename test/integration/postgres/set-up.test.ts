@@ -1,4 +1,4 @@
-/** What a sidecar says of a database that is set up wrongly, and what `spillway.add` refuses. */
+/** Tests a sidecar's errors for a misconfigured database, and the refusals of `spillway.add`. */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";

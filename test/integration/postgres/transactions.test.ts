@@ -1,4 +1,4 @@
-/** Both clients add in the program's own transaction, and the example does. */
+/** Both clients, and the example, add jobs inside the program's own transaction. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";

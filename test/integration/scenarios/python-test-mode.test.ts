@@ -1,4 +1,4 @@
-/** The scenarios in `spillway.testing`, but for those that need something it says it lacks. */
+/** Runs the scenarios in `spillway.testing`, except those that need an unsupported feature. */
 import { beforeAll } from "vitest";
 import { lackedBy } from "../../scenarios/differences.ts";
 import { testScenarios } from "../../scenarios/subjects.ts";

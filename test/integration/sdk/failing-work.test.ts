@@ -1,4 +1,4 @@
-/** Work that takes its program down, or holds it up, is tried as often as its Demand says. */
+/** A job that crashes or blocks its worker gets as many attempts as its Demand allows. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";

@@ -1,4 +1,4 @@
-/** What a program pays for: with a sidecar the SDK loads no node, no server, no logger. */
+/** With a sidecar, the SDK does not load the modules of the node, the server or the logger. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";

@@ -1,7 +1,7 @@
 /**
- * Random bytes come into the header and the locks of a table while processes use it: none of them
- * ends, none touches memory that is not the table's, and soon all work again; in the next
- * generation where this one is beyond repair.
+ * Random bytes overwrite the header and the locks of a table while processes use it. No process
+ * crashes or touches memory outside the table, and all soon work again. If the table is beyond
+ * repair, they move to its next generation.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readdirSync, statSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** Where memory is short a table is refused in words: nobody is ended, nothing is left behind. */
+/**
+ * A table that does not fit in memory is refused with an error. No process is killed, and nothing
+ * is left behind.
+ */
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-/** What of a table is in this process's memory, as the system tells. */
+/** Checks how a table is mapped into a process, as the operating system reports it. */
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** A word that others change is read in its turn, whichever compiler made the code. */
+/** Loads from shared memory keep their order under each of V8's optimizing compilers. */
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What somebody can do who holds the key of a certificate that has ended. */
+/** The key of an expired certificate no longer gives access to a node. */
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";

@@ -1,4 +1,4 @@
-/** Two carriers over loopback that lead to each other, for tests of the carrier itself. */
+/** Opens both ends of a connection over loopback, for tests of the transport. */
 import { silentLogger } from "../../../runtime/index.ts";
 import type {
   ByteStream,

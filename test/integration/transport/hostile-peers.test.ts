@@ -1,6 +1,6 @@
 /**
- * Nothing a peer sends or fails to send ends the process or hangs beyond 5 s: garbage instead of
- * TLS, HTTP/2 and capsules, and connections that are cut after every number of bytes.
+ * No peer can crash the process or cause a hang of more than 5 s. The peers send garbage instead of
+ * TLS, HTTP/2 and capsules, and cut their connections at every byte offset.
  */
 import { once } from "node:events";
 import { connect as connectTcp, createServer } from "node:net";

@@ -1,6 +1,6 @@
 /**
- * Who may connect: certificates, names, rotation; refusals are counted and logged where they
- * happen.
+ * Tests peer authentication: certificates, names and rotation. The node that refuses a connection
+ * counts and logs the refusal.
  */
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls } from "node:tls";

@@ -1,4 +1,4 @@
-/** A sidecar that is for one user's programs only: what others of the machine can begin with it. */
+/** A sidecar that is restricted to one user's programs refuses the other users of its host. */
 import { connect as connectTcp } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { create } from "@bufbuild/protobuf";

@@ -1,4 +1,4 @@
-/** How soon a lost peer is noticed: a killed process by its socket, a frozen one by its silence. */
+/** A killed peer is soon detected by its closed socket, and a frozen peer by a timeout. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";

@@ -1,7 +1,7 @@
 /**
- * Defects of the package that end a process: each probe runs in a process of its own, on the bare
- * package and on ours. When a bare one lives, the package was mended: look at its row in
- * design/transport.md.
+ * Tests the defects of the WebTransport package that crash a process. Each probe runs in its own
+ * process, with and without our wrappers. If one survives without them, the package has been fixed,
+ * and our workaround may no longer be needed.
  */
 import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";

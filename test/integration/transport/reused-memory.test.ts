@@ -1,6 +1,6 @@
 /**
- * Where the package's promises resolve before a buffer is free (package-defects.test.ts), the
- * callback of our streams is to be relied on: the memory of sends goes round by it.
+ * The WebTransport package resolves its promises before a buffer is free (package-defects.test.ts).
+ * We reuse a send buffer after our stream's write callback, so that callback must be reliable.
  */
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

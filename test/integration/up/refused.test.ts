@@ -1,4 +1,4 @@
-/** What `spillway up` does not start: one error, exit 2, and nothing is left running. */
+/** When `spillway up` refuses to start, it prints one error, exits with 2 and leaves no process. */
 import { mkdirSync, readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";

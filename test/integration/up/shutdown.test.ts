@@ -1,4 +1,4 @@
-/** How what `spillway up` runs ends, in order or not, with real programs and a fake sidecar. */
+/** Tests graceful and abrupt shutdowns of `spillway up`, with real programs and a fake sidecar. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";

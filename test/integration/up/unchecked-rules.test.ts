@@ -1,4 +1,4 @@
-/** Nobody may believe that the sidecars check the protovalidate rules of a contract. */
+/** Users must be told that the sidecars do not check the protovalidate rules of a contract. */
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { imagesProto, writeFolder } from "../../support/example-folder.ts";

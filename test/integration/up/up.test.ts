@@ -1,4 +1,4 @@
-/** `spillway up` as it ships, with real programs and a fake sidecar: what is tested is `up`. */
+/** Tests the shipped `spillway up` in isolation, with real programs and a fake sidecar. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * The command, and proof that the checkers of the simulations see: each test damages an engine on
- * purpose in a process of its own.
+ * Tests the simulation command, and proves that the checkers detect bugs. Each test breaks an
+ * engine on purpose, in a separate process.
  */
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** The console while pods or the whole folder are away. */
+/** Tests the console while some pods, or all processes of the folder, are down. */
 import { expect, onTestFinished, test } from "vitest";
 import { ConsoleClient, startConsole } from "../../support/console-client.ts";
 import { startConsoleFolder } from "../../support/console-folder.ts";

@@ -1,4 +1,4 @@
-/** `spillway/ring`. */
+/** Tests the entry point `spillway/ring`. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Sessions that two web programs of the example share: who signed in stays so, whatever ends. */
+/** Two web programs of the example share sessions. Users stay signed in when processes exit. */
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";

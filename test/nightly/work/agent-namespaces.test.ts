@@ -1,6 +1,6 @@
 /**
- * Two machines as network namespaces, two pods on each behind a bridge: multicast reaches the pods
- * of one bridge and no others, as on most pod networks, while the machines' own network carries it.
+ * Network namespaces simulate two hosts, each with two pods behind a bridge. As on most pod
+ * networks, a pod's multicast stays within its bridge. Multicast does work between the hosts.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -1,7 +1,7 @@
 /**
- * The known defects of `@fails-components/webtransport` 1.6.8 that do not end
- * a process: each is shown on the bare package, and not to be ours. When a bare one fails, the
- * package was mended: look at its row and at the change at run time that meets it.
+ * Tests the known defects of `@fails-components/webtransport` 1.6.8 that do not crash a process.
+ * Each must occur with the bare package, and not with our wrappers. If a test of the bare package
+ * fails, the defect has been fixed, and our runtime patch may no longer be needed.
  */
 import type { ClientHttp2Session } from "node:http2";
 import { Socket } from "node:net";

@@ -1,6 +1,6 @@
 /**
- * The main job under faults, on real processes. The same campaign at its real size: npm run
- * torture.
+ * Runs the thumbnails example under faults, on real processes. `npm run torture` runs the same
+ * campaign at full size.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

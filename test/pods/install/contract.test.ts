@@ -1,7 +1,7 @@
 /**
- * What an injected pod is to its applications: pods of many shapes tell what they find, each with
- * programs of `programs/`. Namespaces: `contract` is under Pod Security `restricted`,
- * `contract-open` under none.
+ * Checks the environment that injection gives an application. Pods of many shapes run programs of
+ * `programs/`, which report what they find. The namespace `contract` enforces the Pod Security
+ * level `restricted`, and `contract-open` enforces none.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { sidecarName } from "../../../operator/injection/index.ts";

@@ -1,4 +1,4 @@
-/** `helm test`: a job through a pod that gets its sidecar as any other does. */
+/** `helm test` runs a job through a pod whose sidecar is injected in the usual way. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { installChart, rolledOut, uninstallChart } from "../installed.ts";
 import { helm, kubectl, systemNamespace } from "../pod-cluster.ts";

@@ -1,4 +1,4 @@
-/** What is in the images, and what is not. */
+/** Checks the contents of the images. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

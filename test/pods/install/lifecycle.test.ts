@@ -1,6 +1,6 @@
 /**
- * A pod that ends takes no more work from the moment its end begins, and finishes what it holds; a
- * sidecar that is killed comes back as a newer one at the same place.
+ * A pod stops taking jobs as soon as it is deleted, and finishes its running jobs. A killed sidecar
+ * restarts with a newer incarnation and the same socket.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { sidecarName } from "../../../operator/injection/index.ts";

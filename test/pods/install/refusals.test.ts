@@ -1,6 +1,6 @@
 /**
- * What the installed chart refuses, and what it must never stop. Each refusal is tried on an API
- * server in test/cluster; here is what a person with kubectl sees of it.
+ * Checks which requests the installed chart refuses, and which it must never block. test/cluster
+ * tests each refusal on an API server. These tests check what a user of kubectl sees.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Json } from "../../../operator/injection/index.ts";

@@ -1,8 +1,8 @@
 /**
- * docs/operations/install.md's quick start, word by word: `helm install`, a label on a namespace,
- * `kubectl apply`, a port forward, an upload; and what kubectl and `spillway` say at each step.
- * Then workers are killed, somebody signs in, and the chart is uninstalled. The tests are one
- * story, in order.
+ * Follows the quick start of docs/operations/install.md exactly: `helm install`, a namespace label,
+ * `kubectl apply`, a port forward and an upload. It checks the output of kubectl and `spillway` at
+ * each step. Then workers are killed, a user signs in, and the chart is uninstalled. The tests
+ * depend on each other, and run in order.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import sharp from "sharp";

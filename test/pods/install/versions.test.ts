@@ -1,6 +1,6 @@
 /**
- * An upgrade from the version before, and the way back: first the chart, then the pods. The part
- * `upgrade` replaces the sidecars under load, and has the shared sessions.
+ * Upgrades from the previous version and rolls back: first the chart, then the pods.
+ * test/nightly/upgrade replaces sidecars under load, and covers shared sessions.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,8 +1,7 @@
 /**
- * Faults of pods, nodes, the operator and the API server, each with a load of uploads: every upload
- * gets its own thumbnail, at once or, when its connection broke with a pod, by being sent again
- * with its idempotency key. Small sizes here, real ones by `CAMPAIGN=real`; the last lines are the
- * table.
+ * Injects faults into pods, nodes, the operator and the API server while uploads run. Every upload
+ * must get its own thumbnail. If its connection breaks, it is retried with its idempotency key. The
+ * campaign is small unless `CAMPAIGN=real` is set. A summary is printed at the end.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

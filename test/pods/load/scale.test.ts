@@ -1,7 +1,7 @@
 /**
- * A Capability that scales its workers with the work: from nobody up, down again while work goes
- * on, and to nobody. Every upload gets its thumbnail, nothing is counted as failed, and an operator
- * that is started again takes nobody away. `CAMPAIGN=real` has 50 scale-ins.
+ * A Capability scales its workers up from zero, down while jobs are running, and back to zero.
+ * Every upload gets its thumbnail, no job counts as failed, and a restart of the operator removes
+ * no worker pod. `CAMPAIGN=real` runs 50 scale-ins.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

@@ -1,10 +1,10 @@
 /**
- * How sidecars of pods on two nodes come to know each other: by the operator everywhere, by
- * multicast as far as the pod network carries it, by the discovery agents between nodes. What is
- * measured is told by the Capability.
+ * Tests how sidecars on two Kubernetes nodes discover each other: through the operator, by
+ * multicast where the pod network carries it, and through the discovery agents between nodes. The
+ * Capability reports the measured reach of multicast.
  *
- * Pod networks of both kinds are tried: `MCAST=1 npm run test:pods -- discovery` brings up a
- * cluster of namespaces in which multicast crosses nodes.
+ * Both kinds of pod network are tested: `MCAST=1 npm run test:pods -- discovery` starts a namespace
+ * cluster in which multicast crosses nodes.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { sidecarName } from "../../../operator/injection/index.ts";

@@ -1,8 +1,7 @@
 /**
- * docs/operations/what-can-break.md on real pods: what is broken there is broken here, most of it
- * at once, and each row is held against what kubectl, `spillway`, `/readyz` and the alerts say. The
- * parts follow each other: a role is taken away, then the operator, and the next one has another
- * authority.
+ * Reproduces the failures of docs/operations/what-can-break.md on real pods, most of them at once.
+ * Each row is compared with what kubectl, `spillway`, `/readyz` and the alerts report. The groups
+ * run in order: the operator loses its role, then stops, and then restarts with another CA.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

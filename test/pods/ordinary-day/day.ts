@@ -1,5 +1,5 @@
 /**
- * The set-up and the judge that the tests of this folder and of `releases` share. Each test has a
+ * The set-up and the checks that the tests of this folder and of `releases` share. Each test has a
  * namespace with the Demand `asks`, and sidecars with the default limits. Every wait fails at once
  * if a queue is lost, or if a sidecar runs out of memory.
  */

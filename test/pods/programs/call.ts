@@ -1,4 +1,4 @@
-/** Calls of an application to its sidecar, in a pod: nothing but Node is there. */
+/** Calls the sidecar from an application in a pod, where only Node's own modules are available. */
 import { Agent, type IncomingHttpHeaders, type RequestOptions, request } from "node:http";
 
 /** What a call is; the path is absolute. */

@@ -1,6 +1,6 @@
 /**
- * An application that tells what it finds of its sidecar, as one line of JSON, then ends; with
- * `stay` it goes on until SIGTERM.
+ * Prints what an application can see of its sidecar as one line of JSON, and exits. With `stay`, it
+ * runs until SIGTERM.
  */
 import { readFileSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { call, socketPath } from "./call.ts";

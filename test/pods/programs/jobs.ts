@@ -1,8 +1,7 @@
 /**
- * `add COUNT` adds jobs and prints the id of each that was accepted, a line each.
+ * `add COUNT` adds jobs and prints the id of each accepted job on its own line.
  * `finish COUNT` adds jobs, waits for their outcomes, and prints them as `look` does.
- * `look` reads job ids from standard input and prints how many are how, as JSON: the state, or the
- * problem.
+ * `look` reads job ids from standard input, and prints the count of each state or error as JSON.
  */
 import { text } from "node:stream/consumers";
 import { call } from "./call.ts";

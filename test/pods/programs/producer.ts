@@ -1,6 +1,6 @@
 /**
- * An application that adds jobs one after another and waits for the outcome of each: `producer.ts
- * DEMAND COUNT`. Prints one line of JSON with the time that each took, ms.
+ * `producer.ts DEMAND COUNT` adds jobs one after another, and waits for the outcome of each. It
+ * prints one line of JSON with the duration of each job in ms.
  */
 import { call } from "./call.ts";
 

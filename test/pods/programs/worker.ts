@@ -1,6 +1,7 @@
 /**
- * An application that takes jobs one by one and finishes each after `WORK_MS`. After SIGTERM it
- * goes on for `END_MS`, as one that has its own end to make. Lines of JSON tell what it did when.
+ * Takes jobs one by one and finishes each after `WORK_MS`. After SIGTERM it runs for another
+ * `END_MS`, like an application with a slow shutdown. It logs its actions and their times as JSON
+ * lines.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { call } from "./call.ts";

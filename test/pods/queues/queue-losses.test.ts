@@ -1,6 +1,6 @@
 /**
- * What Memory and Disk keep when a sidecar, a pod, a node or the network is lost.
- * replicated-queue.test.ts has the third durability.
+ * Checks which jobs survive with `Memory` and `Disk` when a sidecar, a pod, a node or the network
+ * is lost. replicated-queue.test.ts covers `Replicated`.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { eventually } from "../../support/eventually.ts";

@@ -1,7 +1,4 @@
-/**
- * Planned stops of producers, however they come about: each job that was accepted is there, or has
- * its outcome.
- */
+/** After any planned stop of producers, each accepted job is still queued or has its outcome. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { installChart, optedInNamespace, rolledOut } from "../installed.ts";

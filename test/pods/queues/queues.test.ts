@@ -1,6 +1,6 @@
 /**
- * Queues outlive their pods: what waits and what runs is there after a rollout of the producers,
- * and no job is worked on twice.
+ * Queues outlive their pods. Waiting and running jobs survive a rollout of the producers, and no
+ * job runs twice.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

@@ -1,6 +1,6 @@
 /**
- * The story of shared sessions through two relays, of which one is deleted as each test begins.
- * Then the relays are scaled, removed and added again.
+ * Runs the lifecycle tests of shared sessions through two relays, and deletes one relay as each
+ * test begins. Then the relays are scaled, removed and added again.
  */
 import { beforeEach, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

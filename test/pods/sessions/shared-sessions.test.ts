@@ -1,4 +1,4 @@
-/** The story of shared sessions, with fronts that connect to the relief pods. */
+/** Runs the lifecycle tests of shared sessions, with fronts that connect to the relief pods. */
 import { expect, test } from "vitest";
 import { kubectl, openedRig } from "../pod-cluster.ts";
 import { namespace, tier } from "../shared-sessions-lifecycle.ts";

@@ -1,4 +1,4 @@
-/** What real clients send to RediSearch, against a tier of real processes. */
+/** Sends the RediSearch commands of real clients to a tier of real processes. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,4 @@
-/**
- * The snippets of docs/sessions/search.md run as they stand there, one after the other, under `up`.
- */
+/** The snippets of docs/sessions/search.md run unchanged and in order, under `spillway up`. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

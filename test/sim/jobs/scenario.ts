@@ -1,8 +1,8 @@
 /**
- * One run of the simulation of jobs: parents save, sleep and add nested batches for 40 s, while
- * an administrator cancels, redrives, discards and pauses. The pods and their faults are those of
- * the simulations `queues`, `dedicated` and `postgres`. Parents and children share one queue, so
- * they compete for its room and its slots.
+ * One run of the simulation of jobs: parents save, sleep and add nested batches for 40 s, while an
+ * administrator cancels, redrives, discards and pauses. The pods and their faults are those of the
+ * simulations `queues`, `dedicated` and `postgres`. Parents and children share one queue, so they
+ * compete for its capacity and its slots.
  */
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";

@@ -1,6 +1,4 @@
-/**
- * A pod whose queue is in the model of the database: a `WindowPod`, and its way to the database.
- */
+/** A simulated pod with a `WindowPod` and a connection to the model of the database. */
 import type { Member, Term } from "../../../sidecar/terms/queue-term.ts";
 import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";

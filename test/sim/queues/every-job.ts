@@ -1,7 +1,7 @@
 /**
- * The promises of a group of one about its jobs. Each run gets one outcome, which is the job's
- * own. What a pod has said survives it, as far as its durability promises. A queue knows which of
- * its ids it has lost.
+ * The promises of a group of one about its jobs. Each run gets one outcome, which is the job's own.
+ * Acknowledged changes survive a pod, as far as its durability promises. A queue knows which of its
+ * ids it has lost.
  *
  * A job's progress is a *step*: 1 while its first run is open, 2 when that has ended, 3 after a
  * redrive, and so on. A restart must not take a job behind the step that was safe.

@@ -1,7 +1,6 @@
 /**
- * The promise of an ordering key, through restarts: a job is delivered only when
- * every job has ended that was added to its queue with the same key before it. A redrive counts as
- * adding the job again.
+ * Checks ordering keys across restarts. A job is delivered only after all earlier jobs with the
+ * same key in its queue have finished. A redrive counts as adding the job again.
  */
 import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
 import { deadTaken } from "../work/demand-effects.ts";

@@ -1,7 +1,7 @@
 /**
- * The promises about adds that are repeated: no add is doubled, none that was acknowledged is lost,
- * and those of one connection reach the queue in order. It judges from outside the queue, by what
- * producers and workers see. Every request names its add.
+ * Checks repeated adds: none is duplicated, no acknowledged add is lost, and those of one
+ * connection reach the queue in order. It uses only what producers and workers see. Each job's
+ * request identifies its add.
  */
 import type { PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";

@@ -1,4 +1,4 @@
-/** The promises of a group of one about what it uses: no messages, no timers, and disk space. */
+/** Checks the resources that a group of one uses: messages, timers and disk space. */
 import type { DemandEffect } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import { type DemandTurn, type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";

@@ -1,4 +1,4 @@
-/** What any pod with a queue does on the network: its channels, and its messages to pods. */
+/** The networking that all simulated queue pods share: channels, and messages to other pods. */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import {
   type ToDemand,

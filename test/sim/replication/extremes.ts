@@ -1,5 +1,5 @@
 /**
- * Settings from the ends of their ranges, for a replicated queue and for one in a table. Such a
+ * Settings from the ends of their ranges, for a replicated queue and for one in PostgreSQL. Such a
  * queue may be full, and its jobs may die, expire, or wait for longer than a run lasts. Liveness
  * means here that every job ends, unless a setting explains why it waits.
  */

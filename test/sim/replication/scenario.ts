@@ -1,6 +1,6 @@
 /**
  * One run of the simulation of a replicated queue: two minutes of adds at all pods, through
- * rollouts and faults, and then quiet until everything is done. The seed decides the weather.
+ * rollouts and faults, and then quiet until everything is done. The seed decides the faults.
  */
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";

@@ -1,4 +1,4 @@
-/** The pods of the Demand, and what Kubernetes and bad luck do to them. */
+/** Simulates the pods of the Demand, their rollouts and their faults. */
 import {
   isLoss,
   isSameMember,

@@ -1,4 +1,4 @@
-/** The real `TermAuthority`, with the API server's list of pods and the ways to and from them. */
+/** Runs the real `TermAuthority` with a simulated list of pods, and connections to those pods. */
 import {
   type DemandPod,
   isLaterTerm,

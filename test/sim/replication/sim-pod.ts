@@ -1,4 +1,4 @@
-/** A pod of the Demand: a `QueuePod`, its program, and what a host does with its effects. */
+/** A pod of the Demand: a `QueuePod`, its program, and a host that executes its effects. */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
 import { removedRetentionMs } from "../../../sidecar/terms/term-authority.ts";

@@ -1,6 +1,6 @@
 /**
- * A collection as an API server keeps it: a log of changes with rising versions, the state at each,
- * and a point before which the log is forgotten.
+ * Models a collection in an API server: a log of changes with increasing versions, the state at
+ * each version, and a point before which the log is compacted.
  */
 import type { ApiObject } from "../../../operator/kubernetes/index.ts";
 

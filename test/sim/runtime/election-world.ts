@@ -1,6 +1,6 @@
 /**
- * Candidates for one lease, on machines that stop, sleep and lose answers. The checker asks at
- * every moment who may write: never two.
+ * Candidates compete for one lease, on hosts that stop, sleep and lose responses. The checker
+ * verifies that at most one of them may write at any moment.
  */
 import {
   type ElectionEffect,

@@ -1,7 +1,7 @@
 /**
- * A list-watch and a store before an API server that fails in every way it can: answers late,
- * breaks streams, lets them fall silent, sends events twice, lets events of an aborted stream
- * through, forgets its log, asks to wait. The clock of the list-watch may jump ahead.
+ * Runs a list-watch and a store against a faulty API server. The server responds late, breaks or
+ * stalls streams, duplicates events, delivers events of an aborted stream, compacts its log, and
+ * throttles requests. The clock of the list-watch may jump ahead.
  */
 import { ListWatch, type ListWatchEffect } from "../../../operator/kubernetes/core/list-watch.ts";
 import { ObjectStore } from "../../../operator/kubernetes/core/object-store.ts";

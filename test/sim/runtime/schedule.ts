@@ -1,4 +1,4 @@
-/** Time of a simulation: things happen at their moments, in order, and nothing else passes time. */
+/** Simulated time. Events run in the order of their times, and only they advance the clock. */
 
 interface Planned {
   readonly atMs: number;

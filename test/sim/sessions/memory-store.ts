@@ -1,4 +1,4 @@
-/** Records of a simulated pod, as its disk has them. */
+/** Stores the records of a simulated pod's disk in memory. */
 import {
   afterSweep,
   compareRecords,

@@ -1,4 +1,4 @@
-/** Watches who is elected. Its checkers see a broken rule long before a program meets the harm. */
+/** Watches elections. Its checkers detect a violation long before it affects a program. */
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import type { CacheEntry } from "../../../sidecar/sessions/protocol/router.ts";
 

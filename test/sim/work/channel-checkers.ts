@@ -1,4 +1,4 @@
-/** Promises about what is said over links: before what, to answer what, never after the end. */
+/** Checks the order of a channel's messages, their responses, and that none follows the close. */
 import type { Lease } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { parseLeaseToken } from "../../../sidecar/work/core/job-id.ts";
 import type { LeaseLedger } from "./lease-ledger.ts";

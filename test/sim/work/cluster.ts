@@ -1,6 +1,6 @@
 /**
- * Simulated nodes and what lies between them: who is announced, who dials whom, which processes run
- * beside each sidecar, and what dies and comes back. Everything from one seed.
+ * Simulates a cluster: the nodes, their announcements and connections, the processes beside each
+ * sidecar, and their crashes and restarts. One seed determines all of it.
  */
 import type {
   Candidate,

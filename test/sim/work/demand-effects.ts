@@ -1,4 +1,4 @@
-/** What the effects of a queue's turn say: which outcome and which word came of which input. */
+/** Matches the outcomes and responses of a queue's tick to the inputs that caused them. */
 import type { Lease, SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { BulkSlice } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";

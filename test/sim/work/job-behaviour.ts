@@ -1,4 +1,4 @@
-/** What a job does to whoever works on it; its request's first byte. */
+/** The first byte of a job's request determines how its worker behaves. */
 export const jobBehaviours = [
   "quick",
   "slow",

@@ -1,6 +1,6 @@
 /**
- * Promises about jobs: one outcome each, one lease each, stale leases change nothing, right
- * counts.
+ * Checks that each job has one outcome and at most one lease at a time, that stale leases change
+ * nothing, and that the counts are correct.
  */
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { JobInfo } from "../../../sidecar/work/core/job.ts";

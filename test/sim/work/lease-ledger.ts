@@ -1,6 +1,6 @@
 /**
- * A second, plain account of who holds what, kept from what crosses a queue's border only. It
- * follows the rules of how a lease ends and knows nothing of the engine's insides.
+ * Tracks which worker holds which lease, using only a queue's inputs and effects. It applies the
+ * rules for ending a lease independently of the engine's internal state.
  */
 import type {
   Hello,

@@ -1,4 +1,4 @@
-/** Promises about numbers: workers, credit, slots, queues. */
+/** Checks the limits on workers, credit, slots and queues. */
 import type { CapabilityInput, PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
 import { maxJobsAhead } from "../../../sidecar/work/worker/lease-ahead.ts";
 import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts";

@@ -1,4 +1,4 @@
-/** What checkers see: every turn of an engine, its inputs and effects, with the engine itself. */
+/** Checkers observe every tick of an engine: its inputs, its effects and the engine itself. */
 import type {
   CapabilityEffect,
   CapabilityInput,

@@ -1,6 +1,6 @@
 /**
- * A simulated sidecar: its engines, the pump that feeds them, the channels between their links and
- * the sessions. Decides nothing: what it does with an effect is what sidecar/node does.
+ * A simulated sidecar: its engines, the pump that feeds them, and their channels over the simulated
+ * connections. It makes no decisions, and executes each effect as a real sidecar does.
  */
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import {

@@ -1,7 +1,7 @@
 /**
- * Drives an engine in simulated time as runtime/engine/batch-pump.ts does in real time: inputs are
- * gathered for a moment and given together. With `gatherMs` 0 every input comes in a turn of its
- * own, and what is due before it in another one.
+ * Drives an engine in simulated time as runtime/engine/batch-pump.ts does in real time: it gathers
+ * inputs briefly and delivers them as a batch. With `gatherMs` 0, each input gets its own tick, and
+ * timers that are due before it run in a separate tick.
  */
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { CancelEvent, World } from "../world.ts";

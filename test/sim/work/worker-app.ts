@@ -1,6 +1,6 @@
 /**
- * A simulated worker process beside a capability: pulls, works, says how it went, crashes. With a
- * presence it is seen to die; without one its leases just run out.
+ * A simulated worker process, which pulls, runs and settles jobs, and sometimes crashes. If it has
+ * a presence, its sidecar detects the crash. Otherwise its leases expire.
  */
 import type {
   CapabilityReply,

@@ -1,4 +1,4 @@
-/** What the soak and its programs share. */
+/** Definitions that the soak test and its programs share. */
 import { randomUUID } from "node:crypto";
 import { appendFileSync } from "node:fs";
 import type { Entry } from "./verdict.ts";

@@ -1,4 +1,4 @@
-"""Awaits what a program's function has returned.
+"""Awaits the return value of a program's function.
 
 Only the returned value shows whether a function is asynchronous: a lambda or a plain decorator can
 hide an `async` function, and one that names it in `__wrapped__` may still block.

@@ -1,4 +1,4 @@
-"""What the steps of a job have saved. _steps.py decides what is saved, and when.
+"""The saved state of a job's steps. _steps.py decides what is saved, and when.
 
 A checkpoint is JSON in UTF-8, which the TypeScript client writes too, and the console reads:
 `{"cursor"?: JSON, "steps": [entry, ...], "putOff"?: [name, ...]}`. The entries are in the order of

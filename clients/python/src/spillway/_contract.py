@@ -1,4 +1,4 @@
-"""How requests and results become bytes."""
+"""Serializes requests and results."""
 
 import json
 from collections.abc import Callable

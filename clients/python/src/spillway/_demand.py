@@ -1,4 +1,4 @@
-"""What a producer uses: Demands and handles."""
+"""The producer's API: Demands and job handles."""
 
 import asyncio
 import threading

@@ -1,7 +1,8 @@
 """Lets threads and asyncio share one piece of logic.
 
-A flow is a generator that yields whenever it must wait. What it yields can wait in both ways, and
-the flow gets the result or the exception. `run` drives it in a thread, and `run_async` in a task.
+A flow is a generator that yields whenever it must wait. It yields an operation that can either
+block or be awaited, and the flow gets the result or the exception. `run` drives it in a thread, and
+`run_async` in a task.
 """
 
 from collections.abc import Awaitable, Callable, Generator

@@ -1,11 +1,11 @@
-"""What happens when the process forks, which it may do at any moment.
+"""Keeps the client safe across a fork, which may happen at any moment.
 
 A child inherits the objects of a stream without their threads, and any of their locks may be held.
 So it never uses them: each stream remembers its process, and a Demand opens a new one in the child.
 The process id tells them apart, because uWSGI forks without running Python's hooks. Under gevent
 the threads are greenlets, which do survive. They stop when they notice that they are in a child.
 
-The hooks take away what a child shares with its parent:
+The fork hooks release the resources that a child shares with its parent:
 
 - The sockets. A child that outlived a worker would keep its stream open, and so its leases.
 - A worker's signal handlers. asyncio reports signals through a pipe, so a SIGTERM for the child

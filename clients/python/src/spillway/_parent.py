@@ -3,9 +3,9 @@
 The parent is an ordinary job. Each of its attempts does this:
 
 1. If its entry in the checkpoint has the final counts, it returns them.
-2. It looks at the record. Unless that has a page, it then saves its entry, so that a parent with
-   children always has a checkpoint, and only a live attempt can use the look's fence. A record
-   with fewer pages than the entry was lost.
+2. It reads the record. If that has no page yet, it saves its entry, so that a parent with children
+   always has a checkpoint, and only a live attempt can use that read's fencing token. A record with
+   fewer pages than the entry was lost.
 3. Until the record is sealed, it reads the page at the *record's* cursor, sends it with the
    record's number, and saves how many pages the queue has acknowledged. It always goes on from the
    record in the response, so a page that a crashed or frozen attempt has added is not repeated.
@@ -15,8 +15,8 @@ The parent is an ordinary job. Each of its attempts does this:
 The cursor of a list is `INDEX:DIGEST`. The digest covers all its requests, so an attempt with
 another list notices that the index means nothing there.
 
-Whenever it cannot go on, because children are open or their queue is full or away, it sleeps for a
-tenth of the time since its last page.
+Whenever it cannot continue, because children are open or their queue is full or unavailable, it
+sleeps for a tenth of the time since its last page.
 """
 
 import hashlib

@@ -8,10 +8,10 @@ up, an entry is dropped with an `unwatch`, unless `on_outcome` or the option `wa
 
 When the stream ends, every entry returns to the backlog. One with a job id is then sent as `watch`.
 A pending one is sent again as a repeat, which the queue recognises by the producer's id and the
-entry's number. So no add is lost or doubled.
+entry's number. So no add is lost or duplicated.
 
-A call, such as a lookup, may be repeated, so it is sent again on the next stream. Only a bulk
-call with a `limit` fails instead. Calls have a limit apart from the window.
+A call, such as a lookup, may be repeated, so it is sent again on the next stream. Only a bulk call
+with a `limit` fails instead. Calls have their own limit, separate from the window.
 """
 
 import asyncio

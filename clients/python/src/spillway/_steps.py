@@ -6,26 +6,26 @@ names.
 One save is in flight at a time, and all changes that come meanwhile share the next. A call returns
 only when the queue has its change.
 
-An attempt is *over* once it is given back or made dead here. From then on each call raises
-`Interrupted`, and the function's result or error is ignored. The decision is stored, so neither an
-`except` nor a middleware can undo it.
+An attempt is *over* once this module releases its job or marks it dead. From then on each call
+raises `Interrupted`, and the function's result or error is ignored. The decision is stored, so
+neither an `except` nor a middleware can undo it.
 
-A mistake of the program, a lost lease and a cancellation end the attempt at once. A call that
-gives the job back first waits until no other call is active, because its exception would make a
-`TaskGroup` cancel the running steps. So concurrent branches get as far as they can, and the
-earliest of their times counts.
+A programming error, a lost lease and a cancellation end the attempt at once. A call that releases
+the job first waits until no other call is active, because its exception would make a `TaskGroup`
+cancel the running steps. So concurrent branches get as far as they can, and the earliest wake-up
+time applies.
 
 A step that fails raises `StepError`. Its failure is *pending* in its scope, which is the function
 or the step around it:
 
 - If the error leaves the scope, the original error replaces it, and a retry runs the step again.
-- A further call in the scope first waits one turn, in which the error can end the scope. Otherwise
+- A further call in the scope first waits one tick, in which the error can end the scope. Otherwise
   it saves the failure, which is then *final*: later attempts get the same error. If that ends the
   function, the job is dead, and `endedRun` lets a redrive forget it. A failure of an earlier `run`
   that ends the function is forgotten at once, and the function begins again.
-- No turn is long enough for a thread pool, which holds the error back until its other branches
-  have ended. A call meanwhile saves the failure with `wasPropagating`. The call may still be a
-  reaction, so the failure is forgotten only if its own error ends the scope or causes a snooze.
+- One tick is not enough for a thread pool, which holds the error back until its other branches have
+  ended. A call meanwhile saves the failure with `wasPropagating`. The call may still be a reaction
+  to the error, so the failure is forgotten only if its own error ends the scope or causes a snooze.
 - A suspension saves the failure with `isProvisional`, and the calls that were already made in
   `putOff`. No call has reacted, so any error of the function and any snooze forgets the failure.
 

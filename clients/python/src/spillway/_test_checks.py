@@ -1,7 +1,7 @@
-"""A test environment refuses the calls that every queue refuses, and the client leaves to it.
+"""Validates calls in a test environment, with the checks that the client leaves to the queue.
 
 The rules are those of sidecar/work/queue/job-validation.ts, sidecar/work/jobs/job-filter.ts and
-sidecar/work/queue/job-changes.ts. test/scenarios holds them equal. Each raises `ValueError`.
+sidecar/work/queue/job-changes.ts. test/scenarios checks that they agree. Each raises `ValueError`.
 """
 
 import re

@@ -3,16 +3,17 @@
  *
  * The parent is an ordinary job. Each of its attempts does this:
  * 1. If its entry in the checkpoint has the final counts, it returns them.
- * 2. It looks at the record. Unless that has a page, it then saves its entry, so that a parent with
- *    children always has a checkpoint, and only a live attempt can use the look's fence.
+ * 2. It reads the record. If that has no page yet, it saves its entry, so that a parent with
+ *    children always has a checkpoint, and only a live attempt can use that read's fencing token.
  * 3. Until the record is sealed, it reads the page at the *record's* cursor, sends it with the
  *    record's number, and saves how many pages the queue has acknowledged. It always goes on from
  *    the record in the response, so a page that a crashed or frozen attempt has added is not
  *    repeated. Once it has saved a page, it unpins the record.
  * 4. If no child is open, it saves the counts, and lets the queue forget the record.
  *
- * Whenever it cannot go on, because children are open or their queue is full or away, it sleeps
- * for a tenth of the time since its last page. A record with fewer pages than the entry was lost.
+ * Whenever it cannot continue, because children are open or their queue is full or unavailable, it
+ * sleeps for a tenth of the time since its last page. A record with fewer pages than the entry was
+ * lost.
  *
  * The cursor of an array is `INDEX:DIGEST`. An index into another array would skip or repeat
  * requests, so the digest covers them all.

@@ -1,16 +1,16 @@
 /**
  * Runs the middleware and the function of one attempt, and ends them from outside if the job is
- * given back. steps.ts has the calls that cause this.
+ * released to the queue. steps.ts has the calls that cause this.
  *
- * **Suspension.** A call that gives the job back never settles, so no `catch` can take it for a
+ * **Suspension.** A call that releases the job never settles, so no `catch` can take it for a
  * failure. Once no other call has been active for a turn of the event loop, the attempt is
  * *interrupted*: its settlement is fixed, its signal aborts, and the middleware's `next()` rejects.
  * So concurrent branches get as far as they can, and the earliest time to wake counts. Nothing
  * refers to the suspended function, so the garbage collector frees it.
  *
- * **Stops.** A lost lease, a cancellation and a mistake that no retry could repair *stop* the
- * attempt. It saves nothing more, and does not wait for active calls. After the last two, the
- * function will not run again, so one call throws to let it clean up. The next is suspended.
+ * **Stops.** A lost lease, a cancellation and a non-retryable programming error *stop* the attempt.
+ * It saves nothing more, and does not wait for active calls. After the last two, the function will
+ * not run again, so one call throws to let it clean up. The next call is suspended.
  *
  * **Scopes.** Each call is made by the middleware, by the function, or inside a step. A middleware
  * and a step may hold connections, so they must be able to end: a middleware's calls reject like
@@ -21,8 +21,8 @@
  * the program may have acted on the failure, so it is saved first. Such a call waits one turn,
  * because it may be in another branch of a `Promise.all` that the failure is ending.
  *
- * A suspension must neither repeat the step nor cost its retries. So it saves a pending failure as
- * *provisional*, which is pending again in the replay. Only a new call makes that final.
+ * A suspension must neither repeat the step nor forfeit its retries. So it saves a pending failure
+ * as *provisional*, which is pending again in the replay. Only a new call makes that final.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";

@@ -1,4 +1,4 @@
-/** A command may throw this in place of returning an error reply. The message is the reply's. */
+/** A command may throw this instead of returning an error reply. Its message becomes the reply. */
 export class CommandError extends Error {}
 
 /** Ends a script that Redis would have run. It is no error of Lua, so `pcall` cannot hide it. */

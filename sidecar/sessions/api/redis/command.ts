@@ -1,4 +1,4 @@
-/** The kinds of commands. commands.ts has the table of all of them. */
+/** The kinds of commands. commands.ts lists all commands. */
 import { type Operation, type Outcome, parseInteger } from "../../protocol/operations.ts";
 import type { SharedTier } from "../../front/shared-tier.ts";
 import { CommandError } from "./command-error.ts";

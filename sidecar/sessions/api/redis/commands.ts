@@ -1,4 +1,4 @@
-/** The table of the commands that the listener knows, and the refusals of all others. */
+/** The commands that the listener supports, and the error replies for all others. */
 import { type Command, printable, wordOf } from "./command.ts";
 import { connectionCommands } from "./connection-commands.ts";
 import { keyCommands } from "./key-commands.ts";

@@ -7,13 +7,13 @@
  *
  * **Commands** become operations (key-commands.ts), which the key's primary applies
  * (protocol/operations.ts). So each is atomic across pods, and so is MULTI on one key. A plain read
- * is served from the table under its lease, without a promise. An entry that is missing or has
- * expired says nothing, so the primary is asked. A key without a TTL lives while it is used.
+ * is served synchronously from the table while its lease is valid. If the entry is missing or has
+ * expired, the read goes to the primary. A key without a TTL lives while it is used.
  *
- * **Order.** The commands of a connection run at once, because many clients send all their
- * requests over one. Those of one key run one after the other, and replies leave in the order of
- * the requests. A deletion may open a lock, so it waits for all earlier commands, also that of a
- * script (scripts.ts). RENAME and searches run alone (dispatcher.ts).
+ * **Order.** The commands of a connection run concurrently, because many clients send all their
+ * requests over one connection. Those of one key run one after the other, and replies leave in the
+ * order of the requests. A deletion, even in a script (scripts.ts), may release a lock, so it waits
+ * for all earlier commands. RENAME and searches run alone (dispatcher.ts).
  *
  * **Failures.** A change is sent again only if it surely had no effect. Otherwise it gets `-ERR`.
  * A read is tried for 10 s, and then its connection is closed (keyspace.ts). It never gets nil or

@@ -1,4 +1,7 @@
-/** Scripts and RENAME. Either may open a lock, which must not precede the write that it guards. */
+/**
+ * The script commands and RENAME. Either may release a client's lock, so it must not overtake the
+ * write that the lock guards.
+ */
 import { hash } from "node:crypto";
 import { RecentMap } from "../../../../runtime/pure/collections/recent-map.ts";
 import { type Commands, noBytes, printable, wordOf, wrongArity } from "./command.ts";

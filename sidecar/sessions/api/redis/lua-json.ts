@@ -1,4 +1,4 @@
-/** `cjson` as Redis has it. Strings have one character for each byte. */
+/** Implements the `cjson` library of Redis. Strings have one character for each byte. */
 import { CommandError, refuseScript } from "./command-error.ts";
 import { type LuaValue, tableOf } from "./lua.ts";
 

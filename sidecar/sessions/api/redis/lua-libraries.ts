@@ -1,6 +1,6 @@
 /**
- * The globals that Redis 7.0 gives a script. Each of them either works as it does there, or refuses
- * the whole script. A name that Redis lacks too is an ordinary error.
+ * The globals that Redis 7.0 gives a script. Each of them either works as it does there, or causes
+ * the whole script to be refused. Using a name that Redis also lacks is an ordinary Lua error.
  */
 import { hash } from "node:crypto";
 import { fromLatin1 } from "../../session-keys.ts";

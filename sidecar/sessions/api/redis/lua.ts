@@ -3,10 +3,11 @@
  *
  * **Isolation.** Only the WebAssembly of `wasmoon-lua5.1` is used. Its JavaScript would offer files
  * and let the memory grow. Here every system call throws. Each run begins by restoring the memory
- * as it was after the prelude, so nothing is left of the run before, however that has ended.
+ * as it was after the prelude, so no state survives from the previous run, however it ended.
  *
- * **Limits.** A limit is an exception of JavaScript, which `pcall` cannot catch. Steps are counted
- * by a hook. One step may match a pattern for hours, so V8 also ends a run after some time.
+ * **Limits.** Exceeding a limit throws a JavaScript exception, which `pcall` cannot catch. Steps
+ * are counted by a hook. One step may match a pattern for hours, so V8 also ends a run after some
+ * time.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";

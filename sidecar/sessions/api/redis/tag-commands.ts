@@ -1,6 +1,6 @@
 /**
- * "Sign out everywhere": the commands that list and revoke the sessions with a tag. They cover the
- * database of their connection, because user 7 of another one may be another person.
+ * "Sign out everywhere": the commands that list and revoke the sessions with a tag. They cover only
+ * the connection's selected database, because user 7 in another database may be someone else.
  */
 import { isUtf8 } from "node:buffer";
 import type { Result } from "../../../refusals/refusal.ts";

@@ -1,4 +1,7 @@
-/** The commands between MULTI and EXEC. They must all have one key, and become one change. */
+/**
+ * The commands between MULTI and EXEC. They must all use the same key, and are applied as one
+ * atomic change.
+ */
 import { changeLimits, type Outcome } from "../../protocol/operations.ts";
 import { type KeyPlan, operationAt, replyOf } from "./command.ts";
 import { CommandError } from "./command-error.ts";

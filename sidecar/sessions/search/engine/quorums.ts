@@ -1,8 +1,8 @@
 /**
- * Decides which owners a search asks, and which of their matches it believes.
+ * Decides which owners a search queries, and which of their matches it accepts.
  *
  * A write is acknowledged when a majority of the owners has it. So one owner alone may have missed
- * a sign-out, but of a majority at least one has seen it. A match counts if all owners of a
+ * a sign-out, but at least one owner in any majority has seen it. A match counts if all owners of a
  * majority report it with the same version. Any other key that one of them reports is *disputed*,
  * and its primary decides.
  */

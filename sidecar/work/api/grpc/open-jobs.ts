@@ -1,10 +1,10 @@
 /**
- * Finds the outcomes of the job ids that one producer waits for.
+ * Finds the outcomes of the jobs that one producer waits for.
  *
  * Nearly all come from a subscription to this pod's queue. The others are looked up by job id:
  * those of a `watch`, which may have ended before, and those that ended while the stream was full.
- * A job that is still open then joins the subscription. Only one in the own queue of another pod
- * is looked up again until it has an outcome.
+ * A job that is still open then joins the subscription. Only a job in another pod's own queue is
+ * polled until it has an outcome.
  */
 import type { Timers } from "../../../../runtime/index.ts";
 import type { ServerStream } from "../../../http/grpc/stream.ts";

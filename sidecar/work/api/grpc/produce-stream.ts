@@ -3,23 +3,23 @@
  * outcomes. work.proto describes the protocol as a client sees it.
  *
  * **States.** An add is *pending* from its arrival until its `added` or `refused` has been sent.
- * After `added` its id is *open*, until the outcome is queued or the program sends `unwatch`
- * (open-jobs.ts). The job id of an add `without_outcome` is forgotten at once. After a
- * half-close, the stream ends when no add or call is pending and no job id is open.
+ * After `added` its job is *open*, until the outcome is queued or the program sends `unwatch`
+ * (open-jobs.ts). The stream does not track a job that was added `without_outcome`. After a
+ * half-close, the stream ends when no add or call is pending and no job is open.
  *
  * **Flow control.** A window limits the pending adds, so the sidecar can always read: a full queue
  * holds up adds, but never a `cancel` behind them. The window also limits how much the sidecar
  * buffers for a program that does not read. Calls have a limit of their own, so that a full queue
  * does not hold them up.
  *
- * **Invariants.** Each add or watch gets one response. Each open job id gets one outcome, on this
+ * **Invariants.** Each add or watch gets one response. Each open job gets one outcome, on this
  * stream or, after a `watch`, on a later one. No outcome precedes its `added`.
  *
- * **Reconnects.** The stream has no state that a reconnect needs. The program knows which job ids
- * it waits for. The queue knows which (producer id, number) it has accepted, because that is part
- * of the job's record. So whether the connection broke or the sidecar was killed, the program
- * opens a new stream, watches its open job ids and repeats its pending adds. A repeat gets the
- * job id of the first add.
+ * **Reconnects.** The stream has no state that a reconnect needs. The program knows which jobs it
+ * waits for. The queue knows which (producer id, number) it has accepted, because that is part of
+ * the job's record. So whether the connection broke or the sidecar was killed, the program opens a
+ * new stream, watches its open jobs and repeats its pending adds. A repeat gets the job id of the
+ * first add.
  *
  * If the program dies, its jobs continue, and its adds that wait for capacity are withdrawn.
  *

@@ -1,4 +1,4 @@
-/** The releases with which an HTTP worker lets a job sleep, or says that it lacks its kind. */
+/** The releases with which an HTTP worker puts a job to sleep, or reports an unknown job kind. */
 import { ReleaseCause } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { formatDurationMs } from "../../../../runtime/pure/duration-format.ts";
 import { parseDurationField } from "../../../http/bodies/duration-field.ts";

@@ -3,10 +3,10 @@
  *
  * A worker sends one to `/v1/leases/LEASE/NAME`, or many in the list `settle` of a bulk call or a
  * pull. An entry of that list is `{ "lease": LEASE, NAME: BODY }`, with the body that the single
- * route takes. All three ways come through `Settler`, so they check and refuse alike.
+ * route takes. All three ways come through `Settler`, so they share their validation and errors.
  *
- * Entries are independent. One that is refused, even by its schema, gets a problem in its place of
- * the response, and the others take effect. So a message that is too long for `fail` does not
+ * Entries are independent. One that is refused, even by its schema, gets an error at its position
+ * in the response, and the others take effect. So a message that is too long for `fail` does not
  * lose the results that travel with it. The whole call is refused only if its body cannot be read.
  * An entry that is repeated gets the same response and changes nothing.
  */

@@ -1,8 +1,9 @@
 /**
  * Push delivery, for programs that are plain HTTP servers. The sidecar pulls the jobs of a
  * Capability as a worker would, and posts each to the program's port. The response becomes the
- * job's settlement (push-settlement.ts). A presence renews the leases meanwhile. An exchange has
- * no time limit of its own: the queue ends the lease after `maxRuntime`, which a save restarts.
+ * job's settlement (push-settlement.ts). A presence renews the leases meanwhile. An exchange has no
+ * time limit of its own: the queue ends the lease after `maxRuntime`, which each new checkpoint
+ * restarts.
  *
  * **States.**
  * - *Probing.* The port is probed with exponential backoff until the program is ready

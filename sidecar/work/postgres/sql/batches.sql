@@ -1,9 +1,9 @@
 
--- sidecar/work/jobs/batches.ts explains batches. Pages and looks need no primary.
+-- sidecar/work/jobs/batches.ts explains batches. Adding a page or polling a batch needs no primary.
 --
--- A page inserts its rows first, and takes the record of its batch last. So the primary, whose
--- writes count the ends in that record, waits only for the page's commit. A page that finds the
--- record changed takes its rows back. Only the primary's write locks more than one record, and
+-- A page inserts its rows first, and locks the record of its batch last. So the primary, whose
+-- writes count finished jobs in that record, waits only for the page's commit. A page that finds
+-- the record changed takes its rows back. Only the primary's write locks more than one record, and
 -- nothing else waits for a lock while it has one, so there is no deadlock.
 
 -- It reads from the end, because the first rows end first, and stay in the index until a vacuum.

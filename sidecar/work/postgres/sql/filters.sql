@@ -1,8 +1,8 @@
 
--- Finds rows by the one filter, for lists, counts and bulk changes. They come in the order of their
--- row ids, which is the cursor. No index has that order within a state or a kind, because each write
--- would pay for it. So rows that are rare are found by an index and sorted, and all others by a scan
--- that tests at most 100,000 rows of the Demand, and says where it has stopped.
+-- Finds rows by the filter that lists, counts and bulk changes share. They come in the order of
+-- their row ids, which is the cursor. No index has that order within a state or a kind, because
+-- each write would pay for it. So rows that are rare are found by an index and sorted, and all
+-- others by a scan that tests at most 100,000 rows of the Demand, and says where it has stopped.
 
 -- The ids of all rows in these states, or of those among them that have this kind. Null if there
 -- are many.

@@ -1,6 +1,6 @@
 
--- The owner of the schema can run code as everybody who uses it. The owner of a database could
--- become that by creating the schema first, or with `alter database set role`.
+-- The owner of the schema can run code as any role that uses it. The owner of a database could
+-- become the schema's owner by creating the schema first, or with `alter database set role`.
 do $$
 declare
   owner name := coalesce(

@@ -1,14 +1,14 @@
 
--- The statistics of a queue are always stale. If they say that a table is empty, all plans seem to
--- cost the same. So the settings below and these rules leave each statement only one plan, and
--- test/integration/postgres/plans.test.ts measures them all.
+-- The statistics of a queue are always stale. If they say that an SQL table is empty, all plans
+-- seem to cost the same. So the settings below and these rules leave each statement only one plan,
+-- and test/integration/postgres/plans.test.ts measures them all.
 --
 -- * A statement implies the condition of only one partial index, or asks for an order that only one
 --   has. `state::text` tests a state without implying anything.
--- * A join is written `row_id = any (array[other])`. With `row_id = other`, the planner may walk the whole
---   primary key, and compare each row with each row id.
--- * Several states are looked up one by one, in a lateral subquery that `offset 0` keeps apart. With
---   `state = any (...)`, the planner may read the rows of all states.
+-- * A join is written `row_id = any (array[other])`. With `row_id = other`, the planner may
+--   walk the whole primary key, and compare each row with each row id.
+-- * Several states are looked up one by one, in a lateral subquery that `offset 0` keeps apart.
+--   With `state = any (...)`, the planner may read the rows of all states.
 do $$
 declare
   name text;

@@ -1,7 +1,8 @@
 
--- Deletes up to `max_rows` of each end state that are past their retention, and as many batches,
--- and returns the most of one sort. A row stays without its outcome while its key or its receipt may
--- be asked for. A merged add stays while its job does. It is tested again when its age has doubled.
+-- Deletes up to `max_rows` rows of each final state that are past their retention, and as many
+-- batches. Returns the largest of these counts. A row stays without its outcome while its key or
+-- its receipt may be asked for. A merged add stays while its job does. It is tested again when its
+-- age has doubled.
 create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
   saved_ms float8, unsaved_ms float8, max_rows int default 5000) returns int
 language plpgsql as $$

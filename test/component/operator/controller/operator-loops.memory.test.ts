@@ -1,4 +1,4 @@
-/** A namespace tries to make the operator keep what its room does not count. */
+/** A namespace tries to make the operator retain memory that its quota does not count. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ServedSets } from "../../../../operator/controller/quota/served-sets.ts";
 import { ClusterCache } from "../../../../operator/controller/cache/cluster-cache.ts";

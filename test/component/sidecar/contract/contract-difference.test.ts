@@ -1,4 +1,4 @@
-/** Contracts are judged field by field, and what differs is named. */
+/** Contracts are compared field by field, and the differences are reported. */
 import {
   create,
   createFileRegistry,

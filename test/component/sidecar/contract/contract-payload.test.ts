@@ -1,4 +1,4 @@
-/** The codec of payloads, held equal to protobuf-es wherever that has an answer. */
+/** The payload codec must match protobuf-es wherever protobuf-es gives a result. */
 import {
   createFileRegistry,
   type DescField,

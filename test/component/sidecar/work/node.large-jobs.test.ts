@@ -1,4 +1,4 @@
-/** Jobs and results that together are more than a session may hold do not end it. */
+/** A peer connection survives jobs and results that together exceed its buffer limit. */
 import { expect, test } from "vitest";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 

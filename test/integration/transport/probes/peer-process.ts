@@ -1,6 +1,7 @@
 /**
- * A node in a process of its own, to be killed or frozen: `peer-process.ts CREDENTIALS_JSON [PORT]`
- * with a fork's channel. Listens and tells its port; with PORT it dials node `near` there.
+ * Runs a node in a process that a test can kill or freeze. Fork it as
+ * `peer-process.ts CREDENTIALS_JSON [PORT]`. It listens and reports its port over IPC. With PORT,
+ * it dials the node `near` there.
  */
 import { realClock, realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { ConnectionManager } from "../../../../sidecar/peers/transport/index.ts";

@@ -1,6 +1,6 @@
 /**
- * One defect each that ends a process, shown on the bare package (`bare`) and on ours (`ours`):
- * `process-crashes.ts PROBE bare|ours`. A process that lives to the end prints `alive` last.
+ * Each probe triggers one crash of the WebTransport package, with our wrappers (`ours`) or without:
+ * `process-crashes.ts PROBE bare|ours`. A process that survives prints `alive` last.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { silentLogger } from "../../../../runtime/index.ts";

@@ -1,4 +1,4 @@
-/** Listens with credentials that exist already, where the library that issues them cannot load. */
+/** Listens with existing credentials while the library that issues certificates cannot load. */
 import { registerHooks } from "node:module";
 
 registerHooks({

@@ -1,4 +1,4 @@
-/** Bounds, defaults and words of refusals, as manifests and programs write settings. */
+/** Tests the limits, defaults and error messages of settings from manifests and programs. */
 import { describe, expect, test } from "vitest";
 import {
   capabilitySettings,

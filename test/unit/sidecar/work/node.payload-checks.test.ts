@@ -1,6 +1,6 @@
 /**
- * A payload is checked where it enters, and again only under another contract. These tests go past
- * the doors, so a payload that fits no contract shows whether a node has looked at it.
+ * A payload is validated where it enters, and again only under another contract. These tests bypass
+ * the APIs, so a payload that fits no contract shows whether a node has validated it.
  */
 import { expect, test } from "vitest";
 import { type EchoVersion, NodeCluster } from "../../../support/node-cluster.ts";

@@ -1,4 +1,4 @@
-/** Which workers serve which queues. Workers choose as real ones do: by what a queue announces. */
+/** Tests which workers serve which queues. As in production, they choose by the announcements. */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { DemandSummarySchema } from "../../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";

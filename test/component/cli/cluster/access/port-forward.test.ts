@@ -1,4 +1,4 @@
-/** Against a kubelet that is played; test/cluster has it behind a real API server. */
+/** Tests port forwarding against a fake kubelet. test/cluster adds a real API server. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** Sessions that pods share, as a program asks its sidecar for them. */
+/** Tests how a program accesses shared sessions through its sidecar. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";

@@ -1,4 +1,4 @@
-/** Managers of a tier, whose sidecar is a server that says what a test wants. */
+/** Tests a tier's session managers against a fake sidecar with scripted responses. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { SessionCacheManager } from "../../../../../clients/typescript/index.ts";
 import { eventually } from "../../../../support/eventually.ts";

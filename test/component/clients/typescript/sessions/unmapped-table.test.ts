@@ -1,4 +1,4 @@
-/** A program whose sidecar names another layout. test/nightly/upgrade has real ones. */
+/** The sidecar reports a different table layout. test/nightly/upgrade tests real versions. */
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { busy } from "../../../../../sidecar/sessions/table/index.ts";

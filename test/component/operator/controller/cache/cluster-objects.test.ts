@@ -1,4 +1,4 @@
-/** Whoever may make pods must not fill the operator's memory with them. */
+/** A user who can create pods must not be able to exhaust the operator's memory with them. */
 import { expect, test } from "vitest";
 import { slimPod } from "../../../../../operator/controller/cache/cluster-objects.ts";
 import {

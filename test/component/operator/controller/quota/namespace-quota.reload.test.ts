@@ -1,4 +1,4 @@
-/** A cache with room for some objects of each namespace. */
+/** Tests relists in a cache that has a small quota for each namespace. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
   NamespaceQuota,

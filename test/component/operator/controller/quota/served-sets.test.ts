@@ -1,4 +1,4 @@
-/** What sidecars get is kept, so that somebody could fill the operator with large contracts. */
+/** The operator caches the contracts that it serves. Large ones must not exhaust its memory. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";

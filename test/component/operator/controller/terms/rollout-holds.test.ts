@@ -1,4 +1,6 @@
-/** Holds of new pods, from the objects of a cluster and their reports to their assignments. */
+/**
+ * Tests how a rollout holds new pods, from cluster objects and reports to the pods' assignments.
+ */
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ReportSchema } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";

@@ -1,6 +1,6 @@
 /**
- * Who reaches the listener's port and is no API server: pods are created all the same. Attackers
- * have the API server's own address, which is the harder case.
+ * Pods can still be created while other clients attack the webhook's port. The attackers have the
+ * API server's own address, which is the harder case.
  */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { webhookLimits } from "../../../../../operator/injection/webhook/webhook-limits.ts";

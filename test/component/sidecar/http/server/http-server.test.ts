@@ -1,4 +1,4 @@
-/** What every HTTP listener of a sidecar does about those who only hold connections open. */
+/** Tests how a sidecar's HTTP listeners handle clients that only hold connections open. */
 import { connect } from "node:net";
 import { Client } from "undici";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What hostile or broken clients of a discovery agent can do: nothing to others. */
+/** Hostile or broken clients of a discovery agent cannot affect its other clients. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";

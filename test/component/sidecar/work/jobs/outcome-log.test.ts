@@ -1,4 +1,4 @@
-/** "outcomes kept 10,000, 64 MiB, 1 h"; the bound is one of memory. */
+/** The limits on retained outcomes (10,000, 64 MiB, 1 h) must limit the actual memory use. */
 import { describe, expect, test } from "vitest";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";

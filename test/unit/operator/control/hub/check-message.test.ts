@@ -1,6 +1,7 @@
 /**
- * A taken-over sidecar may report any number that the wire can carry. Whatever it says goes the way
- * of a real report: through the hub, then into the decisions about what selects its pod.
+ * A compromised sidecar may report any number that the wire format allows. These reports take the
+ * path of real ones: through the hub, and into the reconciliation of the resources that select its
+ * pod.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import fc from "fast-check";

@@ -1,8 +1,7 @@
 /**
- * Whatever happens on the way, every sidecar ends with exactly what selects its pod. Runs are made
- * of changed assignments, streams cut at any message, operators that begin anew, messages of
- * streams that are over, time; then all is quiet, and what sidecars hold is compared with what is
- * wanted.
+ * Every sidecar converges on exactly the resources that select its pod. A run changes assignments,
+ * cuts streams at any message, restarts operators, delivers messages of closed streams, and
+ * advances time. After a quiet period, each sidecar's state is compared with the desired state.
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";

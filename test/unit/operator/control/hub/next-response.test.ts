@@ -1,4 +1,4 @@
-/** The hub's answers held against the sidecar's own end of them. */
+/** Checks the hub's responses against the sidecar's code that receives them. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { DesiredDemand } from "../../../../../operator/control/index.ts";

@@ -1,4 +1,4 @@
-/** The operator keeps a report of each sidecar: memory must not grow with what it does not use. */
+/** The operator stores a report of each sidecar. The parts it does not use must cost no memory. */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { controlLimits } from "../../../../../operator/control/control-limits.ts";

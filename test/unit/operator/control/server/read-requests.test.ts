@@ -1,4 +1,4 @@
-/** Messages that take far more memory than bytes are refused before they take it. */
+/** A message that would take far more memory than its encoded size is refused before decoding. */
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { expect, test } from "vitest";

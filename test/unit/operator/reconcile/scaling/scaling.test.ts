@@ -1,6 +1,7 @@
 /**
- * A small cluster from a seed: queues, workers, a controller that removes pods, and an operator
- * that is at times away or another one. What must hold at every moment, and what in the end.
+ * Simulates a small cluster from a seed: queues, workers, a controller that removes pods, and an
+ * operator that is sometimes down or replaced. It checks invariants at each step, and the final
+ * state.
  */
 import { describe, expect, test } from "vitest";
 import {

@@ -1,4 +1,4 @@
-/** The operator's conclusions from places, compared with the owners that relief pods choose. */
+/** Compares what the operator infers from pod placement with the owners that relief pods choose. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {

@@ -1,4 +1,7 @@
-/** Tags from values, and bars. Each record passes through its binary format, as at an owner. */
+/**
+ * Tests tags that derive from values, and tags that a revocation has barred. Each record passes
+ * through its binary format, as it does at an owner.
+ */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";

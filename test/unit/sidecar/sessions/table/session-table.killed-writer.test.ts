@@ -1,6 +1,6 @@
 /**
- * A writer that is killed before any of its stores: nobody waits for it, nothing torn is read, and
- * no entry is lost but the one that it was writing. The writer is the one that ships.
+ * Kills the production writer before each of its memory stores in turn. No process blocks, no read
+ * is torn, and only the entry that it was writing may be lost.
  */
 import { describe, expect, test } from "vitest";
 import { busy } from "../../../../../sidecar/sessions/table/session-table.ts";

@@ -1,4 +1,4 @@
-/** Whatever is asked of a table with room, it answers as a Map whose entries end. */
+/** A table with spare capacity behaves like a Map whose entries expire. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { conflict, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";

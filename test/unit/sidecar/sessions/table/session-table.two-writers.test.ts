@@ -1,7 +1,7 @@
 /**
- * Two processes change one table: before each store and each look of the first, the second makes a
- * whole change of its own. Whatever they are: no key is there twice, nothing is torn, and neither
- * is held up for good.
+ * Two processes change one table. Before each store and each load of the first, the second makes a
+ * complete change. For any pair of changes, no key is duplicated, no entry is torn, and neither
+ * process blocks forever.
  */
 import { describe, expect, test } from "vitest";
 import { busy, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";

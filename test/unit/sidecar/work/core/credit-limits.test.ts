@@ -1,4 +1,4 @@
-/** The widest worker that a manifest allows, with short jobs. */
+/** Runs short jobs on a worker with the most slots that a manifest allows. */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { ToDemandSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";

@@ -1,4 +1,4 @@
-/** What a job id says, and what is answered about one. */
+/** Tests the encoding of job ids and lease tokens, and the responses to calls with a job id. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What the engines write as literals is what the generated code reads from the wire. */
+/** The message literals that the engines build equal what the generated code decodes. */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import {

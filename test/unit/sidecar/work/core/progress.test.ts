@@ -1,4 +1,4 @@
-/** What an application says of how far it is with a job, as the demand keeps and shows it. */
+/** Tests how a demand stores and shows the progress that a worker reports for a job. */
 import { expect, test } from "vitest";
 import type { Lease } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { DemandRig, type RigWorker } from "../../../../support/demand-rig.ts";

@@ -1,4 +1,4 @@
-/** What the queues of a sidecar drop when its memory is short. */
+/** Tests what the queues of a sidecar drop under memory pressure. */
 import { expect, test } from "vitest";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 

@@ -1,4 +1,4 @@
-/** What becomes of the jobs of a demand that the configuration no longer has. */
+/** Tests what happens to the jobs of a demand that is removed from the configuration. */
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import {

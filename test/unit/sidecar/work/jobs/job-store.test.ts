@@ -1,6 +1,6 @@
 /**
- * The jobs of a queue against a dumb model: a list, scanned for everything. One worker that is
- * always there; any order of adds, credit, verbs, cancels and time.
+ * Compares the job store with a naive model that scans a list. One worker is always connected, and
+ * adds, credit, settlements, cancellations and clock advances come in any order.
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";

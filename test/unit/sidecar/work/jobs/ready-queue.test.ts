@@ -1,4 +1,4 @@
-/** "Priority" and "Ordering key". */
+/** Tests priorities and ordering keys. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";

@@ -1,4 +1,4 @@
-/** Visible, redrivable, one outcome for each run. */
+/** Dead jobs can be inspected and redriven, and each run has one outcome. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { ApplicationErrorSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";

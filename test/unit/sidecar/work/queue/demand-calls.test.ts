@@ -1,4 +1,4 @@
-/** "Backpressure to the producer", "Idempotency key"; bounds of what is added. */
+/** Tests backpressure on producers, idempotency keys, and the limits on an add. */
 import { describe, expect, test } from "vitest";
 import { DemandRig, rigIdIssuer } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../../../../support/queue-steps.ts";

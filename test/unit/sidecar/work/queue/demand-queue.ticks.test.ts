@@ -1,4 +1,4 @@
-/** A queue that takes many inputs in one tick: what follows from them is decided and said once. */
+/** A queue that gets many inputs in one tick computes and emits their effects only once. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";

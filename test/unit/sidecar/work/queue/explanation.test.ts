@@ -1,4 +1,4 @@
-/** Each reason, when it is told and when it is not. */
+/** Tests when each reason of an explanation is reported, and when it is not. */
 import { describe, expect, test } from "vitest";
 import { NotReadyKind } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Reason } from "../../../../../sidecar/work/queue/explanation.ts";

@@ -1,4 +1,4 @@
-/** Credit, whose tick it is, what workers are told of what waits. */
+/** Tests credit, which worker gets the next job, and the backlog that is reported to workers. */
 import { describe, expect, test } from "vitest";
 import { DemandRig, sentTo } from "../../../../support/demand-rig.ts";
 

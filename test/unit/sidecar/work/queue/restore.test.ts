@@ -1,4 +1,4 @@
-/** What a queue still promises when it is rebuilt from a replica. */
+/** Tests the guarantees that still hold after a queue is rebuilt from a replica. */
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";

@@ -1,4 +1,4 @@
-/** "Backoff: exponential, full jitter, cap". */
+/** The backoff of retries is exponential, with full jitter and a cap. */
 import { describe, expect, test } from "vitest";
 import { backoffMs } from "../../../../../sidecar/work/queue/settlement.ts";
 

@@ -1,4 +1,4 @@
-/** The lease, the four verbs, the table "how a lease ends". */
+/** Tests leases, the four kinds of settlement, and each way in which a lease can end. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { DemandRig, rigContract, rigLease, sentTo } from "../../../../support/demand-rig.ts";

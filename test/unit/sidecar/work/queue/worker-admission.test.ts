@@ -1,4 +1,4 @@
-/** Admission is the Demand's, and maxProviders is exact. */
+/** The Demand decides which workers to admit, and never exceeds `maxProviders`. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ContractComparer } from "../../../../../sidecar/work/core/ports.ts";

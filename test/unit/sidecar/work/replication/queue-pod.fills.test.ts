@@ -1,4 +1,4 @@
-/** When a fill is abandoned, and when none is needed. */
+/** Tests when a fill, the initial sync of a backup, is abandoned, and when none is needed. */
 import { expect, test } from "vitest";
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { FillBudget } from "../../../../../sidecar/work/replication/fill-budget.ts";

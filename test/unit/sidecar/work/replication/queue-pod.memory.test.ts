@@ -1,4 +1,7 @@
-/** The charge of a queue. test/integration/queue-heap.test.ts compares it with the heap. */
+/**
+ * Tests a queue's memory accounting. test/integration/queue-heap.test.ts compares it with the real
+ * heap.
+ */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";

@@ -1,4 +1,4 @@
-/** What the simulation cannot see or seldom meets. It has the promises about faults. */
+/** The simulation covers faults. These tests cover what it cannot observe or rarely reaches. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";

@@ -1,6 +1,6 @@
 /**
- * What `explain` names in its sentences, from the situations that they describe: whole nodes on the
- * in-process network. The engine decides which reason is given when.
+ * Checks the details in the messages of `explain`, by reproducing each situation with complete
+ * nodes on the in-process network. The engine decides which reason applies.
  */
 import { describe, expect, it } from "vitest";
 import type { ExplanationView } from "../../../../../sidecar/work/service/work-service.ts";

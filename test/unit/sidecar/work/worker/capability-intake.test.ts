@@ -1,4 +1,4 @@
-/** Credit for free slots only, STARTED before the job, pulls. */
+/** Tests pulls, that only free slots give credit, and that STARTED is sent before a job runs. */
 import { describe, expect, test } from "vitest";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 

@@ -1,4 +1,4 @@
-/** A capability that is to take nothing new for a while: QUIESCE of the operator. */
+/** After the operator sends QUIESCE, a capability takes no new jobs for a while. */
 import { describe, expect, test } from "vitest";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 

@@ -1,4 +1,4 @@
-/** Presence, renewal, reconnects, drain, at the worker. */
+/** Tests the worker's side of presence, lease renewal, reconnection and draining. */
 import { describe, expect, test } from "vitest";
 import { NotReadyKind, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import {

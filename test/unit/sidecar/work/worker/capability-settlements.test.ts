@@ -1,4 +1,4 @@
-/** The four verbs and the heartbeat at the worker. */
+/** Tests the worker's side of heartbeats and of the four kinds of settlement. */
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Settlement } from "../../../../../sidecar/work/worker/capability-events.ts";

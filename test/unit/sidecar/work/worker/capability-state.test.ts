@@ -1,4 +1,4 @@
-/** Started: what is said of leases in one tick. */
+/** Tests how the leases that start in one tick are batched into `Started` messages. */
 import { expect, test } from "vitest";
 import { CapabilityState } from "../../../../../sidecar/work/worker/capability-state.ts";
 import type { HeldLease } from "../../../../../sidecar/work/worker/held-lease.ts";

@@ -1,4 +1,4 @@
-/** Which demands a capability joins, when it asks again. */
+/** Tests which demands a capability joins, and when it retries. */
 import { describe, expect, test } from "vitest";
 import { CapabilityRig } from "../../../../support/capability-rig.ts";
 import { rigContract } from "../../../../support/demand-rig.ts";

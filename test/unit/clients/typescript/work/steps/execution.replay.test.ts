@@ -1,5 +1,5 @@
 /**
- * Generated programs run in a real Capability, with a suspension at each possible point. The judge
+ * Generated programs run in a real Capability, with a suspension at each possible point. The oracle
  * is the same program with plain functions in place of steps and sleeps.
  */
 import fc from "fast-check";
