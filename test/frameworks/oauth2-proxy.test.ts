@@ -12,8 +12,8 @@ import type { Replica } from "./replica.ts";
 import { TwoReplicas } from "./two-replicas.ts";
 import { Visitor } from "./visitor.ts";
 
-/** An OpenID worker that signs everybody in, and counts how often each refresh token is used. */
-async function startWorker() {
+/** An OpenID provider that signs everybody in, and counts how often each refresh token is used. */
+async function startProvider() {
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
   const uses = new Map<string, number>();
   const tokensFor = (form: URLSearchParams) => {
@@ -42,7 +42,7 @@ async function startWorker() {
 
 function commandFor(issuer: string): string {
   return [
-    "oauth2-proxy --http-address=127.0.0.1:$PORT --worker=oidc --skip-oidc-discovery",
+    "oauth2-proxy --http-address=127.0.0.1:$PORT --provider=oidc --skip-oidc-discovery",
     `--oidc-issuer-url=${issuer} --oidc-jwks-url=${issuer}/keys`,
     `--login-url=${issuer}/auth --redeem-url=${issuer}/token`,
     "--client-id=shop --client-secret=invented '--email-domain=*' --request-logging=false",
@@ -60,7 +60,7 @@ async function signIn(first: Replica, second: Replica): Promise<Visitor> {
 }
 
 test("replicas refresh a token once, and a killed relief process signs nobody out", async () => {
-  const { issuer, uses } = await startWorker();
+  const { issuer, uses } = await startProvider();
   const proxies = await TwoReplicas.start(commandFor(issuer), tmpdir());
   onTestFinished(() => proxies.close());
   const replicas = [proxies.first, proxies.second] as const;
