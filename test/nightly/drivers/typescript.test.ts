@@ -116,12 +116,12 @@ const program = `
   process.exit();`;
 
 const prismaSchema = `generator client {
-  worker = "prisma-client"
+  provider = "prisma-client"
   output = "generated"
   importFileExtension = "ts"
 }
 datasource db {
-  worker = "postgresql"
+  provider = "postgresql"
 }
 model Order {
   email String @id
