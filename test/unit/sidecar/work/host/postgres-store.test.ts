@@ -23,7 +23,7 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
     clock: time,
     timers: time,
     random: { next: () => 0.5 },
-    ids: { of: () => undefined },
+    idIssuer: { of: () => undefined },
   };
   const prepared = { name: "thumbs", options: queueOptions(options) };
   const host = new PostgresStore(components as never, { prepared: () => prepared } as never);

@@ -60,8 +60,8 @@ describe("the next primary", () => {
         "delayed",
         "delayed",
         "done",
-        "running",
         "ready",
+        "running",
       ]);
       expect(view()).toEqual(before);
     },
