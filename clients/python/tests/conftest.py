@@ -35,7 +35,7 @@ def manifests(name: str, spec: dict[str, Any]) -> Iterator[dict[str, Any]]:
 def folder(request: pytest.FixtureRequest) -> Iterator[tuple[Path, dict[str, str]]]:
     """The folder that runs, and the socket of each program. Each test has its own Demand."""
     resources: list[dict[str, Any]] = []
-    for index, job in enumerate(request.session.jobs):
+    for index, job in enumerate(request.session.items):
         if "rig" in getattr(job, "fixturenames", ()):
             mark = job.get_closest_marker("demand")
             resources += manifests(f"work-{index}", dict(mark.kwargs) if mark else {})
@@ -64,7 +64,7 @@ def folder(request: pytest.FixtureRequest) -> Iterator[tuple[Path, dict[str, str
 @pytest.fixture
 def rig(request: pytest.FixtureRequest, folder: tuple[Path, dict[str, str]]) -> Iterator[Rig]:
     path, sockets = folder
-    name = f"work-{request.session.jobs.index(request.node)}"
+    name = f"work-{request.session.items.index(request.node)}"
     with ExitStack() as stack:
         yield Rig(name, path, sockets["web"], sockets["worker"], stack)
 

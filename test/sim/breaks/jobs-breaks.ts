@@ -9,8 +9,8 @@ export const jobsBreaks: readonly SourceBreak[] = [
     name: "open-children-are-not-restored",
     checker: "never-early",
     file: batches,
-    from: "if (id === undefined) return;\n    const [batch, usage]",
-    to: "if (id === undefined || arguments[0].hasForeignId) return;\n    const [batch, usage]",
+    from: "if (id === undefined) return;\n    const batch",
+    to: "if (id === undefined || arguments[0].hasForeignId) return;\n    const batch",
   },
   {
     name: "ends-are-not-replicated",

@@ -37,8 +37,8 @@ test("every message from a demand round-trips through the wire format", () => {
     "draining",
     "full",
     "incompatible",
-    "workers",
     "settled",
+    "workers",
   ]);
 });
 
