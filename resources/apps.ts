@@ -27,7 +27,7 @@ const env = z
   })
   .meta({
     description:
-      "Environment variables of the program. They replace those that it inherits from the shell.",
+      "Environment variables of the program. They replace those that it inherits from the shell. `$(SPILLWAY_SQS_PORT)` in a value becomes the SQS port of its sidecar.",
     maxProperties: 128,
   });
 

@@ -6,7 +6,7 @@
  */
 import { schemas } from "./check.ts";
 import { type PrintedColumn, printedColumns } from "./printed-columns.ts";
-import { redisDefaultKeyword } from "./tier/redis.ts";
+import { dependentDefaultKeyword } from "./schema/rule.ts";
 import { apiGroup } from "./schema/resource.ts";
 import type { SchemaDocument } from "./schema/schema-document.ts";
 import { orderKeyword } from "./schema/order.ts";
@@ -29,7 +29,7 @@ const relayScale = {
   labelSelectorPath: ".status.relaySelector",
 } as const;
 
-const contractFields = [".spec.contract.json", ".spec.contract.request", ".spec.contract.response"];
+const contractFields = ["json", "sqs", "request", "response"].map((it) => `.spec.contract.${it}`);
 
 const kinds = {
   Demand: {
@@ -178,7 +178,7 @@ const omittedKeywords: ReadonlySet<string> = new Set([
   rangeKeyword,
   exampleKeyword,
   orderKeyword,
-  redisDefaultKeyword,
+  dependentDefaultKeyword,
 ]);
 
 /**

@@ -7,6 +7,7 @@
  * structural: it has no unions, every list, map and string has a limit, and every field has a
  * description.
  */
+export { sqsQueueOf } from "./demand/sqs.ts";
 export { defaultRedisPort, redisVariables } from "./tier/redis.ts";
 export { apiGroup, apiVersion, resourceNamePattern } from "./schema/resource.ts";
 export { maxReplicasPerFolder } from "./apps.ts";

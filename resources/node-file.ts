@@ -1,5 +1,6 @@
 /** The schema of the file from which `spillway run` starts one node. */
 import { z } from "zod";
+import { defaultSqsPort } from "../runtime/pure/contract-names.ts";
 import { postgresField } from "./demand/postgres-queue.ts";
 import { refusedWith } from "./schema/rule.ts";
 import { labelMap } from "./schema/selector.ts";
@@ -87,6 +88,9 @@ export const nodeFile = z
         "The zone or rack of a relief node. Replicas go to different zones. It is read when the node becomes a member.",
     }).optional(),
     postgres: postgresField.optional(),
+    sqsPort: z.int().min(1).max(65_535).default(defaultSqsPort).meta({
+      description: "The port on 127.0.0.1 that is open while an `sqs` contract selects the node.",
+    }),
     admin: formattedField(listenFormat, {
       description: "Where it serves /metrics, /healthz and /readyz. Absent: nowhere.",
     }).optional(),

@@ -26,6 +26,7 @@ const last = age("Age", ".metadata.creationTimestamp", "Time since it was create
 /** Columns of kinds with a contract. */
 const contract: readonly PrintedColumn[] = [
   wide(text("JSON", ".spec.contract.json", "The name of a JSON contract.")),
+  wide(text("SQS", ".spec.contract.sqs", "The name of an SQS queue.")),
   wide(text("Request", ".spec.contract.request", "The request message.")),
   wide(text("Response", ".spec.contract.response", "The response message.")),
 ];

@@ -3,7 +3,7 @@
  * The entry point of the sidecar. It starts the sidecar, and shuts it down on a signal or when the
  * parent process ends.
  *
- *     node sidecar/main.js --config FILE [--parent-pipe FD] [--redis-port-fd FD]
+ *     node sidecar/main.js --config FILE [--parent-pipe FD] [--redis-port-fd FD] [--sqs-port-fd FD]
  *       [--log-level LEVEL]
  *     node sidecar/main.js --control HOST:PORT --token-file FILE --trust-bundle-pem TEXT
  *       --state-folder DIR --pod-ip IP[,IP] [the options of `arguments.ts`]
@@ -48,8 +48,8 @@ async function start(args: Arguments, logger: RootLogger, memory: MemoryAlarm): 
   // A sidecar loads either the YAML parser or the control client.
   if (args.source === "file") {
     const { startFromFile } = await import("./process/file-source.ts");
-    const { configFile, redisDescriptor } = args;
-    return startFromFile(configFile, { logger, memory, redisDescriptor });
+    const { configFile, redisDescriptor, sqsDescriptor } = args;
+    return startFromFile(configFile, { logger, memory, redisDescriptor, sqsDescriptor });
   }
   const { startFromOperator } = await import("./process/operator-source.ts");
   const failed = (error: unknown): void => {

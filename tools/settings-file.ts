@@ -8,7 +8,7 @@ import { maxProvidersOfOwnQueue } from "../resources/demand/demand.ts";
 import { durationFormat } from "../resources/schema/duration.ts";
 import { orderKeyword } from "../resources/schema/order.ts";
 import { quantityFormat } from "../resources/schema/quantity.ts";
-import { redisDefaultKeyword } from "../resources/tier/redis.ts";
+import { dependentDefaultKeyword } from "../resources/schema/rule.ts";
 import type { Field } from "../resources/settings/field.ts";
 import { quantityBytes } from "../resources/settings/quantity-bytes.ts";
 import { formatKeyword, rangeKeyword } from "../resources/schema/string-format.ts";
@@ -56,7 +56,7 @@ function fieldsOf(record: SchemaDocument, { path, isLeftOut }: Place): Field[] {
     const at = `${path}${name}`;
     if (isLeftOut(at)) return [];
     const isRequired = record.required?.includes(name) === true;
-    const dependent = part[redisDefaultKeyword] as { readonly otherwise: number } | undefined;
+    const dependent = part[dependentDefaultKeyword] as { readonly otherwise: number } | undefined;
     const otherwise =
       programDefaults[at] ??
       (order?.high === name ? order.otherwise : (dependent?.otherwise ?? part.default));

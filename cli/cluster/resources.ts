@@ -78,7 +78,7 @@ export interface OwnResource extends ApiObject {
   /** Only a Demand or a Capability has these fields. */
   readonly spec?: {
     readonly selector?: Selector;
-    readonly contract?: Readonly<Partial<Record<"json" | "request" | "response", string>>>;
+    readonly contract?: Readonly<Partial<Record<"json" | "sqs" | "request" | "response", string>>>;
     readonly queue?: {
       readonly durability?: string;
       readonly dedicated?: object;

@@ -51,6 +51,8 @@ export const problemCodes = [
   "RESULTS_REFUSED",
   /** A Capability and a Demand have the same messages, but their contracts differ. */
   "INCOMPATIBLE",
+  /** The SQS port cannot be opened, or an unknown queue or action was refused lately. */
+  "SQS_REFUSED",
   /** The table of a SessionTier cannot be used in a pod. */
   "TIER_NOT_SERVING",
   /** The table of a SessionTier is full, so sessions were removed before their end. */

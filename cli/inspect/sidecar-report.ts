@@ -63,6 +63,8 @@ const peer = z.object({
   notConnected: z.string().optional(),
 });
 
+const sqsResponse = z.object({ problems: z.array(z.string()) });
+
 const next = z.string().optional();
 const pages = {
   demands: z.object({ demands: z.array(demand), next }),
@@ -87,6 +89,8 @@ export interface GoodReport {
   readonly capabilities: readonly ReportedCapability[];
   readonly tiers: readonly ReportedTier[];
   readonly peers: readonly ReportedPeer[];
+  /** Sentences about its SQS listener. @default none */
+  readonly sqsProblems?: readonly string[] | undefined;
 }
 
 /** A sidecar's report, or why there is none. */
@@ -118,12 +122,16 @@ export async function fetchReport(
   if (!tiers.ok) return tiers;
   const peers = await readPages(endpoint, "/v1/peers", pages.peers, (page) => page.peers);
   if (!peers.ok) return peers;
+  const sqs = await endpoint.request({ method: "GET", path: "/v1/sqs", timeoutMs });
+  if (!sqs.ok) return sqs;
   return {
     ok: true,
     demands: demands.entries,
     capabilities: capabilities.entries,
     tiers: tiers.entries,
     peers: peers.entries,
+    // An older sidecar does not know the route.
+    sqsProblems: sqsResponse.safeParse(sqs.body).data?.problems,
   };
 }
 

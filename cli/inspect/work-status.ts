@@ -135,6 +135,7 @@ export function workStatus(
         ];
       }),
       ...observed.flatMap(capabilityProblems),
+      ...observed.flatMap(sqsProblems),
       ...observed.flatMap(tierProblems),
       ...observed.flatMap((one) => peerProblems(one, observed)),
     ],
@@ -323,6 +324,11 @@ function capabilityProblems(one: ObservedSidecar): Problem[] {
       ),
     ];
   });
+}
+
+function sqsProblems({ name, report }: ObservedSidecar): Problem[] {
+  const sentences = report.ok ? (report.sqsProblems ?? []) : [];
+  return sentences.map((it) => problem("SQS_REFUSED", `SQS requests of ${name} fail. ${it}`));
 }
 
 function tierProblems({ name: of, report }: ObservedSidecar): Problem[] {

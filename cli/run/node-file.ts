@@ -24,6 +24,7 @@ import {
   type Problem,
   problemOf,
   redisProblems,
+  sqsProblems,
   selectedWork,
 } from "../up/index.ts";
 
@@ -88,8 +89,10 @@ export async function loadNode(
       role === "sidecar" ? hasWork : specs.some(({ spec }) => spec.relief !== undefined);
     return isUsed ? [] : fieldProblem(document, ["roles", index], unusedRole(role, node));
   });
-  if (isSidecar)
-    problems.push(...redisProblems(manifests, { name: node.name, labels: node.labels ?? {} }));
+  if (isSidecar) {
+    const program = { name: node.name, labels: node.labels ?? {} };
+    problems.push(...redisProblems(manifests, program), ...sqsProblems(manifests, program));
+  }
   problems.push(...databaseProblems(work.demands, node.postgres, "the node's file"));
   for (const { resource, document: manifest } of work.demands) {
     if (resource.spec.queue.durability !== "Replicated") continue;

@@ -9,6 +9,7 @@ export { folderSections } from "./folder-status.ts";
 export type { FolderStatus } from "./folder-status.ts";
 export { loadManifests } from "./load/load-folder.ts";
 export { redisProblems } from "./load/redis-tiers.ts";
+export { sqsProblems } from "./load/sqs-queues.ts";
 export { LocalError, formatProblem } from "./local-error.ts";
 export type { LocalErrorCode, Problem } from "./local-error.ts";
 export { fieldProblem, parseLocatedDocuments, problemOf } from "./load/located-document.ts";

@@ -31,6 +31,8 @@ export interface ReadySummary {
     readonly variables?: Readonly<Record<string, string>> | undefined;
     /** The URL of its Redis listener, or the socket if that has no port. */
     readonly redis?: string;
+    /** The URL of its SQS listener. */
+    readonly sqs?: string;
     /** The startup step that the program has not completed yet, as a clause. */
     readonly waitsFor?: string;
   }[];
@@ -120,8 +122,8 @@ function textOutput({ write, colour }: OutputOptions): Output {
 function formatReady(summary: ReadySummary, strong: (text: string) => string): string {
   const width = Math.max(...summary.programs.map(({ name }) => name.length), 0);
   const urlWidth = Math.max(...summary.programs.map(({ url }) => url?.length ?? 0), 1);
-  const rows = summary.programs.map(({ name, url, socketPath, redis, waitsFor }) => {
-    const addresses = redis === undefined ? socketPath : `${socketPath}  ${redis}`;
+  const rows = summary.programs.map(({ name, url, socketPath, redis, sqs, waitsFor }) => {
+    const addresses = [socketPath, redis, sqs && `SQS ${sqs}`].filter(Boolean).join("  ");
     const late = waitsFor === undefined ? "" : `  (${waitsFor})`;
     return `  ${strong(name.padEnd(width))}  ${(url ?? "-").padEnd(urlWidth)}  ${addresses}${late}`;
   });

@@ -8,7 +8,7 @@
  *   one was killed, clean up its processes (`leftovers.ts`).
  * - Plan the ports, commands and paths of all replicas (`run-plan.ts`), of relief nodes if a
  *   tier shares its sessions, and of the nodes of Demands with `queue.dedicated`. `up` holds
- *   the Redis ports until the end (`port-plan.ts`).
+ *   the Redis and SQS ports until the end (`port-plan.ts`).
  * - Create a CA for this run. Write a certificate and a configuration (`node-config.ts`) for each
  *   sidecar.
  * - Start all sidecars and wait for their ready files, and then for the relief nodes to be ready.
@@ -44,7 +44,13 @@ import { loadFolder, needsRelief, outlivesRun } from "./load/load-folder.ts";
 import { LocalError } from "./local-error.ts";
 import type { Output } from "./output.ts";
 import { makePrivateFolder } from "./state/private-folder.ts";
-import { HeldPorts, isPortFree, planPorts, planRedisPorts } from "./supervise/port-plan.ts";
+import {
+  HeldPorts,
+  isPortFree,
+  planPorts,
+  planRedisPorts,
+  planSqsPorts,
+} from "./supervise/port-plan.ts";
 import { Replica, type ReplicaPlan } from "./supervise/replica.ts";
 import { awaitReadiness } from "./supervise/sidecar-client.ts";
 import type { CompilerEnvironment } from "./load/proto-files.ts";
@@ -145,9 +151,11 @@ export async function startFolder(options: UpOptions): Promise<RunningFolder> {
     if (options.watchesSources === true) running.watchSources();
     throwIfStopped(options.signal);
     const ports = await planPorts(loaded.apps, isPortFree);
-    const redisPorts = await planRedisPorts(loaded, ports, (it) => context.heldPorts.hold(it));
+    const hold = (port: number) => context.heldPorts.hold(port);
+    const redis = await planRedisPorts(loaded, ports, hold);
+    const sqs = await planSqsPorts(loaded, [...ports.values(), ...redis.values()].flat(), hold);
     const plans = [
-      ...planReplicas(loaded.apps, ports, context, redisPorts),
+      ...planReplicas(loaded.apps, { program: ports, redis, sqs }, context),
       ...planReliefs(needsRelief(loaded) ? options.reliefs : 0, context),
       ...planDedicated(loaded, context),
     ];

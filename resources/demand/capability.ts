@@ -2,9 +2,11 @@
 import { z } from "zod";
 import { capabilityStatus } from "./capability-status.ts";
 import { contractField, objectNameFormat } from "./contract.ts";
+import { maxVisibility, sqsConcurrency, sqsQueueOf, sqsRules } from "./sqs.ts";
 import { durationField } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
 import { resource } from "../schema/resource.ts";
+import { dependentDefaultKeyword } from "../schema/rule.ts";
 import { selectorField } from "../schema/selector.ts";
 import { exampleKeyword, formattedField, type StringFormat } from "../schema/string-format.ts";
 
@@ -93,6 +95,8 @@ const scale = z
     ...replicas.meta,
   });
 
+const defaultConcurrency = 1;
+
 export const capabilitySpec = z
   .strictObject({
     contract: contractField,
@@ -101,8 +105,11 @@ export const capabilitySpec = z
       .int()
       .min(1)
       .max(1_000)
-      .default(1)
-      .meta({ description: "Most jobs that one pod works on at once." }),
+      .optional()
+      .meta({
+        description: "Most jobs that one pod works on at once.",
+        [dependentDefaultKeyword]: { otherwise: defaultConcurrency },
+      }),
     maxDemands: z
       .int()
       .min(1)
@@ -110,9 +117,19 @@ export const capabilitySpec = z
       .default(8)
       .meta({ description: "Most queues from which one pod takes jobs." }),
     deliver: deliver.optional(),
+    visibilityTimeout: durationField(
+      "Only with an sqs contract, which needs it. A job that is not deleted within this time after its receive has failed. A call may name its own time.",
+      { min: "1s", max: maxVisibility },
+    ).optional(),
     scale: scale.optional(),
   })
+  .superRefine(sqsRules.refine)
+  .transform((spec) => {
+    const usual = sqsQueueOf(spec.contract) === undefined ? defaultConcurrency : sqsConcurrency;
+    return { ...spec, concurrency: spec.concurrency ?? usual };
+  })
   .meta({
+    "x-kubernetes-validations": sqsRules.cel,
     description: "What work can be done, which pods do it, and how much at once.",
     [exampleKeyword]: "it, with a `contract` and a `selector`",
   });

@@ -96,6 +96,8 @@ const schemaSource = z
 /** Any JSON value. A Demand and a Capability match by this name. */
 export interface JsonContract {
   readonly json: string;
+  /** The manifest has `sqs: NAME`, so the sidecars also serve it as an SQS queue. */
+  readonly isSqs?: true;
 }
 
 /** Two protobuf messages, and where they are defined. */
@@ -111,24 +113,25 @@ const protobufFields = ["request", "response", "schema"] as const;
 const hasProtobufField = protobufFields.map((field) => `has(self.${field})`).join(" || ");
 
 const oneKind = {
-  problem: "must have either json, or request, response and schema",
-  remedy: "Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+  problem: "must have either json, or sqs, or request, response and schema",
+  remedy:
+    "Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages.",
 };
 
 const requiredRules = protobufFields.map((field) =>
   celRule(
-    `has(self.json) || has(self.${field}) || !(${hasProtobufField})`,
+    `has(self.json) || has(self.sqs) || has(self.${field}) || !(${hasProtobufField})`,
     { problem: "is missing", remedy: `Add ${examples[field]}.` },
     field,
   ),
 );
 
 /** A rule on the field itself would not run when the field is added or removed. */
-const immutableJson = {
+const immutableNames = ["json", "sqs"].map((it) => ({
   ...immutable,
-  rule: "has(self.json) ? has(oldSelf.json) && self.json == oldSelf.json : !has(oldSelf.json)",
-  fieldPath: ".json",
-};
+  rule: `has(self.${it}) ? has(oldSelf.${it}) && self.${it} == oldSelf.${it} : !has(oldSelf.${it})`,
+  fieldPath: `.${it}`,
+}));
 
 /** The name of a JSON contract, or two messages and where they are defined. */
 export const contractField = z
@@ -137,6 +140,10 @@ export const contractField = z
     json: formattedField(jsonNameForm, {
       description:
         "Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.",
+    }).optional(),
+    sqs: formattedField(jsonNameForm, {
+      description:
+        "Experimental. Name of a queue for a job framework with a driver for Amazon SQS, in place of the other fields. It is a JSON contract that the sidecars also serve on 127.0.0.1:9324. It cannot be changed later.",
     }).optional(),
     request: formattedField(messageNameFormat, {
       description: "Full name of the request message. It cannot be changed later.",
@@ -151,14 +158,16 @@ export const contractField = z
     schema: schemaSource.optional(),
   })
   .transform((contract, context): Contract => {
-    const { json, request, response, schema } = contract;
+    const { json, sqs, request, response, schema } = contract;
     const absent = protobufFields.filter((field) => contract[field] === undefined);
-    if ((json === undefined) === (absent.length === protobufFields.length)) {
+    const kinds = [json, sqs, request ?? response ?? schema].filter((it) => it !== undefined);
+    if (kinds.length !== 1) {
       const { error, params } = refusedWith(oneKind);
       context.addIssue({ code: "custom", message: error, params });
       return z.NEVER;
     }
     if (json !== undefined) return { json };
+    if (sqs !== undefined) return { json: sqs, isSqs: true };
     if (request && response && schema) return { request, response, schema };
     for (const field of absent) {
       context.addIssue({ code: "invalid_type", expected: "nonoptional", path: [field] });
@@ -167,11 +176,11 @@ export const contractField = z
   })
   .meta({
     description:
-      "What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.",
+      "What requests and results are. Write either `json`, or `sqs`, or `request`, `response` and `schema` for protobuf messages.",
     [exampleKeyword]: "`contract: { json: welcome-mail }`, with your own name",
     "x-kubernetes-validations": [
-      celRule(`has(self.json) != (${hasProtobufField})`, oneKind),
+      celRule(`[has(self.json), has(self.sqs), ${hasProtobufField}].exists_one(x, x)`, oneKind),
       ...requiredRules,
-      immutableJson,
+      ...immutableNames,
     ],
   });

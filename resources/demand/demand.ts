@@ -11,6 +11,7 @@ import {
 } from "./demand-limits.ts";
 import { demandStatus } from "./demand-status.ts";
 import { postgresRules } from "./postgres-queue.ts";
+import { maxVisibility, sqsQueueOf } from "./sqs.ts";
 import { durationField } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
 import { quantityField } from "../schema/quantity.ts";
@@ -19,10 +20,9 @@ import { immutable } from "../schema/rule.ts";
 import { selectorField } from "../schema/selector.ts";
 import { exampleKeyword } from "../schema/string-format.ts";
 
-const progress = notAbove(
-  { low: "progressTimeout", high: "maxRuntime", otherwise: "10m", isOptional: true },
-  "duration",
-);
+const runtimeOrder = { low: "progressTimeout", high: "maxRuntime", isOptional: true } as const;
+const progress = notAbove({ ...runtimeOrder, otherwise: "10m" }, "duration");
+const sqsProgress = notAbove({ ...runtimeOrder, otherwise: maxVisibility }, "duration");
 
 const lease = z
   .strictObject({
@@ -33,10 +33,13 @@ const lease = z
       min: "1s",
       max: "1h",
     }).default("45s"),
-    maxRuntime: durationField("Longest time that one attempt may take.", {
-      min: "1s",
-      max: "24h",
-    }).optional(),
+    maxRuntime: durationField(
+      `Longest time that one attempt may take. With an sqs contract, the default is ${maxVisibility}.`,
+      {
+        min: "1s",
+        max: "24h",
+      },
+    ).optional(),
     progressTimeout: durationField(
       "The application must report progress at least this often. If absent, it need not report any.",
       {
@@ -46,7 +49,6 @@ const lease = z
     ).optional(),
   })
   .superRefine(progress.refine)
-  .transform(progress.fill)
   .meta({ description: "Time limits of one attempt.", ...progress.meta });
 
 const growth = notAbove({ low: "initial", high: "max", otherwise: "10m" }, "duration");
@@ -217,7 +219,10 @@ const fields = z.strictObject({
     .meta({ description: "If true, worker pods get no jobs. Jobs can still be added." }),
 });
 
-function withMaxProviders(spec: z.output<typeof fields>) {
+/** Fills in the defaults that depend on other fields. */
+function withDefaults(given: z.output<typeof fields>) {
+  const { fill } = sqsQueueOf(given.contract) === undefined ? progress : sqsProgress;
+  const spec = { ...given, lease: fill(given.lease) };
   if (isOneQueue(spec)) return workers.fill(spec);
   const { maxProviders = Math.max(maxProvidersOfOwnQueue, spec.desiredProviders) } = spec;
   return { ...spec, maxProviders };
@@ -227,7 +232,7 @@ export const demandSpec = fields
   .superRefine(workers.refine)
   .superRefine(needsReplicated.refine)
   .superRefine(postgresRules.refine)
-  .transform(withMaxProviders)
+  .transform(withDefaults)
   .meta({
     description: "What work is asked for, which pods ask for it, and the limits of their queue.",
     [exampleKeyword]: "it, with a `contract` and a `selector`",
@@ -254,7 +259,7 @@ export const standaloneDemandResource = demandResource.extend({
     .extend({ queue: queue("Disk").prefault({}) })
     .superRefine(workers.refine)
     .superRefine(postgresRules.refine)
-    .transform(withMaxProviders),
+    .transform(withDefaults),
 });
 
 /** Whether the workers of a Demand may keep its queue. */

@@ -70,3 +70,9 @@ export const uniqueNames = celRule("self.all(a, self.exists_one(b, b.name == a.n
 export function hasUniqueNames(all: readonly { readonly name: string }[]): boolean {
   return new Set(all.map(({ name }) => name)).size === all.length;
 }
+
+/**
+ * The schema keyword for a default that depends on another field, and which the API server
+ * therefore cannot fill in. Its member `otherwise` is the usual value.
+ */
+export const dependentDefaultKeyword = "x-dependent-default";

@@ -76,12 +76,6 @@ export const redisRules = [
   })),
 ];
 
-/**
- * The schema keyword for a default that depends on `redis`, as `{ otherwise, withRedis }`. The API
- * server cannot fill in such a default.
- */
-export const redisDefaultKeyword = "x-redis-default";
-
 /** Frameworks write larger sessions than the SDK. An empty one of Spring has 1.6 KB. */
 export const tableDefaults = {
   entryCount: { otherwise: 10_000, withRedis: 1_000 },

@@ -3,16 +3,10 @@ import { z } from "zod";
 import { durationField } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
 import { quantityField, quantityFormat } from "../schema/quantity.ts";
-import {
-  redisDefaultKeyword,
-  redisField,
-  redisRules,
-  type RedisSpec,
-  tableDefaults,
-} from "./redis.ts";
+import { redisField, redisRules, type RedisSpec, tableDefaults } from "./redis.ts";
 import { reliefPods } from "./relief-pods.ts";
 import { resource } from "../schema/resource.ts";
-import { celRule, immutable, refusedWith } from "../schema/rule.ts";
+import { celRule, dependentDefaultKeyword, immutable, refusedWith } from "../schema/rule.ts";
 import { indexesField } from "./search-indexes.ts";
 import { selectorField } from "../schema/selector.ts";
 import { sessionTierStatus } from "./session-tier-status.ts";
@@ -41,7 +35,7 @@ const table = z
       .meta({
         description:
           "Number of sessions for which each pod has room. Default: 10000, or 1000 with `redis`.",
-        [redisDefaultKeyword]: tableDefaults.entryCount,
+        [dependentDefaultKeyword]: tableDefaults.entryCount,
       }),
     entrySizeBytes: z
       .int()
@@ -51,7 +45,7 @@ const table = z
       .meta({
         description:
           "Bytes for one session: its id, its value, 8 for each tag, and 32 more. Default: 1024, or 16384 with `redis`.",
-        [redisDefaultKeyword]: tableDefaults.entrySizeBytes,
+        [dependentDefaultKeyword]: tableDefaults.entrySizeBytes,
       }),
     hashSeed: formattedField(hashSeedFormat, {
       description:

@@ -41,3 +41,6 @@ export function contractNames(contract: ContractNames | { readonly json: string 
 export function jsonNameOf({ request }: ContractNames): string | undefined {
   return request.startsWith(jsonPrefix) ? request.slice(jsonPrefix.length) : undefined;
 }
+
+/** The port on which a sidecar serves its `sqs` contracts. It is that of ElasticMQ. */
+export const defaultSqsPort = 9_324;

@@ -19,6 +19,7 @@ export type Arguments = SharedArguments &
         readonly source: "file";
         readonly configFile: string;
         readonly redisDescriptor: number | undefined;
+        readonly sqsDescriptor: number | undefined;
       }
     | { readonly source: "control"; readonly options: Omit<OperatorSourceOptions, "failed"> }
   );
@@ -29,6 +30,7 @@ const options = {
   config: { type: "string" },
   "parent-pipe": { type: "string" },
   "redis-port-fd": { type: "string" },
+  "sqs-port-fd": { type: "string" },
   "log-level": { type: "string", default: "info" },
   control: { type: "string" },
   "token-file": { type: "string" },
@@ -68,6 +70,7 @@ export function readArguments(args: readonly string[] = process.argv.slice(2)): 
         source: "file",
         configFile: config,
         redisDescriptor: descriptorOf(values, "redis-port-fd"),
+        sqsDescriptor: descriptorOf(values, "sqs-port-fd"),
       };
 }
 
@@ -75,7 +78,10 @@ function parse(args: readonly string[]) {
   return parseArgs({ args: [...args], options });
 }
 
-function descriptorOf(values: Values, name: "parent-pipe" | "redis-port-fd"): number | undefined {
+function descriptorOf(
+  values: Values,
+  name: "parent-pipe" | "redis-port-fd" | "sqs-port-fd",
+): number | undefined {
   const text = values[name];
   if (text === undefined) return undefined;
   const descriptor = Number(text);

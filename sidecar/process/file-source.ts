@@ -21,7 +21,7 @@ import type { RunningNode } from "../node/index.ts";
  */
 export async function startFromFile(
   configFile: string,
-  options: Pick<SidecarOptions, "logger" | "memory" | "redisDescriptor">,
+  options: Pick<SidecarOptions, "logger" | "memory" | "redisDescriptor" | "sqsDescriptor">,
 ): Promise<Sidecar> {
   const config = readNodeConfig(configFile);
   const watch = (reload: () => void): (() => void) => {

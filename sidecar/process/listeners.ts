@@ -2,10 +2,12 @@
 import { once } from "node:events";
 import type { Server, Socket } from "node:net";
 import { errorMessage } from "../../runtime/error-message.ts";
+import { isFromSameUser } from "../../runtime/own-client.ts";
 import { ApiError } from "../http/problems/api-error.ts";
 import { apiLimits } from "../http/limits.ts";
 import { OpsServer } from "./ops-server.ts";
 import { OpsTokens } from "./ops-tokens.ts";
+import { type SqsAddress, SqsPort } from "./sqs-port.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
 import { AppServer } from "../http/server/app-server.ts";
 import { appRoutes } from "./app-routes.ts";
@@ -50,6 +52,7 @@ export class Listeners {
   readonly #components: ListenerComponents;
   readonly #server: Omit<ConstructorParameters<typeof OpsServer>[0], "version">;
   readonly #streamRoutes: ReturnType<typeof appStreams>;
+  #sqs: SqsPort | undefined;
 
   constructor(components: ListenerComponents) {
     this.#components = components;
@@ -61,6 +64,7 @@ export class Listeners {
       timers: realTimers,
       budget: createProgramBudget(),
       opsTokens: new OpsTokens(realClock),
+      sqsProblems: () => this.#sqs?.problems ?? [],
     };
     this.#streamRoutes = appStreams({ node, timers: realTimers, logger });
   }
@@ -138,6 +142,16 @@ export class Listeners {
     }
     server.on("error", (err) => this.#components.logger.warn({ err }, "the Redis port has failed"));
     this.#onShutdown("Redis port", async () => void server.close());
+  }
+
+  /** Call it when the node has started. The port opens when a configuration needs it. */
+  addSqsPort(address: SqsAddress): SqsPort {
+    const { node, health, isInPod } = this.#components;
+    const isTrusted = !isInPod && process.platform === "linux" ? isFromSameUser : undefined;
+    const sqs = new SqsPort(address, { ...this.#server, work: node.work, health, isTrusted });
+    this.#sqs = sqs;
+    this.#onShutdown("SQS listener", () => sqs.close());
+    return sqs;
   }
 
   #opsServer(): OpsServer {

@@ -34,6 +34,8 @@ export interface OpsComponents extends ServerComponents, BudgetContext {
   readonly opsTokens: OpsTokens;
   /** The version of the sidecar program. */
   readonly version: string;
+  /** Sentences about the SQS listener's port and its recent refusals. @default none */
+  readonly sqsProblems?: () => readonly string[];
 }
 
 const sharingHeaders = ["Idempotency-Key", "Spillway-Unique-Key", "Spillway-Ordering-Key"];
@@ -65,6 +67,7 @@ export class OpsServer {
     this.app.get("/v1/version", async () => ({ version: components.version }));
     this.app.get("/v1/readiness", async () => components.node.readiness());
     this.app.get("/v1/reliefs", async () => ({ reliefs: components.node.reliefs?.() ?? [] }));
+    this.app.get("/v1/sqs", async () => ({ problems: components.sqsProblems?.() ?? [] }));
     this.app.post("/v1/drain", async (request, reply) => {
       // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.
       const isHook = request.headers.prefer === "respond-async";

@@ -18,6 +18,7 @@ import {
 } from "../../runtime/index.ts";
 import type { MemoryAlarm } from "../../runtime/process/memory-alarm.ts";
 import { apiMetrics } from "../http/metrics.ts";
+import { ApiError } from "../http/problems/api-error.ts";
 import {
   type NodeResources,
   type RunningNode,
@@ -30,6 +31,7 @@ import type { RedisAddressOf } from "../sessions/tier-state.ts";
 import { Deliveries } from "../work/api/push/deliveries.ts";
 import { isAcceptedByOwnUser } from "../work/api/push/own-listener.ts";
 import { type HostPort, listenerCloseTimeoutMs, Listeners } from "./listeners.ts";
+import type { SqsPort } from "./sqs-port.ts";
 import { unconfiguredNode } from "./unconfigured-node.ts";
 
 /** The addresses of a sidecar's open listeners. This is the content of its ready file. */
@@ -49,9 +51,11 @@ export interface SidecarOptions {
   readonly readyFile: string;
   /** The listening socket of the Redis port, if the parent holds it. @default it binds the port */
   readonly redisDescriptor?: number | undefined;
+  /** The same for the SQS port. */
+  readonly sqsDescriptor?: number | undefined;
   /**
    * Whether its loopback is that of a pod, whose containers it trusts. Otherwise its sockets, its
-   * Redis port and its pushed jobs are only for this process's user. @default false
+   * ports and its pushed jobs are only for this process's user. @default false
    */
   readonly isInPod?: boolean;
   /** Whether it runs inside a user's program, whose process it must not measure. @default false */
@@ -82,6 +86,7 @@ export class Sidecar {
   readonly #deliveries: Deliveries;
   readonly #source: ConfigSource;
   #node: RunningNode | undefined;
+  #sqs: SqsPort | undefined;
   #addresses: SidecarAddresses = {};
 
   private constructor(options: SidecarOptions, createSource: (sidecar: Sidecar) => ConfigSource) {
@@ -170,7 +175,8 @@ export class Sidecar {
       const { port } = redis;
       return { socketPath, port, isSameUserOnly, server: port === heldPort ? held : undefined };
     };
-    const components = { ...extras, logger, metrics, health, memory, redisAddressOf };
+    const onGraceOver = (): void => this.#sqs?.returnHidden();
+    const components = { ...extras, logger, metrics, health, memory, redisAddressOf, onGraceOver };
     const node = await startNode(config, resources, components);
     this.#node = node;
     if (held) await this.listeners.holdRedisPort(held, heldPort, this.#options.redisDescriptor);
@@ -178,12 +184,19 @@ export class Sidecar {
     this.addAddresses({ peer: { host, port } });
     onStarted?.(node);
     this.#deliveries.configure(resources.capabilities);
+    const descriptor = this.#options.sqsDescriptor;
+    this.#sqs = this.listeners.addSqsPort({ port: config.listeners?.sqsPort ?? 0, descriptor });
+    await this.#sqs.configure(resources);
+    // Outside a pod, the port may be another user's.
+    const { whyNotOpen } = this.#sqs;
+    if (isSameUserOnly && whyNotOpen !== undefined) throw new ApiError("LISTEN_FAILED", whyNotOpen);
   }
 
   /** Applies a later configuration to the running node. */
   configure(config: NodeConfig, resources: NodeResources): void {
     this.#node?.configure(resources, config);
     this.#deliveries.configure(resources.capabilities);
+    void this.#sqs?.configure(resources);
   }
 
   addAddresses(opened: SidecarAddresses): void {
@@ -208,7 +221,10 @@ export class Sidecar {
    */
   async stop(reason: string, options: { readonly drain: boolean }): Promise<boolean> {
     this.logger.info({ reason }, "ending");
-    if (options.drain) await this.#node?.drain();
+    const drained = options.drain ? this.#node?.drain() : undefined;
+    // The application has exited, so the drain would wait for its hidden messages in vain.
+    this.#sqs?.returnHidden();
+    await drained;
     await this.#deliveries.close(0);
     const isClean = await this.shutdown.run();
     this.#options.onStopped?.();

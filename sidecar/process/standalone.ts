@@ -53,6 +53,8 @@ export interface StandaloneNode extends Pick<NodeConfig, "resources" | "descript
   readonly peers: readonly string[];
   readonly folder: string;
   readonly admin?: string | undefined;
+  /** @default it does not serve SQS */
+  readonly sqsPort?: number;
   readonly postgres?:
     | { readonly uriFile: string; readonly caFile?: string | undefined }
     | undefined;
@@ -167,6 +169,7 @@ function nodeConfigOf(
       appSocket: socketOf("app"),
       redisSocket: socketOf("redis"),
       opsSocket: socketOf("ops"),
+      sqsPort: node.sqsPort,
     },
     discovery: {
       advertiseAddresses: [...node.advertise],

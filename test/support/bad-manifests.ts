@@ -23,6 +23,10 @@ export function badManifest(kind: DefinedKind, { change }: BadManifest): Json {
   return manifestOf[kind]((it) => void change(it));
 }
 
+function useSqs(manifest: Json, fields: object): void {
+  manifest.spec = { contract: { sqs: "celery" }, selector: manifest.spec.selector, ...fields };
+}
+
 const ownQueue = { durability: "Memory" };
 const nightly = { name: "nightly", cron: "30 2 * * *" };
 const needsReplicated =
@@ -228,16 +232,16 @@ const demands: readonly BadManifest[] = [
   {
     name: "an empty contract",
     change: (it) => (it.spec.contract = {}),
-    up: "spec.contract must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+    up: "spec.contract must have either json, or sqs, or request, response and schema. Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages.",
     server:
-      "spec.contract: Invalid value: must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+      "spec.contract: Invalid value: must have either json, or sqs, or request, response and schema. Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages.",
   },
   {
     name: "a contract with json and messages",
     change: (it) => (it.spec.contract.json = "thumbnail"),
-    up: "spec.contract must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+    up: "spec.contract must have either json, or sqs, or request, response and schema. Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages.",
     server:
-      "spec.contract: Invalid value: must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages.",
+      "spec.contract: Invalid value: must have either json, or sqs, or request, response and schema. Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages.",
   },
   {
     name: "an invalid name of a JSON contract",
@@ -428,6 +432,34 @@ const capabilities: readonly BadManifest[] = [
     up: "spec.deliver.port is out of range (it is 70000). Write a whole number from 1 to 65535.",
     server:
       "spec.deliver.port: Invalid value: 70000: spec.deliver.port in body should be less than or equal to 65535",
+  },
+  {
+    name: "an SQS queue without a visibility timeout",
+    change: (it) => useSqs(it, {}),
+    up: "spec.visibilityTimeout is missing, but an sqs contract needs it. Write a time that no job exceeds, such as 30m for Celery.",
+    server:
+      "spec.visibilityTimeout: Invalid value: is missing, but an sqs contract needs it. Write a time that no job exceeds, such as 30m for Celery.",
+  },
+  {
+    name: "a visibility timeout without an SQS queue",
+    change: (it) => (it.spec.visibilityTimeout = "30s"),
+    up: 'spec.visibilityTimeout is only for an sqs contract (it is "30s"). Remove it. The Demand\'s lease.maxRuntime limits an attempt.',
+    server:
+      "spec.visibilityTimeout: Invalid value: is only for an sqs contract. Remove it. The Demand's lease.maxRuntime limits an attempt.",
+  },
+  {
+    name: "an SQS queue with concurrency",
+    change: (it) => useSqs(it, { visibilityTimeout: "30s", concurrency: 1 }),
+    up: "spec.concurrency has no effect with an sqs contract (it is 1). Remove it, and set the concurrency in your job framework.",
+    server:
+      "spec.concurrency: Invalid value: has no effect with an sqs contract. Remove it, and set the concurrency in your job framework.",
+  },
+  {
+    name: "an SQS queue with push delivery",
+    change: (it) => useSqs(it, { visibilityTimeout: "30s", deliver: { port: 80 } }),
+    up: "spec.deliver does not work with an sqs contract. Remove it. Your job framework receives the jobs itself.",
+    server:
+      "spec.deliver: Invalid value: does not work with an sqs contract. Remove it. Your job framework receives the jobs itself.",
   },
   {
     name: "a path without a slash",

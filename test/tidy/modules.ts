@@ -64,6 +64,7 @@ export const workLayers = [
   "api/http",
   "api/push",
   "api/grpc",
+  "api/sqs",
 ] as const;
 
 /** The decisions of the sidecar's subjects; each belongs to the module whose folder it is in. */

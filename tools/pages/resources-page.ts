@@ -54,7 +54,7 @@ function defaultText(record: Json, name: string): string {
   const { low, high, otherwise } = record["x-order"] ?? {};
   if (high === name && otherwise !== undefined)
     return `\`${otherwise}\`, or \`${low}\` if that is more`;
-  const { default: value = record.properties[name]["x-redis-default"]?.otherwise } =
+  const { default: value = record.properties[name]["x-dependent-default"]?.otherwise } =
     record.properties[name];
   return value === undefined || typeof value === "object" ? "" : `\`${String(value)}\``;
 }

@@ -69,7 +69,32 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
     ...warning(replicated, "all their pods are gone at once", keepAnotherPod),
     ...warning(onDisk, "a pod ends with its disk", `Set the annotation ${annotations.stateVolume}`),
     ...inDatabase.slice(0, maxListed),
+    ...objects.capabilities.flatMap((it) => sqsLines(it, objects)).slice(0, maxListed),
   ];
+}
+
+/** A job framework retries by sending, so a worker that cannot send receives nothing. */
+function sqsLines(capability: OwnResource, objects: QueueObjects): CheckLine[] {
+  const queue = capability.spec?.contract?.sqs;
+  if (queue === undefined) return [];
+  const isBeside = (it: Pick<Pod, "metadata">) => namespaceOf(it) === namespaceOf(capability);
+  const demands = objects.demands.filter((it) => isBeside(it) && it.spec?.contract?.sqs === queue);
+  const workloads = [...objects.deployments, ...objects.statefulSets].filter(isBeside);
+  const pods = objects.pods.filter((it) => isBeside(it) && isRunning(it));
+  const isUnserved = (labels: Readonly<Record<string, string>> = {}): boolean => {
+    const isSelectedBy = ({ spec }: OwnResource) =>
+      spec?.selector !== undefined && selects(spec.selector, labels);
+    return isSelectedBy(capability) && !demands.some(isSelectedBy);
+  };
+  const worker =
+    workloads.find(({ spec }) => isUnserved(spec?.template?.metadata?.labels)) ??
+    pods.find(({ metadata }) => isUnserved(metadata.labels));
+  if (worker === undefined) return [];
+  const text =
+    `the worker ${namespaceOf(worker)}/${worker.metadata.name} gets no jobs of the SQS queue ` +
+    `${queue}, because no Demand with this contract selects it. Let the Demand's selector match ` +
+    "the workers too. See docs/jobs/keep-your-framework.md.";
+  return [{ status: "warning", subject: "queues", text }];
 }
 
 /** Rows outlive all pods, but only a pod of the Demand hands them to workers. */
@@ -125,7 +150,8 @@ function mayStandBy(
 
 /** It is the same for a Demand and the Capabilities that work for it. */
 export function routeOf({ metadata, spec: { contract } = {} }: OwnResource): string {
-  return [metadata.namespace, contract?.json, contract?.request, contract?.response].join();
+  const name = contract?.json ?? contract?.sqs;
+  return [metadata.namespace, name, contract?.request, contract?.response].join();
 }
 
 /** One lasting pod of another workload is enough, because it can be the backup. */

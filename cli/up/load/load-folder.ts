@@ -22,6 +22,7 @@ import { type DemandSchema, type Located, readManifests } from "./manifests.ts";
 import { type CompilerEnvironment, compileProtos, pruneDescriptorSet } from "./proto-files.ts";
 import { databaseProblems } from "./postgres-files.ts";
 import { redisProblems } from "./redis-tiers.ts";
+import { sqsProblems } from "./sqs-queues.ts";
 
 /** The resources of a folder, with their contracts resolved. */
 export interface LoadedManifests {
@@ -144,6 +145,7 @@ export function checkAgainstApps(
   throwIfAny(platformProblems(manifests));
   throwIfAny(manifests.capabilities.flatMap((it) => deliverProblems(it, apps)));
   throwIfAny(apps.flatMap(({ app }) => redisProblems(manifests, app)));
+  throwIfAny(apps.flatMap(({ app }) => sqsProblems(manifests, app)));
   return unselectedWarnings(manifests, apps);
 }
 

@@ -34,6 +34,8 @@ export interface ReplicaSettings {
   readonly port: number | undefined;
   /** The port of its Redis listener, if it has one. */
   readonly redisPort?: number | undefined;
+  /** The port of its SQS listener, if it has one. */
+  readonly sqsPort?: number | undefined;
   /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
   /** The Demand whose queue it keeps. Such a node has no program and no other resource. */
@@ -120,6 +122,7 @@ export function nodeConfigOf(
       peer: { host: loopback, port: 0 },
       appSocket: paths.appSocket,
       redisSocket: isRelief ? "" : paths.redisSocket,
+      sqsPort: replica.sqsPort,
       admin: { host: loopback, port: 0 },
       readyFile: paths.readyFile,
       unsavedFile: paths.unsavedFile,

@@ -2,9 +2,11 @@
 import { closeSync } from "node:fs";
 import { createServer } from "node:net";
 import { holdPort } from "../../../runtime/loopback-sockets.ts";
+import { defaultSqsPort } from "../../../runtime/pure/contract-names.ts";
 import type { LocatedApp } from "../load/apps-file.ts";
 import type { LoadedFolder } from "../load/load-folder.ts";
 import { redisTiersOf } from "../load/redis-tiers.ts";
+import { usesSqs } from "../load/sqs-queues.ts";
 import { LocalError } from "../local-error.ts";
 import { fieldProblem } from "../load/located-document.ts";
 
@@ -25,8 +27,8 @@ async function canListen(host: string, port: number): Promise<boolean> {
 }
 
 /**
- * The Redis ports of a run. `up` listens on each until the run ends, and each start of a sidecar
- * inherits the socket. Another user who took the port in between would be the program's Redis.
+ * The Redis and SQS ports of a run. `up` listens on each until the run ends, and each start of a
+ * sidecar inherits the socket. Otherwise another user could take the port in between.
  */
 export class HeldPorts {
   readonly #descriptors = new Map<number, number>();
@@ -103,6 +105,25 @@ export async function planRedisPorts(
       ]);
     }
     plan.set(app.name, ports);
+  }
+  return plan;
+}
+
+/**
+ * Each replica that an `sqs` contract selects gets the next free port from 9324 on.
+ * @param otherPorts The ports that are planned already.
+ * @returns The ports of each such program's replicas, by its name.
+ */
+export async function planSqsPorts(
+  folder: Pick<LoadedFolder, "apps" | "demands" | "capabilities">,
+  otherPorts: readonly number[],
+  isFree: (port: number) => Promise<boolean>,
+): Promise<ReadonlyMap<string, readonly number[]>> {
+  const taken = new Set(otherPorts);
+  const plan = new Map<string, readonly number[]>();
+  for (const { app } of folder.apps) {
+    if (!usesSqs(folder, app)) continue;
+    plan.set(app.name, await takePorts(app.replicas, defaultSqsPort, { taken, isFree }));
   }
   return plan;
 }

@@ -36,6 +36,8 @@ export interface ReplicaPlan {
   readonly port: number | undefined;
   /** The port of its Redis listener, if it has one. */
   readonly redisPort?: number | undefined;
+  /** The port of its SQS listener, if it has one. */
+  readonly sqsPort?: number | undefined;
   /** A relief node has no program and stores shared sessions. */
   readonly isRelief: boolean;
   /** The Demand whose queue it keeps. Such a node has no program. */

@@ -49,23 +49,22 @@ export function programPath({ environment, nodePath }: RunContext): string {
 }
 
 /**
- * @param ports The ports of each program's replicas, by its name.
- * @param redisPorts The same for their Redis listeners.
+ * @param ports The ports of each program's replicas and of their sidecars, by the program's name.
  * @throws {LocalError} `COMMAND_NOT_FOUND`, `SOCKET_PATH_TOO_LONG`.
  */
 export function planReplicas(
   apps: readonly LocatedApp[],
-  ports: ReadonlyMap<string, readonly number[]>,
+  ports: Readonly<Record<"program" | "redis" | "sqs", ReadonlyMap<string, readonly number[]>>>,
   context: RunContext,
-  redisPorts: ReadonlyMap<string, readonly number[]> = new Map(),
 ): readonly ReplicaPlan[] {
   return apps.flatMap((located) => {
     const { app } = located;
     const command = locateCommand(located, context);
     return Array.from({ length: app.replicas }, (_, replica) => {
-      const port = ports.get(app.name)?.[replica];
-      const redisPort = redisPorts.get(app.name)?.[replica];
-      return planReplica({ app, replica, port, redisPort, command }, context);
+      const port = ports.program.get(app.name)?.[replica];
+      const redisPort = ports.redis.get(app.name)?.[replica];
+      const sqsPort = ports.sqs.get(app.name)?.[replica];
+      return planReplica({ app, replica, port, redisPort, sqsPort, command }, context);
     });
   });
 }
@@ -120,14 +119,18 @@ function planNode(
 function sidecarProcess(
   { configFile }: ReplicaPaths,
   context: RunContext,
-  redisPort = 0,
+  { redisPort = 0, sqsPort = 0 } = {},
 ): ProcessPlan {
-  const descriptor = context.heldPorts.descriptorOf(redisPort);
-  const redis = descriptor === undefined ? [] : ["--redis-port-fd", "3"];
+  const redis = context.heldPorts.descriptorOf(redisPort);
+  const sqs = context.heldPorts.descriptorOf(sqsPort);
+  const held = [
+    ...(redis === undefined ? [] : ["--redis-port-fd", "3"]),
+    ...(sqs === undefined ? [] : ["--sqs-port-fd", "4"]),
+  ];
   return {
     // Standard input is the pipe from `up`. See `replica.ts`.
-    command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0", ...redis],
-    descriptor,
+    command: [...context.sidecarCommand, "--config", configFile, "--parent-pipe", "0", ...held],
+    descriptors: [redis, sqs],
     folder: context.stateFolder,
     // It inherits nothing else: secrets and NODE_OPTIONS in the shell are meant for the programs.
     environment: {
@@ -148,11 +151,12 @@ function planReplica(
     readonly replica: number;
     readonly port: number | undefined;
     readonly redisPort: number | undefined;
+    readonly sqsPort: number | undefined;
     readonly command: ProcessPlan["command"] | undefined;
   },
   context: RunContext,
 ): ReplicaPlan {
-  const { app, replica, port, redisPort, command } = one;
+  const { app, replica, port, redisPort, sqsPort, command } = one;
   const name = `${app.name}-${replica}`;
   const paths = replicaPaths(context, name);
   const { HOME } = context.environment;
@@ -161,7 +165,9 @@ function planReplica(
   const own = {
     SPILLWAY_SOCKET: paths.appSocket,
     ...(port !== undefined && { PORT: String(port) }),
+    ...(sqsPort !== undefined && { SPILLWAY_SQS_PORT: String(sqsPort) }),
   };
+  const env = sqsPort === undefined ? app.env : withSqsPort(app.env, sqsPort);
   return {
     program: app.name,
     replica,
@@ -170,22 +176,35 @@ function planReplica(
     labels: app.labels,
     port,
     redisPort,
+    sqsPort,
     isRelief: false,
     paths,
     ...(command === undefined && { manualVariables: { ...own, ...redis } }),
     programProcess: command && {
       command,
       folder: context.folder.path,
-      environment: { ...inheritedVariables(context), ...redis, ...app.env, PATH, HOME, ...own },
+      environment: { ...inheritedVariables(context), ...redis, ...env, PATH, HOME, ...own },
       holdsPipe: false,
       restart: app.restart,
     },
-    sidecarProcess: sidecarProcess(paths, context, redisPort),
+    sidecarProcess: sidecarProcess(paths, context, one),
   };
 }
 
+/** Expands the port in the values, with the syntax of Kubernetes. */
+function withSqsPort(env: App["env"], port: number): App["env"] {
+  const expand = (value: string) => value.replaceAll("$(SPILLWAY_SQS_PORT)", String(port));
+  return Object.fromEntries(Object.entries(env).map(([name, value]) => [name, expand(value)]));
+}
+
 /** These describe one replica, so the shell's values belong to another one, or to another run. */
-const replicaVariables = ["SPILLWAY_SOCKET", "SPILLWAY_REDIS_SOCKET", "SPILLWAY_REDIS_URL", "PORT"];
+const replicaVariables = [
+  "SPILLWAY_SOCKET",
+  "SPILLWAY_REDIS_SOCKET",
+  "SPILLWAY_REDIS_URL",
+  "SPILLWAY_SQS_PORT",
+  "PORT",
+];
 
 function inheritedVariables({ shellEnvironment }: RunContext): ProcessPlan["environment"] {
   const variables = Object.entries(shellEnvironment);

@@ -29,8 +29,8 @@ export interface ProcessPlan {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Keeps a pipe to the child's standard input open. It closes when `up` exits. */
   readonly holdsPipe: boolean;
-  /** A descriptor of `up` that the child gets as its descriptor 3. @default none */
-  readonly descriptor?: number | undefined;
+  /** Descriptors of `up` that the child gets as its descriptors from 3 on. @default none */
+  readonly descriptors?: readonly (number | undefined)[];
   readonly restart: Restart;
 }
 
@@ -173,7 +173,12 @@ export class SupervisedProcess {
         cwd: this.#plan.folder,
         env: { ...this.#plan.environment },
         detached: true,
-        stdio: [this.#plan.holdsPipe ? "pipe" : "ignore", "pipe", "pipe", this.#plan.descriptor],
+        stdio: [
+          this.#plan.holdsPipe ? "pipe" : "ignore",
+          "pipe",
+          "pipe",
+          ...(this.#plan.descriptors ?? []),
+        ],
       });
     } catch (error) {
       this.#lastEnd = errorMessage(error);

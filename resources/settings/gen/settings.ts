@@ -11,7 +11,7 @@ export interface DemandSettings {
   readonly lease: {
     /** A lease ends after this time without a heartbeat. ms, 1,000 to 3,600,000. @default 45,000 */
     readonly durationMs: number;
-    /** Longest time that one attempt may take. ms, 1,000 to 86,400,000. @default 600,000, or `progressTimeout` if that is more */
+    /** Longest time that one attempt may take. With an sqs contract, the default is 12h. ms, 1,000 to 86,400,000. @default 600,000, or `progressTimeout` if that is more */
     readonly maxRuntimeMs: number;
     /** The application must report progress at least this often. If absent, it need not report any. ms, 1,000 to 86,400,000. */
     readonly progressTimeoutMs?: number;
@@ -310,6 +310,8 @@ export interface CapabilitySettings {
     /** Path that answers 2xx when the application is ready for jobs. If absent, it is ready when it accepts a connection. */
     readonly readyPath?: string;
   };
+  /** Only with an sqs contract, which needs it. A job that is not deleted within this time after its receive has failed. A call may name its own time. ms, 1,000 to 43,200,000. */
+  readonly visibilityTimeoutMs?: number;
 }
 
 /** How they are written. */
@@ -327,6 +329,7 @@ export const capabilitySettings: Settings<CapabilitySettings> = {
       ],
       isOptional: true,
     },
+    { name: "visibilityTimeout", is: "duration", min: 1000, max: 43200000 },
   ],
 };
 

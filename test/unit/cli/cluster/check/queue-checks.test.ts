@@ -76,3 +76,15 @@ test("a queue on disk gets a warning if any of its pods has no state volume", ()
     { status: "warning", text: withFacts("shop/mails", "web-x", "state-volume") },
   ]);
 });
+
+test("a worker of an SQS queue gets a warning unless its Demand selects it too", () => {
+  const selecting = (app: string) => [
+    { metadata, spec: { contract: { sqs: "celery" }, selector: { matchLabels: { app } } } },
+  ];
+  const capabilities = selecting("web");
+  const warned = [{ status: "warning", text: withFacts("shop/web", "celery") }];
+  const unselected = { capabilities, demands: selecting("other") };
+  expect(check(unselected)).toMatchObject(warned);
+  expect(check({ ...unselected, pods: [], deployments: workload({}) })).toMatchObject(warned);
+  expect(check({ capabilities, demands: selecting("web") })).toEqual([]);
+});
