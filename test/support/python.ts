@@ -11,6 +11,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -42,30 +43,70 @@ function systemPython(): string | undefined {
  * @returns the path of its interpreter. `import spillway` finds the sources of this checkout.
  */
 export function pythonPath(): string {
-  const inputs = [systemPython(), client, readFileSync(requirements, "utf8")].join("\n");
-  const digest = createHash("sha256").update(inputs).digest("hex").slice(0, 12);
-  const folder = join(repository, "tmp", `python-${digest}`);
+  const folder = folderOf(systemPython(), requirements);
   if (!existsSync(folder)) makeEnvironment(folder);
   return join(folder, "bin/python");
+}
+
+function folderOf(python: string | undefined, list: string): string {
+  const inputs = [python, client, readFileSync(list, "utf8")].join("\n");
+  const digest = createHash("sha256").update(inputs).digest("hex").slice(0, 12);
+  return join(repository, "tmp", `python-${digest}`);
 }
 
 function makeEnvironment(folder: string): void {
   mkdirSync(join(repository, "tmp"), { recursive: true });
   const draft = mkdtempSync(`${folder}-`);
-  const python = (...args: string[]): string =>
-    execFileSync(join(draft, "bin/python"), args, { encoding: "utf8" });
   try {
     execFileSync("python3", ["-m", "venv", draft]);
-    const flags = ["--quiet", "--disable-pip-version-check", "--no-deps", "--no-compile"];
-    python("-m", "pip", "install", ...flags, "--requirement", requirements);
-    const packages = python("-c", "import sysconfig; print(sysconfig.get_path('purelib'))").trim();
-    writeFileSync(join(packages, "spillway.pth"), join(client, "src"));
+    installPackages(draft, requirements, ["--no-compile"]);
     renameSync(draft, folder);
   } catch (error) {
     if (!existsSync(folder)) throw error;
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
+}
+
+function installPackages(folder: string, list: string, ownFlags: readonly string[]): void {
+  const python = (...args: string[]): string =>
+    execFileSync(join(folder, "bin/python"), args, { encoding: "utf8" });
+  const flags = ["--quiet", "--disable-pip-version-check", "--no-deps", ...ownFlags];
+  python("-m", "pip", "install", ...flags, "--requirement", list);
+  const packages = python("-c", "import sysconfig; print(sysconfig.get_path('purelib'))").trim();
+  writeFileSync(join(packages, "spillway.pth"), join(client, "src"));
+}
+
+/** The reason for `skipUnless(hasDjangoPython(), needsDjangoPython)`. */
+export const needsDjangoPython = "needs micromamba, to install a Python for Django 6";
+
+/** @returns whether `djangoPythonPath` can work on this machine. */
+export function hasDjangoPython(): boolean {
+  return spawnSync("micromamba", ["--version"]).status === 0;
+}
+
+/** Is like `pythonPath`, but has Django 6, for which Debian 12's Python is too old. */
+export function djangoPythonPath(): string {
+  const python = "python=3.13.16";
+  const list = join(client, "requirements-django.txt");
+  const folder = folderOf(python, list);
+  if (!existsSync(folder)) {
+    mkdirSync(join(repository, "tmp"), { recursive: true });
+    const draft = mkdtempSync(`${folder}-`);
+    const prefix = join(draft, "conda");
+    try {
+      const flags = ["--yes", "--quiet", "--override-channels", "--channel", "conda-forge"];
+      execFileSync("micromamba", ["create", ...flags, "--prefix", prefix, python, "pip"]);
+      // With PYTHONDONTWRITEBYTECODE, each worker would otherwise compile Django again.
+      installPackages(prefix, list, ["--compile", "--root-user-action=ignore"]);
+      // A conda environment contains its own path, so it cannot be renamed.
+      symlinkSync(prefix, folder);
+    } catch (error) {
+      rmSync(draft, { recursive: true, force: true });
+      if (!existsSync(folder)) throw error;
+    }
+  }
+  return join(folder, "bin/python");
 }
 
 if (import.meta.main) {

@@ -195,6 +195,7 @@ ${table(
   [
     ["`FORKED`", "A forked child has used an object that only works in its parent."],
     ["`WORKER_STUCK`", "Cancelled functions have held all slots of a Capability for a minute."],
+    ["`UNKNOWN_TASK`", "A worker of `spillway.django` cannot import the task. The job is retried."],
   ],
 )}
 

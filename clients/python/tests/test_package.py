@@ -1,3 +1,4 @@
+import importlib
 import json
 import runpy
 import subprocess
@@ -30,3 +31,13 @@ def test_the_generated_code_is_fresh(tmp_path: Path) -> None:
 def test_the_version_is_that_of_the_npm_package() -> None:
     project = tomllib.loads((CLIENT / "pyproject.toml").read_text())["project"]
     assert project["version"] == json.loads((REPOSITORY / "package.json").read_text())["version"]
+
+
+def test_the_client_does_not_import_django() -> None:
+    program = "import sys, spillway, spillway.testing; assert 'django' not in sys.modules"
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_the_backend_refuses_a_django_without_tasks() -> None:
+    with pytest.raises(ImportError, match=r"needs Django 6\.0 or later, but this is 5"):
+        importlib.import_module("spillway.django")
