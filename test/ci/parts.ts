@@ -83,7 +83,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     getKubernetes,
     ...[
       "table transport sidecar idle work workloads",
-      "control operator pods sessions redis postgres console",
+      "control operator pods sessions redis postgres console django",
     ]
       .flatMap((names) => names.split(" "))
       .map((name) => `npm run bench -- ${name} --size small`),
