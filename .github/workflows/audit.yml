@@ -7,6 +7,7 @@ on:
   pull_request:
     paths: [package-lock.json, clients/python/pyproject.toml]
   workflow_dispatch:
+  workflow_call:
 permissions:
   contents: read
 jobs:

@@ -18,6 +18,8 @@ jobs:
     uses: ./.github/workflows/kind.yml
   arm64:
     uses: ./.github/workflows/arm64.yml
+  audit:
+    uses: ./.github/workflows/audit.yml
 
   build:
     runs-on: ubuntu-24.04
@@ -53,7 +55,7 @@ jobs:
           retention-days: 30
 
   publish:
-    needs: [ci, nightly, kind, arm64, build]
+    needs: [ci, nightly, kind, arm64, audit, build]
     # This image has Skopeo and gh.
     runs-on: ubuntu-24.04
     timeout-minutes: 30
