@@ -49,35 +49,58 @@ spec:
                   pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                   description: "Name of the resource: a to z, 0 to 9 and hyphens. It is part of URLs."
             spec:
+              x-kubernetes-validations:
+                - rule: has(self.contract.sqs) != true || has(self.visibilityTimeout) != false
+                  message: is missing, but an sqs contract needs it. Write a time that no job exceeds, such as 30m for Celery.
+                  fieldPath: .visibilityTimeout
+                - rule: has(self.contract.sqs) != false || has(self.visibilityTimeout) != true
+                  message: is only for an sqs contract. Remove it. The Demand's lease.maxRuntime limits an attempt.
+                  fieldPath: .visibilityTimeout
+                - rule: has(self.contract.sqs) != true || has(self.concurrency) != true
+                  message: has no effect with an sqs contract. Remove it, and set the concurrency in your job framework.
+                  fieldPath: .concurrency
+                - rule: has(self.contract.sqs) != true || has(self.deliver) != true
+                  message: does not work with an sqs contract. Remove it. Your job framework receives the jobs itself.
+                  fieldPath: .deliver
+              description: What work can be done, which pods do it, and how much at once.
               type: object
               required:
                 - contract
                 - selector
-              description: What work can be done, which pods do it, and how much at once.
               properties:
                 contract:
-                  description: What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.
+                  description: What requests and results are. Write either `json`, or `sqs`, or `request`, `response` and `schema` for protobuf messages.
                   x-kubernetes-validations:
-                    - rule: has(self.json) != (has(self.request) || has(self.response) || has(self.schema))
-                      message: "must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages."
-                    - rule: has(self.json) || has(self.request) || !(has(self.request) || has(self.response) || has(self.schema))
+                    - rule: "[has(self.json), has(self.sqs), has(self.request) || has(self.response) || has(self.schema)].exists_one(x, x)"
+                      message: "must have either json, or sqs, or request, response and schema. Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages."
+                    - rule: has(self.json) || has(self.sqs) || has(self.request) || !(has(self.request) || has(self.response) || has(self.schema))
                       message: "is missing. Add `request: words.v1.Text`, with the full name of your message."
                       fieldPath: .request
-                    - rule: has(self.json) || has(self.response) || !(has(self.request) || has(self.response) || has(self.schema))
+                    - rule: has(self.json) || has(self.sqs) || has(self.response) || !(has(self.request) || has(self.response) || has(self.schema))
                       message: "is missing. Add `response: words.v1.Count`, with the full name of your message."
                       fieldPath: .response
-                    - rule: has(self.json) || has(self.schema) || !(has(self.request) || has(self.response) || has(self.schema))
+                    - rule: has(self.json) || has(self.sqs) || has(self.schema) || !(has(self.request) || has(self.response) || has(self.schema))
                       message: "is missing. Add `schema: { configMapRef: { name: words, key: words.binpb } }`; `spillway up` then reads the .proto files of this folder."
                       fieldPath: .schema
                     - rule: "has(self.json) ? has(oldSelf.json) && self.json == oldSelf.json : !has(oldSelf.json)"
                       message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
                       fieldPath: .json
+                    - rule: "has(self.sqs) ? has(oldSelf.sqs) && self.sqs == oldSelf.sqs : !has(oldSelf.sqs)"
+                      message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
+                      fieldPath: .sqs
                   type: object
                   properties:
                     json:
                       type: string
                       maxLength: 128
                       description: Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.
+                      x-kubernetes-validations:
+                        - rule: self.matches(r'^[A-Za-z0-9][-._A-Za-z0-9]*$')
+                          message: is malformed. Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.
+                    sqs:
+                      type: string
+                      maxLength: 128
+                      description: Experimental. Name of a queue for a job framework with a driver for Amazon SQS, in place of the other fields. It is a JSON contract that the sidecars also serve on 127.0.0.1:9324. It cannot be changed later.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[A-Za-z0-9][-._A-Za-z0-9]*$')
                           message: is malformed. Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.
@@ -203,7 +226,6 @@ spec:
                   type: integer
                   minimum: 1
                   maximum: 1000
-                  default: 1
                   format: int32
                 maxDemands:
                   description: Most queues from which one pod takes jobs.
@@ -239,6 +261,15 @@ spec:
                       x-kubernetes-validations:
                         - rule: self.matches(r'^/[!-~]*$')
                           message: is malformed. Write a path that begins with a slash, such as /work.
+                visibilityTimeout:
+                  type: string
+                  maxLength: 32
+                  description: Only with an sqs contract, which needs it. A job that is not deleted within this time after its receive has failed. A call may name its own time. From 1s to 12h.
+                  x-kubernetes-validations:
+                    - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
+                      message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
+                    - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('12h'))"
+                      message: is out of range. Write a duration from 1s to 12h.
                 scale:
                   type: object
                   required:
@@ -517,6 +548,11 @@ spec:
           jsonPath: .spec.contract.json
           description: The name of a JSON contract.
           priority: 1
+        - name: SQS
+          type: string
+          jsonPath: .spec.contract.sqs
+          description: The name of an SQS queue.
+          priority: 1
         - name: Request
           type: string
           jsonPath: .spec.contract.request
@@ -533,6 +569,7 @@ spec:
           description: Time since it was created.
       selectableFields:
         - jsonPath: .spec.contract.json
+        - jsonPath: .spec.contract.sqs
         - jsonPath: .spec.contract.request
         - jsonPath: .spec.contract.response
         - jsonPath: .spec.scale.targetRef.kind

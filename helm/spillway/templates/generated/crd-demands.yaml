@@ -90,28 +90,38 @@ spec:
                 - selector
               properties:
                 contract:
-                  description: What requests and results are. Write either `json`, or `request`, `response` and `schema` for protobuf messages.
+                  description: What requests and results are. Write either `json`, or `sqs`, or `request`, `response` and `schema` for protobuf messages.
                   x-kubernetes-validations:
-                    - rule: has(self.json) != (has(self.request) || has(self.response) || has(self.schema))
-                      message: "must have either json, or request, response and schema. Write only `json: NAME` for JSON values, or only the other three for protobuf messages."
-                    - rule: has(self.json) || has(self.request) || !(has(self.request) || has(self.response) || has(self.schema))
+                    - rule: "[has(self.json), has(self.sqs), has(self.request) || has(self.response) || has(self.schema)].exists_one(x, x)"
+                      message: "must have either json, or sqs, or request, response and schema. Write only `json: NAME` for JSON values, only `sqs: NAME` for a job framework, or only the other three for protobuf messages."
+                    - rule: has(self.json) || has(self.sqs) || has(self.request) || !(has(self.request) || has(self.response) || has(self.schema))
                       message: "is missing. Add `request: words.v1.Text`, with the full name of your message."
                       fieldPath: .request
-                    - rule: has(self.json) || has(self.response) || !(has(self.request) || has(self.response) || has(self.schema))
+                    - rule: has(self.json) || has(self.sqs) || has(self.response) || !(has(self.request) || has(self.response) || has(self.schema))
                       message: "is missing. Add `response: words.v1.Count`, with the full name of your message."
                       fieldPath: .response
-                    - rule: has(self.json) || has(self.schema) || !(has(self.request) || has(self.response) || has(self.schema))
+                    - rule: has(self.json) || has(self.sqs) || has(self.schema) || !(has(self.request) || has(self.response) || has(self.schema))
                       message: "is missing. Add `schema: { configMapRef: { name: words, key: words.binpb } }`; `spillway up` then reads the .proto files of this folder."
                       fieldPath: .schema
                     - rule: "has(self.json) ? has(oldSelf.json) && self.json == oldSelf.json : !has(oldSelf.json)"
                       message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
                       fieldPath: .json
+                    - rule: "has(self.sqs) ? has(oldSelf.sqs) && self.sqs == oldSelf.sqs : !has(oldSelf.sqs)"
+                      message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
+                      fieldPath: .sqs
                   type: object
                   properties:
                     json:
                       type: string
                       maxLength: 128
                       description: Name of a JSON contract, in place of the other fields. Requests and results are any JSON values. A Demand and a Capability match if they have the same name here. It cannot be changed later.
+                      x-kubernetes-validations:
+                        - rule: self.matches(r'^[A-Za-z0-9][-._A-Za-z0-9]*$')
+                          message: is malformed. Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.
+                    sqs:
+                      type: string
+                      maxLength: 128
+                      description: Experimental. Name of a queue for a job framework with a driver for Amazon SQS, in place of the other fields. It is a JSON contract that the sidecars also serve on 127.0.0.1:9324. It cannot be changed later.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[A-Za-z0-9][-._A-Za-z0-9]*$')
                           message: is malformed. Write a name of letters, digits, dots, hyphens and underscores, such as welcome-mail.
@@ -246,12 +256,12 @@ spec:
                   maximum: 1000
                   format: int32
                 lease:
+                  type: object
                   description: Time limits of one attempt.
                   x-kubernetes-validations:
                     - rule: "!has(self.progressTimeout) || !has(self.maxRuntime) || duration(self.progressTimeout) <= duration(self.maxRuntime)"
                       message: is above maxRuntime. Lower progressTimeout or raise maxRuntime.
                       fieldPath: .progressTimeout
-                  type: object
                   default:
                     duration: 45s
                   properties:
@@ -268,7 +278,7 @@ spec:
                     maxRuntime:
                       type: string
                       maxLength: 32
-                      description: Longest time that one attempt may take. From 1s to 24h.
+                      description: Longest time that one attempt may take. With an sqs contract, the default is 12h. From 1s to 24h.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
@@ -1142,6 +1152,11 @@ spec:
           jsonPath: .spec.contract.json
           description: The name of a JSON contract.
           priority: 1
+        - name: SQS
+          type: string
+          jsonPath: .spec.contract.sqs
+          description: The name of an SQS queue.
+          priority: 1
         - name: Request
           type: string
           jsonPath: .spec.contract.request
@@ -1158,6 +1173,7 @@ spec:
           description: Time since it was created.
       selectableFields:
         - jsonPath: .spec.contract.json
+        - jsonPath: .spec.contract.sqs
         - jsonPath: .spec.contract.request
         - jsonPath: .spec.contract.response
         - jsonPath: .spec.paused
