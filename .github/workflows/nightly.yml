@@ -38,6 +38,7 @@ jobs:
           - sessions
           - site
           - soak
+          - sqs
           - stacks
           - tortures
           - upgrade

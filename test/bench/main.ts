@@ -14,6 +14,7 @@ import { type BenchReport, type BenchRun, renderReport } from "./report.ts";
 const benches: Readonly<Record<string, () => Promise<{ runBench: BenchRun }>>> = {
   console: () => import("./console/index.ts"),
   control: () => import("./control/index.ts"),
+  celery: () => import("./celery/index.ts"),
   django: () => import("./django/index.ts"),
   idle: () => import("./idle/index.ts"),
   operator: () => import("./operator/index.ts"),

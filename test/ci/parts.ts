@@ -36,6 +36,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   release: [getKubernetes, ...files("release")],
   sessions: files("sessions"),
   site: files("site"),
+  sqs: files("sqs"),
   stacks: files("stacks"),
   work: files("work"),
   upgrade: files("upgrade"),
@@ -83,7 +84,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     getKubernetes,
     ...[
       "table transport sidecar idle work workloads",
-      "control operator pods sessions redis postgres console django",
+      "control operator pods sessions redis postgres console django celery",
     ]
       .flatMap((names) => names.split(" "))
       .map((name) => `npm run bench -- ${name} --size small`),

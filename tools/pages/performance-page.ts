@@ -33,6 +33,8 @@ const questions: Readonly<Record<string, string>> = {
     "A batch with its parent beside a flow of BullMQ, a bulk cancel, and their cost to other jobs.",
   postgres:
     "What ten million rows change for a queue in PostgreSQL. [Workloads](#workloads) compares it with others.",
+  celery:
+    "The same Celery with two worker processes, on the SQS listener and on Redis. The queue is replicated in two sidecars, while Redis has no replica.",
   django:
     "Django's tasks on a queue in PostgreSQL, beside the database backend django-tasks-db. Each has two worker processes. A process of django-tasks-db runs one task at a time, so the goals are for one slot. By default, Django reconnects for each task that uses the database.",
   console: "What an open console costs a busy sidecar.",

@@ -1,0 +1,2 @@
+CELERY_BROKER_TRANSPORT_OPTIONS = {"polling_interval": 0.01}
+CELERY_TASK_ACKS_LATE = True

@@ -1,0 +1,21 @@
+import os
+import sys
+from urllib.request import urlopen
+
+from celery import Celery
+
+app = Celery("shop_celery")
+app.config_from_object("settings", namespace="CELERY")
+
+
+@app.task(autoretry_for=[OSError], default_retry_delay=1)
+def mail(name):
+    try:
+        urlopen(os.environ["WITNESS"] + name).close()
+    except OSError as error:
+        raise OSError(str(error)) from None  # Celery cannot pickle an HTTPError.
+
+
+if __name__ == "__main__":
+    for name in sys.argv[1:]:
+        mail.apply_async([name], countdown=20 if name == "delayed" else None)

@@ -1,0 +1,18 @@
+import os
+import sys
+from urllib.request import urlopen
+
+import dramatiq
+from dramatiq_sqs import SQSBroker
+
+dramatiq.set_broker(SQSBroker(visibility_timeout=None))
+
+
+@dramatiq.actor(queue_name="jobs", min_backoff=1000, max_backoff=2000)
+def mail(name):
+    urlopen(os.environ["WITNESS"] + name).close()
+
+
+if __name__ == "__main__":
+    for name in sys.argv[1:]:
+        mail.send_with_options(args=(name,), delay=20_000 if name == "delayed" else None)

@@ -1,0 +1,144 @@
+/**
+ * Real job frameworks run with the lines of docs/jobs/keep-your-framework.md. Each application
+ * sends the jobs that its arguments name. A job calls the test's server, which decides how it ends.
+ */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { installApp } from "../../frameworks/install.ts";
+import { pythonApp, snippetsOf, startSqsSidecars, variablesOf } from "../../frameworks/sqs-page.ts";
+import { eventually } from "../../support/eventually.ts";
+import { socketCall } from "../../support/socket-client.ts";
+
+interface Framework {
+  /** The heading of its section. */
+  readonly name: string;
+  readonly app: string;
+  readonly install?: string;
+  readonly send: string;
+  /** @default `send` without arguments */
+  readonly work?: string;
+  /** The file that has the last snippet of its section. */
+  readonly file?: string;
+  readonly hasOwnVariables?: true;
+  readonly queue?: string;
+  readonly kind?: string;
+}
+
+const frameworks: readonly Framework[] = [
+  {
+    name: "Celery",
+    ...pythonApp,
+    send: ".venv/bin/python shop_celery.py",
+    work: ".venv/bin/celery -A shop_celery worker --concurrency 2",
+    file: "settings.py",
+    hasOwnVariables: true,
+    queue: "celery",
+    kind: "shop_celery.mail",
+  },
+  {
+    name: "Dramatiq",
+    ...pythonApp,
+    send: ".venv/bin/python shop_dramatiq.py",
+    work: ".venv/bin/dramatiq shop_dramatiq --processes 1",
+    file: "shop_dramatiq.py",
+    kind: "mail",
+  },
+  {
+    name: "sqs-consumer",
+    app: "sqs-node",
+    install: "npm ci --ignore-scripts --no-audit --no-fund",
+    send: "node shop.mjs",
+    file: "shop.mjs",
+  },
+  {
+    name: "Spring Cloud AWS",
+    app: "sqs-spring",
+    install:
+      "mvn --batch-mode --quiet dependency:copy-dependencies -DoutputDirectory=jars && " +
+      "javac -parameters -cp 'jars/*' -d classes shop.java",
+    send: "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp 'classes:jars/*' shop.Shop",
+    file: "application.properties",
+  },
+  { name: "Go", app: "sqs-go", install: "go build -buildvcs=false -o shop .", send: "./shop" },
+  { name: "Symfony Messenger", app: "sqs-symfony", send: "php shop.php", hasOwnVariables: true },
+];
+
+/** A Java program may need minutes to start on a busy machine. */
+const patiently = { timeoutMs: 240_000, intervalMs: 500 };
+
+/** The first run of `failing` fails, and that of `killed` never ends. */
+async function startWitness() {
+  const runs: Record<string, number> = {};
+  const server = createServer(({ url = "" }, response) => {
+    const name = url.slice(1);
+    const isFirst = runs[name] === undefined;
+    runs[name] = (runs[name] ?? 0) + 1;
+    if (name === "killed" && isFirst) return;
+    response.writeHead(name === "failing" && isFirst ? 500 : 200).end("ran");
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return { runs, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` };
+}
+
+/** @returns a function that kills the worker and its children. */
+function startWorker(command: string, options: object): () => void {
+  const child = spawn("sh", ["-c", command], { ...options, detached: true });
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (it) => (output += it));
+  const kill = (): void => {
+    if ((child.exitCode ?? child.signalCode) === null) process.kill(-Number(child.pid), "SIGKILL");
+  };
+  onTestFailed(() => void process.stderr.write(output.slice(-4_000)));
+  onTestFinished(kill);
+  return kill;
+}
+
+test.for(frameworks)(
+  "$name runs a plain, a delayed and a failing job, and survives a killed worker",
+  { timeout: 1_200_000 },
+  async (framework) => {
+    const { name, file, send, work = send, queue = "jobs", hasOwnVariables } = framework;
+    const cwd = await installApp(framework);
+    if (file) expect(readFileSync(join(cwd, file), "utf8")).toContain(snippetsOf(name).at(-1));
+    // It is shorter than the delay, so a delayed job that waited in its worker would run twice.
+    const sidecars = await startSqsSidecars(queue, { visibilityTimeout: "15s" });
+    onTestFinished(() => sidecars.close());
+    const { runs, url } = await startWitness();
+    const optionsAt = (port: number) => {
+      const variables = variablesOf(hasOwnVariables ? name : "AWS's SDKs", port);
+      return { cwd, env: { PATH: process.env["PATH"], WITNESS: url, ...variables } };
+    };
+    const sendJobs = (names: string) =>
+      promisify(execFile)("sh", ["-c", `${send} ${names}`], optionsAt(sidecars.ports.web));
+    const listJobs = async (): Promise<{ state: string; kind?: string }[]> => {
+      const path = "/v1/demands/celery/jobs";
+      return JSON.parse((await socketCall(sidecars.socketPath, { path })).text).jobs;
+    };
+    const untilDone = () =>
+      eventually(async () => {
+        expect(new Set((await listJobs()).map(({ state }) => state))).toEqual(new Set(["done"]));
+        return true;
+      }, patiently);
+
+    await sendJobs("plain failing delayed");
+    const jobs = await listJobs();
+    expect(jobs.map(({ state }) => state)).toEqual(["ready", "ready", "delayed"]);
+    expect(jobs[0]?.kind).toBe(framework.kind);
+    const kill = startWorker(work, optionsAt(sidecars.ports.worker));
+    await untilDone();
+
+    await sendJobs("killed");
+    await eventually(() => runs["killed"] !== undefined, patiently);
+    kill();
+    startWorker(work, optionsAt(sidecars.ports.worker));
+    await untilDone();
+    expect(runs).toEqual({ plain: 1, failing: 2, delayed: 1, killed: 2 });
+  },
+);
