@@ -17,7 +17,7 @@ Exit codes:
   1  status, check: there are problems. send: the job was refused or failed.
      explain: the job is no longer known. redrive: a queue is full.
      jobs, cancel, redrive, discard, pause, resume, lift-holds: a pod did not answer,
-     or the job of an id was not changed.
+     or the job with the given id was not changed.
      up, run: something could not be stopped properly. ring: a member is not in sync,
      or the change was refused or is not complete.
   2  Nothing was done: the input is wrong, nothing runs there, the cluster does not

@@ -29,7 +29,7 @@ export interface OpsRequest {
 export interface SidecarEndpoint {
   /** The name of the program or pod, such as `web-0`. */
   readonly name: string;
-  /** The id in job ids and peer lists. */
+  /** Identifies the sidecar in job ids and peer lists. */
   readonly nodeId: string;
   /** Rejects only if the error applies to all sidecars, such as a missing permission. */
   request(call: OpsRequest): Promise<OpsResult>;

@@ -166,7 +166,7 @@ export const opsRoutes = [
   {
     method: "GET",
     path: "/v1/demands",
-    what: "lists Demands. On the port, their ids and the ids of batches are empty without a token",
+    what: "lists Demands. On the port, the ids of jobs and batches are empty without a token",
   },
   {
     method: "GET",

@@ -38,7 +38,7 @@ spillway check
 \`kubectl get\` shows the condition \`Ready\` and its reason. \`kubectl describe\` also shows the other conditions, with messages that name
 the pods and the next step. On one machine, use \`spillway status FOLDER\`.
 
-If only one job is stuck, \`spillway explain -n NAMESPACE JOB_ID\` says why. JOB_ID is the job's id.
+If only one job is stuck, \`spillway explain -n NAMESPACE JOB_ID\` says why.
 
 In the tables, the column "you see" has the condition, the words that a command prints, and the alert.
 [The glossary](../reference/glossary.md) defines their terms.

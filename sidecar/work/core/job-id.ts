@@ -146,7 +146,7 @@ export class JobIdIssuer {
     if (!constantTimeEqual(text, this.write(sequence))) {
       return refused({
         code: "UNKNOWN_JOB",
-        detail: "There was never a job with this jobId.",
+        detail: "There was never a job with this id.",
       });
     }
     return { ok: true, value: sequence };

@@ -54,7 +54,7 @@ type KindReport = NonNullable<DemandReport["kinds"]>[number];
 const noRow: Refusal = {
   code: "UNKNOWN_JOB",
   detail:
-    "The database has no job with this jobId. Its transaction was not committed, or it has " +
+    "The database has no job with this id. Its transaction was not committed, or it has " +
     "ended and is no longer retained.",
 };
 

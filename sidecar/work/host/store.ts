@@ -67,7 +67,7 @@ export interface Store {
   isIssuerOf(id: string, parts: JobIdParts): boolean;
   /** Why the primary does not have a job. */
   whyMissing(id: string, parts: JobIdParts): Refusal;
-  /** Runs `act` while the engine has the job of an id, if it can have it. */
+  /** Runs `act` while the engine has the job with this id, if it can have it. */
   withJob<T>(id: string, act: Action<T>): ReturnType<Action<T>>;
   /** The same, and all earlier adds of the job's unique key have had their effect on it. */
   withMergedJob<T>(id: string, act: Action<T>): ReturnType<Action<T>>;
