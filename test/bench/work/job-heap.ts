@@ -2,6 +2,7 @@
 import type { DemandRig } from "../../support/demand-rig.ts";
 import { payloadBytes } from "./system.ts";
 
+/** The default limit of a queue. Earlier checkouts have another name for that setting. */
 const count = 100_000;
 const rigs: { DemandRig: typeof DemandRig } = await import(
   `${process.argv[2]}/test/support/demand-rig.ts`
@@ -13,10 +14,13 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-const rig = new rigs.DemandRig({ queue: { maxJobs: count } });
+const rig = new rigs.DemandRig();
 const beforeBytes = usedBytes();
 for (let added = 0; added < count; added += 1) {
   rig.add({}, new Uint8Array(payloadBytes));
   rig.effects.length = 0;
 }
-process.stdout.write(String((usedBytes() - beforeBytes) / rig.queue.jobCount));
+const bytes = usedBytes() - beforeBytes;
+// This use of the queue also keeps it alive during the measurement.
+const { jobCount, itemCount }: { jobCount?: number; itemCount?: number } = rig.queue;
+process.stdout.write(String(bytes / Number(jobCount ?? itemCount)));
