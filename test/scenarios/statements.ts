@@ -4,6 +4,7 @@
  */
 import { expect } from "vitest";
 import { batchLimits } from "../../sidecar/work/core/batch-id.ts";
+import { RowJobIdIssuer } from "../../sidecar/work/postgres/rows.ts";
 import type { Json } from "../support/manifests.ts";
 import { BareDemand } from "./rig/bare-demand.ts";
 import type { Queue } from "./rig/queue.ts";
@@ -415,6 +416,17 @@ rule("a search goes both ways, finds any key, and stays within its range", async
   expect(await find({ key: "account" }, 0, null, 9)).toMatchObject({
     rowIds: [first, second, third],
   });
+});
+
+rule("SQL and the sidecar make the same job id for each bit of a row id", async (_bare, queue) => {
+  const rows = await queue.sql(
+    "select spillway.job_id('mails', 1::bigint << n, 'a secret') from generate_series(0, 41) n",
+  );
+  const issuer = new RowJobIdIssuer("mails");
+  const names = Array.from({ length: 42 }, (_, n) =>
+    issuer.nameOf(2 ** n, Buffer.from("a secret")),
+  );
+  expect(names).toMatchObject(rows.map((it) => ({ jobId: it.job_id })));
 });
 
 rule("the id of another Demand's job is unknown", async (bare, queue) => {
