@@ -52,6 +52,10 @@ describe("the repository", () => {
     const bases = all(/^FROM (\S+)/gm).filter((name) => !stages.includes(name));
     // Dependabot would not update an image that an ARG names.
     expect(bases).toEqual([expect.stringMatching(/^node:\S+@sha256:[0-9a-f]{64}$/)]);
+    const { devDependencies } = JSON.parse(readFiles(/^package\.json$/)[0]?.text ?? "");
+    expect(bases[0], "the tests must run the Node that ships").toContain(
+      `:${devDependencies.node}-`,
+    );
   });
 
   test.each(lockFiles)("locks the packages of every platform in %s, as npm ci requires", (path) => {

@@ -43,7 +43,7 @@ export const reasonCodes = [
   "APPLICATION_NOT_READY",
   /** A worker was refused, because its contract is different. */
   "TYPE_MISMATCH",
-  /** A worker is working on the job. */
+  /** A worker runs the job, or has leased it ahead. */
   "RUNNING",
   /** The worker that has the job cannot be reached. Its lease has not ended yet. */
   "WORKER_LOST",

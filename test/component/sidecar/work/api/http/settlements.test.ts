@@ -101,7 +101,7 @@ describe.each([
     const { app } = await apiFixture();
     const { paths } = (await app.inject("/v1/openapi.json")).json();
     const { content } = paths[path.replace("resizer", "{capability}")].post.requestBody;
-    const entry = content["application/json"].schema.properties.settle.jobs;
+    const entry = content["application/json"].schema.properties.settle.items;
     expect(entry.properties).toHaveProperty("fail.properties.retryable");
   });
 });
