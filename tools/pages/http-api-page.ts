@@ -232,6 +232,7 @@ export const opsRoutes = [
     what: "lists other sidecars: addresses, how they were found, round trip, why one is not connected",
   },
   { method: "GET", path: "/v1/readiness", what: "says whether it is ready, and why not" },
+  { method: "GET", path: "/v1/sqs", what: "lists the recent problems of the SQS listener" },
   {
     method: "GET",
     path: "/v1/reliefs",

@@ -481,7 +481,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
    */
   kind: {
     /**
-     * Reads the job of an id, without waiting for its outcome. It may be any text.
+     * Reads a job by its id, without waiting for its outcome. The id may be any text.
      *
      * @generated from field: string lookup = 2;
      */
@@ -489,7 +489,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
     case: "lookup";
   } | {
     /**
-     * Cancels the job of an id. If it had ended in another way, the refusal is `ALREADY_ENDED`.
+     * Cancels a job by its id. If it had ended in another way, the refusal is `ALREADY_ENDED`.
      *
      * @generated from field: string cancel = 3;
      */
