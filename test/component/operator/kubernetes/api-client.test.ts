@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type ApiClient, ApiError, maxPageBytes } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
@@ -117,7 +117,9 @@ describe("a failed request", () => {
 describe("a retry", () => {
   async function afterPause(waitMs: number): Promise<void> {
     const before = server.requests.length;
-    await eventually(() => server.requests.length >= 1 && rig.time.timerCount === 1);
+    const { calls } = vi.spyOn(rig.time, "after").mock;
+    // The request's own timeout is a timer too, so their number does not show the pause.
+    await eventually(() => calls.some(([delayMs]) => delayMs >= waitMs && delayMs < waitMs + 200));
     await rig.time.elapse(waitMs - 1);
     expect(server.requests.length).toBe(Math.max(before, 1));
     await rig.time.elapse(200);
