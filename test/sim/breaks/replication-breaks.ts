@@ -163,7 +163,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     file: `${folder}forwarder.ts`,
     from: "pending.map(({ message }) => message);",
     to: `pending.map(({ message }) => {
-      const { ids } = this.#components;
+      const { idIssuer: ids } = this.#components;
       return { ...message, producerId: String(this.#round), id: ids.write(ids.next()) };
     });`,
   },
