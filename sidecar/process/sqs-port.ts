@@ -1,4 +1,4 @@
-/** Keeps the SQS listener open while an `sqs` contract selects the pod. Its code loads only then. */
+/** Keeps the SQS listener open while an `sqs` contract selects the pod. It is loaded only then. */
 import { errorMessage } from "../../runtime/error-message.ts";
 import type { Health } from "../../runtime/index.ts";
 import type { SqsComponents, SqsListener } from "../work/api/sqs/listener.ts";

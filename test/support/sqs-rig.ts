@@ -15,6 +15,7 @@ import type { SqsComponents } from "../../sidecar/work/api/sqs/listener.ts";
 import { Receiver } from "../../sidecar/work/api/sqs/receiver.ts";
 import { createLoneNode } from "../../sidecar/work/lone-node.ts";
 import { createWorkService } from "../../sidecar/work/node.ts";
+import { eventually } from "./eventually.ts";
 import { reservePort } from "./ports.ts";
 import { queueUrl, sqsCapability, sqsClient, sqsDemand } from "./sqs-client.ts";
 
@@ -111,7 +112,7 @@ export class SqsRig {
     const calls = () => spies.flatMap(({ mock }) => mock.settledResults);
     const all = { MessageSystemAttributeNames: ["All" as const], MessageAttributeNames: ["All"] };
     const response = this.sqs.receiveMessage({ ...this.url, ...all, ...more });
-    await vi.waitUntil(() => calls().length > 0, { interval: 1, timeout: 30_000 });
+    await eventually(() => calls().length > 0, { intervalMs: 1 });
     await this.elapse(0);
     while (calls().some(({ type }) => type === "incomplete")) await this.elapse(50);
     return (await response).Messages ?? [];

@@ -30,6 +30,7 @@ import { RespClient } from "../../support/resp-client.ts";
 import { repository } from "../../support/running-folder.ts";
 import { situations } from "../../support/situations/index.ts";
 import { socketCall } from "../../support/socket-client.ts";
+import { sqsClient, sqsDemand } from "../../support/sqs-client.ts";
 import { prepareUp, type UpFolders } from "../../support/up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
@@ -155,6 +156,9 @@ async function brokenFolder(): Promise<FolderContent> {
       "stalled-b.yaml": stringify(stalled("stalled-delivery-b")),
       "narrow.yaml": stringify(narrow),
       "called-off.yaml": stringify(demandManifest(atWeb("called-off"))),
+      "celery.yaml": stringify(
+        sqsDemand("celery", "celery", { selector: { matchLabels: { app: "web" } } }),
+      ),
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
       "unshared.yaml": stringify(unshared),
       "oversized.yaml": stringify(oversized),
@@ -193,6 +197,12 @@ async function saveTooMuch(): Promise<void> {
   const client = await RespClient.open(redisSocket);
   await client.send("SET", "session", "v".repeat(20_000));
   client.close();
+}
+
+/** A job framework tries to create its queue. */
+async function createQueue(): Promise<void> {
+  const sqs = sqsClient(Number(/SQS http:\S+:(\d+)/.exec(up.stdout)?.[1]));
+  await sqs.createQueue({ QueueName: "sqs-refused" }).catch(() => undefined);
 }
 
 /** A relief process starts again, and finds half of its store. */
@@ -320,6 +330,7 @@ beforeAll(async () => {
   writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
   await crowd();
   await saveTooMuch();
+  await createQueue();
   truncateStore();
   await forget();
   await addTo("unshared-0", "keyed", { "idempotency-key": "order-1" });

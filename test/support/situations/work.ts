@@ -91,7 +91,7 @@ const applications: readonly Situation[] = [
     what: "A job framework names an SQS queue that does not select its pod, or uses an action that is not served. Or another program has the SQS port.",
     says: { status: ["SQS_REFUSED", "SQS requests of"] },
     next: "The message says what to do. [The reference](../reference/sqs.md) has the rules.",
-    reproducedBy: { file: "test/integration/sqs.test.ts", test: "status names an unknown queue" },
+    reproducedBy: "folder",
   },
 ];
 
