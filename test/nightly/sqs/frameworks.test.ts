@@ -80,7 +80,7 @@ async function startWitness() {
     const isFirst = runs[name] === undefined;
     runs[name] = (runs[name] ?? 0) + 1;
     if (name === "killed" && isFirst) return;
-    response.writeHead(name === "failing" && isFirst ? 500 : 200).end("ran");
+    response.writeHead(name === "failing" && isFirst ? 500 : 200).end(String(runs[name]));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
@@ -140,5 +140,11 @@ test.for(frameworks)(
     startWorker(work, optionsAt(sidecars.ports.worker));
     await untilDone();
     expect(runs).toEqual({ plain: 1, failing: 2, delayed: 1, killed: 2 });
+
+    if (name !== "Celery") return;
+    // Only the task's own process dies, as when it runs out of memory.
+    await sendJobs("crashing");
+    await untilDone();
+    expect(runs["crashing"]).toBe(2);
   },
 );

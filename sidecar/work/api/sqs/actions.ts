@@ -138,7 +138,7 @@ async function receiveMessage(input: Fields, call: Call): ReturnType<Action> {
   const { nowEpochMs } = call.work.clocks();
   return {
     expectedBytes: jobs.reduce((sum, { request }) => sum + request.length, 0),
-    build: () => ({ Messages: jobs.map((job) => messageOf(job, wanted, nowEpochMs)) }),
+    build: () => ({ Messages: jobs.map((job) => messageOf(queue.name, job, wanted, nowEpochMs)) }),
     // A closure would keep the payloads alive for as long as the connection is idle.
     onUnread: receiver.releaseUnread.bind(
       receiver,

@@ -6,7 +6,7 @@ import { quoted, SqsError } from "./sqs-error.ts";
  * as absent. Each method throws an `SqsError` that names the field.
  */
 export class Fields {
-  readonly #values: Readonly<Record<string, unknown>>;
+  readonly #values: Record<string, unknown>;
 
   constructor(value: unknown, name: string) {
     // PHP encodes an empty map as an empty list.
@@ -28,6 +28,13 @@ export class Fields {
 
   string(name: string): string {
     return this.optionalString(name) ?? throwMissing(name);
+  }
+
+  /** Reads a string and forgets it, so that a request which waits does not retain a large one. */
+  takeString(name: string): string {
+    const value = this.string(name);
+    this.#values[name] = undefined;
+    return value;
   }
 
   /** It also takes digits in a string, because the query protocol has no numbers. */

@@ -128,9 +128,7 @@ export class SqsListener {
   async #serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const { host = "", "x-amz-target": target } = request.headers;
     const { protocol, requestId } = beginResponse(reply);
-    const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
-    request.body = undefined;
-    const input = new Fields(protocol.decode(body), "request");
+    const input = takeInput(request, protocol);
     const name = target?.toString().replace(/^AmazonSQS\./, "") ?? input.string("Action");
     const action = actionOf(name);
     this.#actions.set(request, name);
@@ -181,6 +179,13 @@ export class SqsListener {
     }
     this.#refusedAtMs.set(reason, this.#components.work.clocks().nowMs);
   }
+}
+
+/** The request may wait for long, so it forgets its bytes. */
+function takeInput(request: FastifyRequest, protocol: Protocol): Fields {
+  const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
+  request.body = undefined;
+  return new Fields(protocol.decode(body), "request");
 }
 
 /** Sets the headers that every response has. */

@@ -43,7 +43,7 @@ export interface SentMessage {
 
 /** @throws {SqsError} if the message is malformed. The queue checks sizes and keys. */
 export function jobOf(queue: string, message: Fields, nowEpochMs: number): SentMessage {
-  const body = message.string("MessageBody");
+  const body = message.takeString("MessageBody");
   const attributes = readAttributes(message.object("MessageAttributes"));
   const group = message.optionalString("MessageGroupId");
   const deduplication = message.optionalString("MessageDeduplicationId");
@@ -84,7 +84,12 @@ export interface WantedAttributes {
   readonly message: readonly string[];
 }
 
-export function messageOf(job: PulledJob, wanted: WantedAttributes, nowEpochMs: number): object {
+export function messageOf(
+  queue: string,
+  job: PulledJob,
+  wanted: WantedAttributes,
+  nowEpochMs: number,
+): object {
   const json = Buffer.from(job.request.buffer, job.request.byteOffset, job.request.length);
   const envelope = readEnvelope(json) ?? {
     sqs: uuidOf(job.id),
@@ -98,7 +103,9 @@ export function messageOf(job: PulledJob, wanted: WantedAttributes, nowEpochMs: 
     ApproximateFirstReceiveTimestamp: String(Math.floor(nowEpochMs)),
     SentTimestamp: String(envelope.sentAt),
     SenderId: "spillway",
-    MessageGroupId: envelope.group,
+    // A FIFO consumer expects a group, also for a job that was not sent as a message.
+    MessageGroupId: envelope.group ?? (isFifo(queue) ? envelope.sqs : undefined),
+    SequenceNumber: isFifo(queue) ? String(envelope.sentAt) : undefined,
     MessageDeduplicationId: envelope.deduplication,
     AWSTraceHeader: envelope.trace,
   };

@@ -89,7 +89,7 @@ function xmlDocument(action: string, content: object): Buffer {
     if (value === undefined) return [];
     const memberName = memberNames[name];
     if (memberName !== undefined) return membersOf(value).flatMap((it) => element(memberName, it));
-    const inner = isRecord(value) ? children(value) : escaped(value as string | boolean);
+    const inner = isRecord(value) ? children(value) : [escaped(value as string | boolean)];
     return [Buffer.from(`<${name}>`), ...inner, Buffer.from(`</${name}>`)];
   };
   const children = (value: object) => Object.entries(value).flatMap((it) => element(...it));
@@ -108,17 +108,23 @@ function membersOf(listOrMap: unknown): readonly unknown[] {
   }));
 }
 
-const sliceBytes = 64 * 1024;
+/** By byte. A parser would turn a carriage return into a line feed, and so break the digest. */
+const entities = Array.from({ length: 256 }, (_, byte) =>
+  "<>&\r".includes(String.fromCharCode(byte)) ? Buffer.from(`&#${byte};`) : undefined,
+);
 
-/** It works in slices, because a replacement keeps all its matches on the heap. */
-function escaped(value: string | boolean): Buffer[] {
+/** `replaceAll` would block the sidecar for seconds if a large body had only such characters. */
+function escaped(value: string | boolean): Buffer {
   const bytes = Buffer.from(String(value));
-  const slices: Buffer[] = [];
-  for (let at = 0; at < bytes.length; at += sliceBytes) {
-    const slice = bytes.toString("latin1", at, at + sliceBytes);
-    // A parser would turn a carriage return into a line feed, and so break the digest.
-    const text = slice.replaceAll(/[<>&\r]/g, (it) => `&#${it.charCodeAt(0)};`);
-    slices.push(Buffer.from(text, "latin1"));
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) length += entities[bytes[at] ?? 0]?.length ?? 1;
+  if (length === bytes.length) return bytes;
+  const result = Buffer.alloc(length);
+  for (let from = 0, to = 0; from < bytes.length; from++) {
+    const byte = bytes[from] ?? 0;
+    const entity = entities[byte];
+    if (entity === undefined) result[to++] = byte;
+    else for (let at = 0; at < entity.length; at++) result[to++] = entity[at] ?? 0;
   }
-  return slices;
+  return result;
 }

@@ -1,4 +1,5 @@
 import os
+import signal
 import sys
 from urllib.request import urlopen
 
@@ -11,9 +12,11 @@ app.config_from_object("settings", namespace="CELERY")
 @app.task(autoretry_for=[OSError], default_retry_delay=1)
 def mail(name):
     try:
-        urlopen(os.environ["WITNESS"] + name).close()
+        run = urlopen(os.environ["WITNESS"] + name).read()
     except OSError as error:
         raise OSError(str(error)) from None  # Celery cannot pickle an HTTPError.
+    if (name, run) == ("crashing", b"1"):
+        signal.raise_signal(signal.SIGKILL)
 
 
 if __name__ == "__main__":

@@ -53,6 +53,13 @@ describe("a message", () => {
     expect(await rig.receiveOne()).toMatchObject({ Body, MessageId: expect.stringMatching(uuid) });
   });
 
+  test("can come from a schedule", async () => {
+    const schedules = [{ name: "digest", cron: "* * * * *", request: '{"to":"all"}' }];
+    const rig = await SqsRig.start("a", { schedules });
+    await rig.elapse(60_000);
+    expect((await rig.receiveOne()).Body).toBe('{"to":"all"}');
+  });
+
   test("of a small group does not wait behind a large group", async () => {
     const rig = await SqsRig.start();
     for (const it of "aaaaab") await rig.send(it, { MessageGroupId: it });
@@ -89,6 +96,12 @@ describe("the hints of a body", () => {
     expect(rig.counts).toEqual({ ready: 1, delayed: 1 });
   });
 
+  test("delay nothing by a time whose zone is unknown", async () => {
+    const rig = await SqsRig.start();
+    await rig.send(task("2030-01-03T00:00:00"));
+    expect(rig.counts).toEqual({ ready: 1 });
+  });
+
   test("delay nothing in a FIFO queue", async () => {
     const rig = await SqsRig.start("a.fifo");
     await rig.send(task("2030-01-01T01:00:00Z"), { MessageGroupId: "g" });
@@ -120,6 +133,12 @@ describe("a FIFO queue", () => {
     await rig.elapse(100_000);
     await send("a");
     expect(rig.counts).toEqual({ ready: 3 });
+  });
+
+  test("gives the job of another producer a group", async () => {
+    const rig = await SqsRig.start("a.fifo");
+    await rig.add("1");
+    expect((await rig.receiveOne()).Attributes?.MessageGroupId).toMatch(uuid);
   });
 
   test("is the only kind that deduplicates", async () => {

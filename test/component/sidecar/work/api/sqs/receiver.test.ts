@@ -1,7 +1,9 @@
 import { once } from "node:events";
 import { connect } from "node:net";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import type { Receiver } from "../../../../../../sidecar/work/api/sqs/receiver.ts";
 import { eventually } from "../../../../../support/eventually.ts";
+import { sqsCapability } from "../../../../../support/sqs-client.ts";
 import { backoffMs, queueManifests, SqsRig } from "../../../../../support/sqs-rig.ts";
 
 async function withMessage(demandSpec: object = {}) {
@@ -34,11 +36,11 @@ describe("a hidden message", () => {
     expect(await rig.job(message)).toMatchObject({ state: "dead", outcome });
   });
 
-  test("keeps its lease for the hour that its receive has named", async () => {
+  test("keeps its lease for the 12 hours that its receive has named", async () => {
     const rig = await SqsRig.start();
     await rig.send("a");
-    const message = await rig.receiveOne({ VisibilityTimeout: 3_600 });
-    await rig.elapse(3_590_000);
+    const message = await rig.receiveOne({ VisibilityTimeout: 43_200 });
+    await rig.elapse(43_190_000);
     await rig.delete(message);
     expect(rig.counts).toEqual({ done: 1 });
   });
@@ -95,6 +97,29 @@ describe("a hidden message", () => {
     await rig.delete(message);
   });
 
+  test("must be deleted again if its late delete has not reached the queue", async () => {
+    const { rig, message } = await withMessage();
+    await rig.elapse(60_000);
+    const refusal = { code: "QUEUE_AWAY", detail: "" } as const;
+    vi.spyOn(rig.work, "call").mockResolvedValue({ ok: false, refusal });
+    await expect(rig.delete(message)).rejects.toMatchObject({ $metadata: { httpStatusCode: 503 } });
+  });
+
+  test("returns when its Capability is no longer served by SQS", async () => {
+    const { rig } = await withMessage();
+    const plain = { contract: { json: "mails" }, visibilityTimeout: undefined };
+    await rig.configure([queueManifests("mails")[0], sqsCapability("jobs", "", plain)]);
+    expect(rig.counts).toEqual({ ready: 1 });
+  });
+
+  test("is not taken for unread after a heartbeat", async () => {
+    const { rig, message } = await withMessage();
+    await rig.hide(message, 60);
+    (rig.receives.mock.contexts[0] as Receiver).releaseUnread([message.ReceiptHandle ?? ""]);
+    await rig.elapse(0);
+    expect(rig.counts).toEqual({ running: 1 });
+  });
+
   test("survives a change of the manifests", async () => {
     const { rig, message } = await withMessage();
     await rig.configure(queueManifests("mails", { desiredProviders: 2 }));
@@ -134,6 +159,13 @@ test("a full pod hands back the oldest messages, but no last attempt and none wi
   const jobs = await Promise.all([last, touched, oldest].map((it) => rig.job(it)));
   expect(jobs.map(({ state }) => state)).toEqual(["running", "running", "delayed"]);
   expect(rig.counts).toEqual({ running: 1_000, delayed: 1 });
+});
+
+test("a pod that is full of last attempts still receives", async () => {
+  const rig = await SqsRig.start("mails", { retry: { maxAttempts: 1 } });
+  for (let number = 0; number < 1_010; number++) await rig.add(String(number));
+  for (let count = 0; count < 101; count++) await rig.receiveOne({ MaxNumberOfMessages: 10 });
+  expect(rig.counts).toEqual({ running: 1_000, dead: 10 });
 });
 
 describe("a receive", () => {
