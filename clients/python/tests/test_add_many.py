@@ -41,7 +41,8 @@ def test_more_jobs_than_the_window_keep_their_order(rig: Rig) -> None:
     rig.work(work, concurrency=1)
     demand, numbers = rig.demand(), list(range(_MAX_IN_FLIGHT + 50))
     assert demand.add_many([]) == []
-    handles = demand.add_many(iter(numbers))
+    # Without a key, a job that was leased ahead and given back may be overtaken.
+    handles = demand.add_many(iter(numbers), ordering_key="all")
     assert [handle.result() for handle in handles] == seen == numbers
 
 
