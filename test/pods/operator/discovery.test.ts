@@ -146,7 +146,7 @@ describe("discovery with multicast", () => {
 
   test(`across nodes ${crosses ? "all arrives" : "none arrives"}, as the Capability reports`, async () => {
     const measured = "2 sidecars measured it:";
-    // Who provides is told of who asks; of each other workers know by being heard only.
+    // Workers are sent the producers, and learn of each other only by announcements.
     await (crosses
       ? told("True", "MulticastHeard", `${measured} they hear 6 of 6`)
       : told("False", "MulticastSameNode", `${measured} they hear 2 of 4`));

@@ -4,7 +4,7 @@ import { checkHistory, type LogEntry } from "../../../torture/streams-check.ts";
 interface Story {
   /** The outcomes that the producer received. */
   readonly outcomes?: readonly string[];
-  /** What the sidecar says of each job id. Workers have seen them all, and the producer `t1`. */
+  /** The sidecar's response for each id. Workers have seen them all, and the producer `t1`. */
   readonly stored?: Readonly<Record<string, string>>;
   readonly killed?: "program" | "sidecar";
 }
