@@ -48,9 +48,14 @@ test("140 clients that send one byte of a body block no review, and are disconne
   for (const socket of rig.dialled) socket.write(slowRequest);
   expect(await freshReviews(52)).toEqual(Array(52).fill(200));
   for (const socket of rig.dialled) socket.resume();
-  const waiting = { what: "the end of the slow ones" };
-  await eventually(() => rig.dialled.size === 0, waiting);
-  expect(await rejected("late")).toBe(140);
+  // On a busy machine, the timeout for headers ends the first ones while the last still connect.
+  await eventually(() => rig.dialled.size === 0, { what: "the end of the slow ones" });
+});
+
+test("a client whose body does not come is disconnected, and counted as late", async () => {
+  (await rig.dial()).resume().write(slowRequest);
+  await eventually(() => rig.dialled.size === 0, { what: "the end of the connection" });
+  expect(await rejected("late")).toBe(1);
 });
 
 test("a client that pipelines reviews is disconnected after the first", async () => {
