@@ -13,6 +13,7 @@ import { reservePort } from "../support/ports.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../support/postgres-server.ts";
 import { repository } from "../support/running-folder.ts";
 import { isRoot, skipUnless } from "../support/skip-unless.ts";
+import { socketCall } from "../support/socket-client.ts";
 import { queueUrl, sqsCapability, sqsClient, sqsDemand } from "../support/sqs-client.ts";
 import { command, StandaloneNodes } from "../support/standalone-nodes.ts";
 import { factsOf, prepareUp, type UpFolders } from "../support/up-folder.ts";
@@ -104,6 +105,19 @@ describe("under spillway up", () => {
     );
   });
 
+  test("the end of the grace period keeps the delay of a retry", async () => {
+    const sqs = sqsClient(portOf("shop-0"));
+    await sqs.purgeQueue(url);
+    await send(sqs, "retry");
+    const { ReceiptHandle } = await receive(sqs);
+    await sqs.changeMessageVisibility({ ...url, ReceiptHandle, VisibilityTimeout: 3_600 });
+    const [{ sidecar }] = status().programs;
+    await socketCall(sidecar.opsSocketPath, { method: "POST", path: "/v1/drain" });
+    await eventually(
+      () => expect(status().demands[0].counts).toMatchObject({ delayed: 1, ready: 0 }) ?? true,
+    );
+  });
+
   test("a program cannot get two Demands of one queue, or its first one while it runs", async () => {
     const write = (it: object) => writeFileSync(join(folders.folder, "more.yaml"), stringify(it));
     write(sqsDemand("second", "Orders.fifo"));
@@ -173,13 +187,18 @@ describe("under spillway run", () => {
   });
 
   skipUnless(hasPostgres(), needsPostgres)("on PostgreSQL", () => {
-    test("a batch keeps its order and is added once, and SQL adds too", async () => {
+    async function startOnPostgres() {
       const server = await PostgresServer.start();
       onTestFinished(() => server.remove());
       const database = await server.createDatabase();
       const postgres = { uriFile: server.writeFile("uri", server.uriOf(database)) };
       const { nodes, sqs } = await prepareNode({ queue: { durability: "Postgres" } }, { postgres });
       await nodes.start(["shop"]);
+      return { server, database, sqs };
+    }
+
+    test("a batch keeps its order and is added once, and SQL adds too", async () => {
+      const { server, database, sqs } = await startOnPostgres();
       const Entries = [..."0123456789"].map((Id) => ({ Id, MessageBody: Id, MessageGroupId: "g" }));
       const first = await sqs.sendMessageBatch({ ...url, Entries });
       const second = await sqs.sendMessageBatch({ ...url, Entries });
@@ -193,6 +212,20 @@ describe("under spillway run", () => {
       }
       await server.run(database, `select spillway.add('orders', '{"to": "ann"}')`);
       expect((await receive(sqs)).Body).toBe('{"to": "ann"}');
+    });
+
+    test("while the database is down, a send gets 503 and a receive gets nothing", async () => {
+      const { server, sqs } = await startOnPostgres();
+      await send(sqs, "before");
+      await server.crash();
+      const polls = [0, 10].map((WaitTimeSeconds) =>
+        sqs.receiveMessage({ ...url, WaitTimeSeconds }),
+      );
+      const unavailable = { $metadata: { httpStatusCode: 503 } };
+      await expect(send(sqs, "during")).rejects.toMatchObject(unavailable);
+      for (const { Messages } of await Promise.all(polls)) expect(Messages).toBeUndefined();
+      await server.resume();
+      expect((await receive(sqs)).Body).toBe("before");
     });
   });
 });

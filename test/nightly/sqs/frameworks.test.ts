@@ -9,7 +9,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFailed, onTestFinished, test } from "vitest";
+import { sidecarPids } from "../../bench/sidecars.ts";
 import { installApp } from "../../frameworks/install.ts";
 import { pythonApp, snippetsOf, startSqsSidecars, variablesOf } from "../../frameworks/sqs-page.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -100,51 +101,118 @@ function startWorker(command: string, options: object): () => void {
   return kill;
 }
 
-test.for(frameworks)(
-  "$name runs a plain, a delayed and a failing job, and survives a killed worker",
-  { timeout: 1_200_000 },
-  async (framework) => {
-    const { name, file, send, work = send, queue = "jobs", hasOwnVariables } = framework;
-    const cwd = await installApp(framework);
-    if (file) expect(readFileSync(join(cwd, file), "utf8")).toContain(snippetsOf(name).at(-1));
-    // It is shorter than the delay, so a delayed job that waited in its worker would run twice.
-    const sidecars = await startSqsSidecars(queue, { visibilityTimeout: "15s" });
-    onTestFinished(() => sidecars.close());
-    const { runs, url } = await startWitness();
-    const optionsAt = (port: number) => {
-      const variables = variablesOf(hasOwnVariables ? name : "AWS's SDKs", port);
-      return { cwd, env: { PATH: process.env["PATH"], WITNESS: url, ...variables } };
-    };
-    const sendJobs = (names: string) =>
-      promisify(execFile)("sh", ["-c", `${send} ${names}`], optionsAt(sidecars.ports.web));
-    const listJobs = async (): Promise<{ state: string; kind?: string }[]> => {
-      const path = "/v1/demands/celery/jobs";
-      return JSON.parse((await socketCall(sidecars.socketPath, { path })).text).jobs;
-    };
-    const untilDone = () =>
+interface ListedJob {
+  readonly id: string;
+  readonly state: string;
+  readonly kind?: string;
+  readonly createdAt: string;
+}
+
+/** Installs the application of a section, and starts its sidecars and the witness. */
+async function startShop(name: string) {
+  const framework = frameworks.find((it) => it.name === name) ?? expect.fail(name);
+  const { file, send, work = send, queue = "jobs", hasOwnVariables } = framework;
+  const cwd = await installApp(framework);
+  if (file) expect(readFileSync(join(cwd, file), "utf8")).toContain(snippetsOf(name).at(-1));
+  // It is shorter than the delay, so a delayed job that waited in its worker would run twice.
+  const sidecars = await startSqsSidecars(queue, { visibilityTimeout: "15s" });
+  onTestFinished(() => sidecars.close());
+  const { runs, url } = await startWitness();
+  const optionsAt = (port: number) => {
+    const variables = variablesOf(hasOwnVariables ? name : "AWS's SDKs", port);
+    return { cwd, env: { PATH: process.env["PATH"], WITNESS: url, ...variables } };
+  };
+  const listJobs = async (): Promise<ListedJob[]> => {
+    const path = "/v1/demands/celery/jobs";
+    return JSON.parse((await socketCall(sidecars.socketPath, { path })).text).jobs;
+  };
+  return {
+    runs,
+    sidecars,
+    listJobs,
+    sendJobs: (names: string) =>
+      promisify(execFile)("sh", ["-c", `${send} ${names}`], optionsAt(sidecars.ports.web)),
+    startWorker: () => startWorker(work, optionsAt(sidecars.ports.worker)),
+    untilDone: () =>
       eventually(async () => {
         expect(new Set((await listJobs()).map(({ state }) => state))).toEqual(new Set(["done"]));
         return true;
-      }, patiently);
+      }, patiently),
+  };
+}
 
-    await sendJobs("plain failing delayed");
-    const jobs = await listJobs();
+/** The first test of an application installs it. */
+const withInstall = { timeout: 1_200_000 };
+
+test.for(frameworks)(
+  "$name runs a plain, a delayed and a failing job, and survives a killed worker and sidecar",
+  withInstall,
+  async ({ name, kind }) => {
+    const shop = await startShop(name);
+    await shop.sendJobs("plain failing delayed");
+    const jobs = await shop.listJobs();
     expect(jobs.map(({ state }) => state)).toEqual(["ready", "ready", "delayed"]);
-    expect(jobs[0]?.kind).toBe(framework.kind);
-    const kill = startWorker(work, optionsAt(sidecars.ports.worker));
-    await untilDone();
+    expect(jobs[0]?.kind).toBe(kind);
+    const kill = shop.startWorker();
+    await shop.untilDone();
 
-    await sendJobs("killed");
-    await eventually(() => runs["killed"] !== undefined, patiently);
+    await shop.sendJobs("killed");
+    await eventually(() => shop.runs["killed"] !== undefined, patiently);
+    // So the worker looks busy to `scale`.
+    expect((await shop.listJobs()).at(-1)?.state).toBe("running");
     kill();
-    startWorker(work, optionsAt(sidecars.ports.worker));
-    await untilDone();
-    expect(runs).toEqual({ plain: 1, failing: 2, delayed: 1, killed: 2 });
+    shop.startWorker();
+    await shop.untilDone();
+    expect(shop.runs).toEqual({ plain: 1, failing: 2, delayed: 1, killed: 2 });
 
-    if (name !== "Celery") return;
-    // Only the task's own process dies, as when it runs out of memory.
-    await sendJobs("crashing");
-    await untilDone();
-    expect(runs["crashing"]).toBe(2);
+    // The receive that waits gets a reset of its connection.
+    process.kill(sidecarPids(shop.sidecars).get("worker") ?? expect.fail("no sidecar"), "SIGKILL");
+    await shop.sendJobs("afterwards");
+    await eventually(() => shop.runs["afterwards"] !== undefined, patiently);
   },
 );
+
+describe("Celery", withInstall, () => {
+  test("runs a task again whose own process was killed", async () => {
+    const shop = await startShop("Celery");
+    shop.startWorker();
+    await shop.sendJobs("crashing");
+    await shop.untilDone();
+    expect(shop.runs).toEqual({ crashing: 2 });
+  });
+
+  test("runs a revoked task, and reports no error", async () => {
+    const shop = await startShop("Celery");
+    shop.startWorker();
+    await shop.sendJobs("plain");
+    await shop.untilDone();
+    await shop.sendJobs("revoked");
+    await shop.untilDone();
+    expect(shop.runs).toEqual({ plain: 1, revoked: 1 });
+  });
+
+  test("asks for the queue a-b in place of a.b", async () => {
+    const shop = await startShop("Celery");
+    await expect(shop.sendJobs("dot")).rejects.toThrow('"a-b"');
+  });
+});
+
+describe("a delay of more than 15 minutes", withInstall, () => {
+  test.for([
+    ["Celery", 60],
+    ["Symfony Messenger", 15],
+  ] as const)("is asked of %s as an hour, and lasts %i minutes", async ([name, minutes]) => {
+    const shop = await startShop(name);
+    await shop.sendJobs("late");
+    const [job = expect.fail("no job")] = await shop.listJobs();
+    const path = `/v1/jobs/${job.id}/explain`;
+    const { reasons } = JSON.parse((await socketCall(shop.sidecars.socketPath, { path })).text);
+    const delayMs = Date.parse(reasons[0].facts.until) - Date.parse(job.createdAt);
+    expect(Math.round(delayMs / 60_000)).toBe(minutes);
+  });
+
+  test("is refused by Dramatiq", async () => {
+    const shop = await startShop("Dramatiq");
+    await expect(shop.sendJobs("late")).rejects.toThrow("MessageDelayTooLong");
+  });
+});

@@ -21,4 +21,7 @@ def mail(name):
 
 if __name__ == "__main__":
     for name in sys.argv[1:]:
-        mail.apply_async([name], countdown=20 if name == "delayed" else None)
+        delay = {"delayed": 20, "revoked": 5, "late": 3600}.get(name)
+        result = mail.apply_async([name], countdown=delay, queue="a.b" if name == "dot" else None)
+        if name == "revoked":
+            result.revoke()

@@ -15,4 +15,4 @@ def mail(name):
 
 if __name__ == "__main__":
     for name in sys.argv[1:]:
-        mail.send_with_options(args=(name,), delay=20_000 if name == "delayed" else None)
+        mail.send_with_options(args=(name,), delay={"delayed": 20_000, "late": 901_000}.get(name))

@@ -16,7 +16,7 @@ class Mail
 $serializer = new Messenger\Transport\Serialization\PhpSerializer();
 $transport = (new AmazonSqsTransportFactory())->createTransport(getenv('MESSENGER_TRANSPORT_DSN'), [], $serializer);
 foreach (array_slice($argv, 1) as $name) {
-    $stamps = $name === 'delayed' ? [new Messenger\Stamp\DelayStamp(20000)] : [];
+    $stamps = [new Messenger\Stamp\DelayStamp(['delayed' => 20000, 'late' => 3600000][$name] ?? 0)];
     $transport->send(new Messenger\Envelope(new Mail($name), $stamps));
 }
 if ($argc > 1) exit;

@@ -145,6 +145,10 @@ describe("an injected pod", () => {
     );
   });
 
+  test("has no variable of AWS, which would capture its real SQS queues", () => {
+    expect(JSON.stringify(injectedPod(plainPod(), settings))).not.toContain("AWS_");
+  });
+
   test("has queues on the volume that the annotation names", () => {
     expect(JSON.stringify(sidecarOf(plainPod()))).not.toContain("queues");
     const pod = annotated({ "spillway.dev/state-volume": "data" });

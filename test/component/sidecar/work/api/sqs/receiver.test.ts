@@ -87,6 +87,13 @@ describe("a hidden message", () => {
     expect(rig.counts).toEqual({ running: 1 });
   });
 
+  test("counts for maxRunning until its timeout ends", async () => {
+    const { rig } = await withMessage({ maxRunning: { demand: 1 } });
+    await rig.send("b");
+    expect(await rig.receive({ WaitTimeSeconds: 20 })).toEqual([]);
+    expect((await rig.receiveOne({ WaitTimeSeconds: 20 })).Body).toBe("b");
+  });
+
   test("frees its slot when its job is cancelled", async () => {
     const { rig, message } = await withMessage();
     await rig.send("b");
