@@ -9,5 +9,10 @@
       <artifactId>spring-cloud-aws-starter-sqs</artifactId>
       <version>4.1.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-jackson</artifactId>
+      <version>4.0.7</version>
+    </dependency>
   </dependencies>
 </project>
