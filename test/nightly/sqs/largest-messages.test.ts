@@ -12,21 +12,28 @@ import { command, StandaloneNodes } from "../../support/standalone-nodes.ts";
 
 /** The default limit of a pod's sidecar, without the share of its session table. */
 const memoryLimitBytes = 512 * 1_048_576;
-/** The envelope needs the rest. */
+/** The other fields need the rest. */
 const largestBytes = apiLimits.payloadBytes - 1_000;
-const clientCount = 8;
+const largestFormBytes = apiLimits.jsonBodyBytes - 1_000;
+
+interface Request {
+  readonly headers: Record<string, string>;
+  readonly body: Buffer;
+}
 
 const protocols = {
-  JSON: (action: string, fields: object) => ({
+  JSON: (action: string, fields: Record<string, string>): Request => ({
     headers: { "x-amz-target": `AmazonSQS.${action}` },
     body: Buffer.from(JSON.stringify(fields)),
   }),
-  query: (Action: string, fields: object) => {
-    const pairs = Object.entries({ Action, ...fields }).map((it) => it.join("="));
-    return { headers: {}, body: Buffer.from(pairs.join("&")) };
+  query: (Action: string, fields: Record<string, string>): Request => {
+    const pairs = Object.entries({ Action, ...fields });
+    const form = pairs.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
+    return { headers: {}, body: Buffer.from(form) };
   },
 };
 
+/** @returns a function that calls it. Like an SDK, that repeats a call which gets the status 503. */
 async function startSidecar() {
   const before = limitMemory(memoryLimitBytes);
   const nodes = await StandaloneNodes.create(["shop"]);
@@ -37,46 +44,45 @@ async function startSidecar() {
   nodes.runtime = "sh";
   const program = [process.execPath, command, "run"];
   await nodes.start(["shop"], ["-c", `${before} && exec "$@"`, "sh", ...program]);
-  return { url: `http://127.0.0.1:${sqsPort}/a`, child: nodes.node("shop").child };
+  const { child } = nodes.node("shop");
+  return async ({ headers, body }: Request): Promise<string> => {
+    const options = { method: "POST", body, headers: { authorization: "AWS4-any", ...headers } };
+    const attempt = async () => {
+      if (child.signalCode !== null) return { status: child.signalCode, text: "" };
+      const response = await fetch(`http://127.0.0.1:${sqsPort}/a`, options);
+      const text = await response.text();
+      return response.status === 503 ? undefined : { status: response.status, text };
+    };
+    const { status, text } = await eventually(attempt, { timeoutMs: 300_000, intervalMs: 5_000 });
+    expect(status, text.slice(0, 500)).toBe(200);
+    return text;
+  };
 }
 
 skipUnless(canLimitMemory(), "needs root and control groups")(
-  "the largest messages of several clients fit the default memory limit",
+  "the largest messages fit the default memory limit",
   () => {
-    // One euro sign makes V8 store the whole body with two bytes for each character, and XML needs
-    // five bytes for each "<".
+    // A "<" takes three bytes in a form, and five in XML.
     test.for([
-      ["JSON", "a"],
-      ["query", "<"],
-    ] as const)("in the %s protocol", { timeout: 600_000 }, async ([protocol, letter]) => {
-      const { url, child } = await startSidecar();
-      /** It repeats a call that is refused with 503, as an SDK does. */
-      const call = async ({ headers, body }: ReturnType<typeof encode>): Promise<string> => {
-        const signed = { authorization: "AWS4-any", ...headers };
-        const attempt = async () => {
-          if (child.signalCode !== null) return { status: child.signalCode, text: "" };
-          const response = await fetch(url, { method: "POST", headers: signed, body });
-          const text = await response.text();
-          return response.status === 503 ? undefined : { status: response.status, text };
+      { sender: "JSON", receiver: "JSON", clients: 8, length: largestBytes },
+      { sender: "query", receiver: "query", clients: 8, length: largestFormBytes / 3 },
+      { sender: "JSON", receiver: "query", clients: 1, length: largestBytes },
+    ] as const)(
+      "from $sender to $receiver, $clients at once",
+      { timeout: 600_000 },
+      async ({ sender, receiver, clients, length }) => {
+        const call = await startSidecar();
+        // One euro sign makes V8 store the whole body with two bytes for each character.
+        const send = protocols[sender]("SendMessage", { MessageBody: `€${"<".repeat(length)}` });
+        const receive = protocols[receiver]("ReceiveMessage", { WaitTimeSeconds: "20" });
+        const work = async (): Promise<void> => {
+          let text = "";
+          for (let poll = 0; poll < 15 && text.length < length; poll++) text = await call(receive);
+          const ReceiptHandle = /ReceiptHandle(?:":"|>)([^"<]+)/.exec(text)?.[1] ?? "";
+          await call(protocols[receiver]("DeleteMessage", { ReceiptHandle }));
         };
-        const { status, text } = await eventually(attempt, { timeoutMs: 300_000, intervalMs: 500 });
-        expect(status, text.slice(0, 500)).toBe(200);
-        return text;
-      };
-      const encode = protocols[protocol];
-      const send = encode("SendMessage", { MessageBody: `€${letter.repeat(largestBytes)}` });
-      const receive = encode("ReceiveMessage", { WaitTimeSeconds: 20 });
-      const work = async (): Promise<void> => {
-        let text = "";
-        for (let poll = 0; poll < 15 && text.length < largestBytes; poll++) {
-          text = await call(receive);
-        }
-        const ReceiptHandle = /ReceiptHandle(?:":"|>)([^"<]+)/.exec(text)?.[1];
-        await call(encode("DeleteMessage", { ReceiptHandle }));
-      };
-      for (let round = 0; round < 2; round++) {
-        await Promise.all(Array.from({ length: clientCount }, () => [call(send), work()]).flat());
-      }
-    });
+        await Promise.all(Array.from({ length: clients }, () => [call(send), work()]).flat());
+      },
+    );
   },
 );

@@ -76,6 +76,9 @@ function toEntry(tree: Tree | string): [string, unknown] {
   return [Name, Value];
 }
 
+/** A string is markup, and a buffer is text that must be escaped. */
+type Part = string | Buffer;
+
 function xmlDocument(action: string, content: object): Buffer {
   const memberNames: Readonly<Record<string, string>> = {
     Attributes: "Attribute",
@@ -85,18 +88,20 @@ function xmlDocument(action: string, content: object): Buffer {
     QueueUrls: "QueueUrl",
     Successful: `${action}ResultEntry`,
   };
-  const element = (name: string, value: unknown): Buffer[] => {
+  const element = (name: string, value: unknown): Part[] => {
     if (value === undefined) return [];
     const memberName = memberNames[name];
     if (memberName !== undefined) return membersOf(value).flatMap((it) => element(memberName, it));
-    const inner = isRecord(value) ? children(value) : [escaped(value as string | boolean)];
-    return [Buffer.from(`<${name}>`), ...inner, Buffer.from(`</${name}>`)];
+    const inner = isRecord(value)
+      ? children(value)
+      : [Buffer.from(String(value as string | boolean))];
+    return [`<${name}>`, ...inner, `</${name}>`];
   };
   const children = (value: object) => Object.entries(value).flatMap((it) => element(...it));
-  return Buffer.concat([
-    Buffer.from(`<${action}Response xmlns="http://queue.amazonaws.com/doc/2012-11-05/">`),
+  return join([
+    `<${action}Response xmlns="http://queue.amazonaws.com/doc/2012-11-05/">`,
     ...children(content),
-    Buffer.from(`</${action}Response>`),
+    `</${action}Response>`,
   ]);
 }
 
@@ -113,18 +118,37 @@ const entities = Array.from({ length: 256 }, (_, byte) =>
   "<>&\r".includes(String.fromCharCode(byte)) ? Buffer.from(`&#${byte};`) : undefined,
 );
 
-/** `replaceAll` would block the sidecar for seconds if a large body had only such characters. */
-function escaped(value: string | boolean): Buffer {
-  const bytes = Buffer.from(String(value));
+/**
+ * Escaped text can be five times as large, so it is written straight into the response.
+ * `replaceAll` would block the sidecar for seconds if a large body had only such characters.
+ */
+function join(parts: readonly Part[]): Buffer {
   let length = 0;
-  for (let at = 0; at < bytes.length; at++) length += entities[bytes[at] ?? 0]?.length ?? 1;
-  if (length === bytes.length) return bytes;
+  for (const part of parts) {
+    length += typeof part === "string" ? Buffer.byteLength(part) : escapedLength(part);
+  }
   const result = Buffer.alloc(length);
-  for (let from = 0, to = 0; from < bytes.length; from++) {
-    const byte = bytes[from] ?? 0;
-    const entity = entities[byte];
-    if (entity === undefined) result[to++] = byte;
-    else for (let at = 0; at < entity.length; at++) result[to++] = entity[at] ?? 0;
+  let at = 0;
+  for (const part of parts) {
+    at = typeof part === "string" ? at + result.write(part, at) : writeEscaped(part, result, at);
   }
   return result;
+}
+
+function escapedLength(text: Buffer): number {
+  let length = 0;
+  for (let at = 0; at < text.length; at++) length += entities[text[at] ?? 0]?.length ?? 1;
+  return length;
+}
+
+/** @returns the offset after the text. */
+function writeEscaped(text: Buffer, target: Buffer, offset: number): number {
+  let to = offset;
+  for (let from = 0; from < text.length; from++) {
+    const byte = text[from] ?? 0;
+    const entity = entities[byte];
+    if (entity === undefined) target[to++] = byte;
+    else for (let at = 0; at < entity.length; at++) target[to++] = entity[at] ?? 0;
+  }
+  return to;
 }
