@@ -197,6 +197,14 @@ describe("Celery", withInstall, () => {
   });
 });
 
+test.for([
+  ["tags", '"TagQueue"'],
+  ["dead_letter", '"jobs_dlq"'],
+] as const)("Dramatiq's option %s is refused for %s", withInstall, async ([option, missing]) => {
+  const shop = await startShop("Dramatiq");
+  await expect(shop.sendJobs(option)).rejects.toThrow(missing);
+});
+
 describe("a delay of more than 15 minutes", withInstall, () => {
   test.for([
     ["Celery", 60],

@@ -15,4 +15,6 @@ def mail(name):
 
 if __name__ == "__main__":
     for name in sys.argv[1:]:
+        mail.broker.tags = {"team": "shop"} if name == "tags" else None
+        mail.broker.dead_letter = name == "dead_letter"
         mail.send_with_options(args=(name,), delay={"delayed": 20_000, "late": 901_000}.get(name))
