@@ -5,7 +5,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -88,6 +88,23 @@ async function startWitness() {
   return { runs, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` };
 }
 
+/** Forwards all requests to a port, except the first receives. @returns its own port. */
+async function startFailingProxy(port: number, failures: number): Promise<number> {
+  let failuresLeft = failures;
+  const server = createServer((incoming, response) => {
+    const { method, url: path, headers } = incoming;
+    const fail = () => void response.destroy();
+    if (headers["x-amz-target"] === "AmazonSQS.ReceiveMessage" && failuresLeft-- > 0) return fail();
+    const forwarded = request({ host: "127.0.0.1", port, method, path, headers }, (it) => {
+      it.pipe(response.writeHead(it.statusCode ?? 502, it.headers));
+    });
+    incoming.pipe(forwarded.on("error", fail));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
 /** @returns a function that kills the worker and its children. */
 function startWorker(command: string, options: object): () => void {
   const child = spawn("sh", ["-c", command], { ...options, detached: true });
@@ -132,7 +149,7 @@ async function startShop(name: string) {
     listJobs,
     sendJobs: (names: string) =>
       promisify(execFile)("sh", ["-c", `${send} ${names}`], optionsAt(sidecars.ports.web)),
-    startWorker: () => startWorker(work, optionsAt(sidecars.ports.worker)),
+    startWorker: (port = sidecars.ports.worker) => startWorker(work, optionsAt(port)),
     untilDone: () =>
       eventually(async () => {
         expect(new Set((await listJobs()).map(({ state }) => state))).toEqual(new Set(["done"]));
@@ -165,7 +182,6 @@ test.for(frameworks)(
     await shop.untilDone();
     expect(shop.runs).toEqual({ plain: 1, failing: 2, delayed: 1, killed: 2 });
 
-    // The receive that waits gets a reset of its connection.
     process.kill(sidecarPids(shop.sidecars).get("worker") ?? expect.fail("no sidecar"), "SIGKILL");
     await shop.sendJobs("afterwards");
     await eventually(() => shop.runs["afterwards"] !== undefined, patiently);
@@ -179,6 +195,14 @@ describe("Celery", withInstall, () => {
     await shop.sendJobs("crashing");
     await shop.untilDone();
     expect(shop.runs).toEqual({ crashing: 2 });
+  });
+
+  test("polls again after failed receives, which kombu 5.7.0 does not", async () => {
+    const shop = await startShop("Celery");
+    const proxy = await startFailingProxy(shop.sidecars.ports.worker, 3);
+    shop.startWorker(proxy);
+    await shop.sendJobs("plain");
+    await shop.untilDone();
   });
 
   test("runs a revoked task, and reports no error", async () => {
