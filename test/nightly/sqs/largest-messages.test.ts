@@ -33,7 +33,7 @@ const protocols = {
   },
 };
 
-/** @returns a function that calls it. Like an SDK, that repeats a call after the status 503. */
+/** @returns a client of the sidecar, which retries after the status 503 as an SDK does. */
 async function startSidecar() {
   const before = limitMemory(memoryLimitBytes);
   const nodes = await StandaloneNodes.create(["shop"]);
