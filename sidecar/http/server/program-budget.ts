@@ -2,6 +2,7 @@
  * The one byte budget for all programs of a pod, on all listeners that they call. It counts request
  * bodies while they arrive, and responses and events until the client has read them.
  */
+import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { ByteBudget, type ByteHolder } from "../../../runtime/byte-budget.ts";
 import type { Timers } from "../../../runtime/index.ts";
@@ -35,11 +36,16 @@ export function holderUntilSent(reply: FastifyReply, budget: ByteBudget): ByteHo
   return holder;
 }
 
+/** A body that is produced while the client reads it. Its `length` is the bytes that it retains. */
+export type StreamedBody = Readable & { readonly length: number };
+
+export type ResponseBody = Uint8Array | StreamedBody;
+
 /**
  * Renders the body of a response. Beyond `maxBytes` it may stop, and return undefined or a partial
  * body. It is then called again without a limit, and must not retain more memory in between.
  */
-export type RenderBody = (maxBytes: number) => Uint8Array | Promise<Uint8Array | undefined>;
+export type RenderBody = (maxBytes: number) => ResponseBody | Promise<ResponseBody | undefined>;
 
 /**
  * Sends a response that may be large. A request of fifty bytes can ask for twenty megabytes, so the
@@ -61,7 +67,7 @@ export async function sendWithinBudget(
   const small = expectedBytes > uncountedBytes ? undefined : await renderIfSmall(render);
   if (small !== undefined) return reply.send(small);
   const holder = holderUntilSent(reply, budget);
-  const make = async (): Promise<Uint8Array | undefined> => {
+  const make = async (): Promise<ResponseBody | undefined> => {
     const body = await render(Infinity);
     holder.resize(body?.length ?? 0);
     return body;

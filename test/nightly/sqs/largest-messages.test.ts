@@ -64,13 +64,13 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
   () => {
     // A "<" takes three bytes in a form, and five in XML.
     test.for([
-      { sender: "JSON", receiver: "JSON", clients: 8, length: largestBytes },
-      { sender: "query", receiver: "query", clients: 8, length: largestFormBytes / 3 },
-      { sender: "JSON", receiver: "query", clients: 1, length: largestBytes },
+      { sender: "JSON", receiver: "JSON", length: largestBytes },
+      { sender: "query", receiver: "query", length: largestFormBytes / 3 },
+      { sender: "JSON", receiver: "query", length: largestBytes },
     ] as const)(
-      "from $sender to $receiver, $clients at once",
+      "from $sender to $receiver, with eight clients at once",
       { timeout: 600_000 },
-      async ({ sender, receiver, clients, length }) => {
+      async ({ sender, receiver, length }) => {
         const call = await startSidecar();
         // One euro sign makes V8 store the whole body with two bytes for each character.
         const send = protocols[sender]("SendMessage", { MessageBody: `€${"<".repeat(length)}` });
@@ -81,7 +81,7 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
           const ReceiptHandle = /ReceiptHandle(?:":"|>)([^"<]+)/.exec(text)?.[1] ?? "";
           await call(protocols[receiver]("DeleteMessage", { ReceiptHandle }));
         };
-        await Promise.all(Array.from({ length: clients }, () => [call(send), work()]).flat());
+        await Promise.all(Array.from({ length: 8 }, () => [call(send), work()]).flat());
       },
     );
   },

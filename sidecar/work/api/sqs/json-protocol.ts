@@ -1,5 +1,6 @@
 /** The protocol of current SDKs. Source: Smithy 2.0, "AWS JSON 1.0 protocol". */
 import { jsonExcess } from "../../../../runtime/pure/value-count.ts";
+import type { ResponseBody } from "../../../http/server/program-budget.ts";
 import { SqsError } from "./sqs-error.ts";
 
 /** A wire format. Requests and results have the shapes of the JSON protocol in both. */
@@ -7,8 +8,8 @@ export interface Protocol {
   readonly mediaType: string;
   /** It may overwrite the body. @throws {SqsError} if the body is malformed. */
   decode(body: Buffer): unknown;
-  encode(action: string, result: object, requestId: string): Buffer;
-  encodeError(error: SqsError, requestId: string): Buffer;
+  encode(action: string, result: object, requestId: string): ResponseBody;
+  encodeError(error: SqsError, requestId: string): ResponseBody;
 }
 
 /** A batch of ten messages with a hundred attributes each stays below these. */

@@ -3,7 +3,9 @@
  * XML. It flattens lists and maps, as in `MessageAttribute.1.Value.DataType=String`.
  * Source: Smithy 2.0, "AWS query protocol".
  */
+import { Readable } from "node:stream";
 import { isRecord } from "../../../../runtime/pure/unknown-value.ts";
+import type { ResponseBody } from "../../../http/server/program-budget.ts";
 import { type Protocol, requestLimits } from "./json-protocol.ts";
 import { SqsError } from "./sqs-error.ts";
 
@@ -79,7 +81,7 @@ function toEntry(tree: Tree | string): [string, unknown] {
 /** A string is markup, and a buffer is text that must be escaped. */
 type Part = string | Buffer;
 
-function xmlDocument(action: string, content: object): Buffer {
+function xmlDocument(action: string, content: object): ResponseBody {
   const memberNames: Readonly<Record<string, string>> = {
     Attributes: "Attribute",
     Failed: "BatchResultErrorEntry",
@@ -98,7 +100,7 @@ function xmlDocument(action: string, content: object): Buffer {
     return [`<${name}>`, ...inner, `</${name}>`];
   };
   const children = (value: object) => Object.entries(value).flatMap((it) => element(...it));
-  return join([
+  return bodyOf([
     `<${action}Response xmlns="http://queue.amazonaws.com/doc/2012-11-05/">`,
     ...children(content),
     `</${action}Response>`,
@@ -118,37 +120,40 @@ const entities = Array.from({ length: 256 }, (_, byte) =>
   "<>&\r".includes(String.fromCharCode(byte)) ? Buffer.from(`&#${byte};`) : undefined,
 );
 
-/**
- * Escaped text can be five times as large, so it is written straight into the response.
- * `replaceAll` would block the sidecar for seconds if a large body had only such characters.
- */
-function join(parts: readonly Part[]): Buffer {
-  let length = 0;
-  for (const part of parts) {
-    length += typeof part === "string" ? Buffer.byteLength(part) : escapedLength(part);
-  }
-  const result = Buffer.alloc(length);
-  let at = 0;
-  for (const part of parts) {
-    at = typeof part === "string" ? at + result.write(part, at) : writeEscaped(part, result, at);
-  }
-  return result;
+/** An entity has at most so many bytes. */
+const maxEntityBytes = 5;
+
+/** Text is escaped in slices of this size. */
+const sliceBytes = 64 * 1024;
+
+/** Escaped text can be five times as large, so a large document is escaped while it is read. */
+function bodyOf(parts: readonly Part[]): ResponseBody {
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  if (length <= sliceBytes) return Buffer.concat([...chunksOf(parts)]);
+  return Object.assign(Readable.from(chunksOf(parts), { objectMode: false }), { length });
 }
 
-function escapedLength(text: Buffer): number {
-  let length = 0;
-  for (let at = 0; at < text.length; at++) length += entities[text[at] ?? 0]?.length ?? 1;
-  return length;
+function* chunksOf(parts: readonly Part[]): Generator<Buffer> {
+  for (const part of parts) {
+    if (typeof part === "string") {
+      yield Buffer.from(part);
+      continue;
+    }
+    for (let at = 0; at < part.length; at += sliceBytes) {
+      yield escapeText(part.subarray(at, at + sliceBytes));
+    }
+  }
 }
 
-/** @returns the offset after the text. */
-function writeEscaped(text: Buffer, target: Buffer, offset: number): number {
-  let to = offset;
+/** `replaceAll` would block the sidecar for seconds if a large body had only such characters. */
+function escapeText(text: Buffer): Buffer {
+  const escaped = Buffer.allocUnsafe(maxEntityBytes * text.length);
+  let to = 0;
   for (let from = 0; from < text.length; from++) {
     const byte = text[from] ?? 0;
     const entity = entities[byte];
-    if (entity === undefined) target[to++] = byte;
-    else for (let at = 0; at < entity.length; at++) target[to++] = entity[at] ?? 0;
+    if (entity === undefined) escaped[to++] = byte;
+    else for (let at = 0; at < entity.length; at++) escaped[to++] = entity[at] ?? 0;
   }
-  return to;
+  return escaped.subarray(0, to);
 }

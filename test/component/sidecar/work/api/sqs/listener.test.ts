@@ -188,3 +188,12 @@ test("the query protocol carries the same messages as JSON", async () => {
   await rig.elapse(60_000);
   expect((await rig.receiveOne()).Body).toBe("a + <é>\r");
 });
+
+test("an XML response that is streamed carries the whole body", async () => {
+  const rig = await SqsRig.start("a");
+  await rig.send("€<a".repeat(50_000));
+  const response = await rig.post("Action=ReceiveMessage", {}, "/a");
+  const [, body] =
+    /<Body>(.*)<\/Body>.*<\/ReceiveMessageResponse>$/.exec(await response.text()) ?? [];
+  expect(body).toBe("€&#60;a".repeat(50_000));
+});
