@@ -353,17 +353,19 @@ export function readSearchRecords(from: WireReader, end: number): pb.SearchRecor
 
 export function writeCopyRecords(to: WireWriter, it: Init<pb.CopyRecords>): number {
   const end = to.size;
+  if (it.unwritten?.length) to.bytes(26, it.unwritten);
   if (it.digests !== undefined) to.uint32(18, writeDigests(to, it.digests));
   if (it.from !== undefined) to.uint32(10, writeCursor(to, it.from));
   return to.size - end;
 }
 
 export function readCopyRecords(from: WireReader, end: number): pb.CopyRecords {
-  from.count(2);
-  const it: pb.CopyRecords = { $typeName: "spillway.sessions.v1.CopyRecords", from: undefined, digests: undefined };
+  from.count(3);
+  const it: pb.CopyRecords = { $typeName: "spillway.sessions.v1.CopyRecords", from: undefined, digests: undefined, unwritten: noBytes };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.from = readCursor(from, from.end()); break;
     case 18: it.digests = readDigests(from, from.end()); break;
+    case 26: it.unwritten = from.bytes(); break;
     default: from.skip(tag);
   }
   return it;

@@ -2,6 +2,7 @@
 import type { Cursor, Entry, SessionRecord } from "../store/records/index.ts";
 import type { View } from "./membership.ts";
 import type { Digests } from "./digests.ts";
+import type { PartitionSet } from "./partition-sets.ts";
 
 /** Entries that have a tag, ordered by partition and then by key. */
 export interface FoundEntries {
@@ -46,6 +47,8 @@ export type RingRequest =
       readonly from: Cursor;
       /** The sender's digests of the partitions that start at `from`. */
       readonly digests: Digests;
+      /** The partitions in which the sender has no term. */
+      readonly unwritten: PartitionSet;
       readonly view: View;
     };
 

@@ -22,8 +22,12 @@
  * acknowledged, as an empty store does, and flags this in each page that others copy. Such a write
  * is lost only if its second owner has lost it too. Then the first of the two to catch up has
  * copied from the other while both had the flag, and reports a loss. So does an owner that is
- * alone. A partition without a term has had no writes, so the first start of a tier reports
- * nothing.
+ * alone.
+ *
+ * **The first start of a tier** reports nothing, although all owners have the flag. A partition
+ * without a term has had no writes, so only a term that is older than this store counts. The other
+ * owners may catch up first and elect a primary, but they must copy from this one before that.
+ * Their requests name the partitions in which they have no term yet.
  *
  * **A higher generation of this pod's own member** has one of two causes.
  * - All other owners have accepted this pod before. Then it has been *replaced*. It deletes its
@@ -174,6 +178,10 @@ export class Owner {
   #mayLackWrites: boolean;
   /** The owners that may have lacked writes when this one, which did too, copied from them. */
   readonly #lackingSources = new Set<NodeId>();
+  /** The partitions that may have had writes before this store began. */
+  readonly #writtenBefore: Set<number>;
+  /** The partitions in which each other owner had no term when it copied from this one. */
+  readonly #unwrittenAt = new Map<NodeId, PartitionSet>();
   #lossAtMs: number | undefined;
   /** The caches of `synced` and `terms`. */
   #synced: PartitionSet | undefined;
@@ -189,6 +197,7 @@ export class Owner {
     this.#generation = saved?.generation ?? this.#firstGeneration();
     this.#acceptedPod = saved?.acceptedPod;
     this.#mayLackWrites = (hasAllCommits ? last : saved)?.mayLackWrites ?? true;
+    this.#writtenBefore = new Set(terms.all.keys());
     this.#membership = new Membership(epoch);
     this.#membership.learn({ epoch, generations: new Map([[self, this.#generation]]) });
     if (saved !== undefined) {
@@ -345,6 +354,7 @@ export class Owner {
         return { type: "searched", call, ...this.#tagged(request, partitions), inSync };
       }
       case "copy": {
+        if (!this.#unwrittenAt.has(sender)) this.#unwrittenAt.set(sender, request.unwritten);
         const { entries, next } = this.#page(sender, request);
         return {
           type: "copied",
@@ -393,7 +403,9 @@ export class Owner {
     if (response.type !== "copied") return [];
     for (const [partition, term] of response.terms) {
       // The term of a candidate that has lost must not depose a primary at the next repair.
-      if (!this.isInSync(partition)) this.raiseTerm(partition, term);
+      if (term === 0 || this.isInSync(partition)) continue;
+      this.raiseTerm(partition, term);
+      if (this.#mayPredateStore(from, partition)) this.#writtenBefore.add(partition);
     }
     for (const entry of response.entries) {
       // This pod may have lost the partition meanwhile, and would then never delete the record.
@@ -408,6 +420,12 @@ export class Owner {
     return [];
   }
 
+  /** Whether a source's term may be older than this store. Only an owner's term shows that. */
+  #mayPredateStore(source: NodeId, partition: number): boolean {
+    const wasUnwritten = (this.#unwrittenAt.get(source) ?? 0n) & partitionSet([partition]);
+    return wasUnwritten === 0n && this.#membership.ownersOf(partition).current.includes(source);
+  }
+
   /** An owner that owns nothing may only have an old epoch, so it has not caught up. */
   #reviewLoss(nowMs: number): void {
     if (!this.#mayLackWrites) return;
@@ -416,7 +434,7 @@ export class Owner {
       const isShared = current.length === 1 || current.some((it) => this.#lackingSources.has(it));
       return isShared && current.includes(this.#self);
     };
-    if (this.#lossAtMs === undefined && [...this.#terms.all.keys()].some(isLost)) {
+    if (this.#lossAtMs === undefined && [...this.#writtenBefore].some(isLost)) {
       this.#lossAtMs = nowMs;
     }
     this.#mayLackWrites = !this.inSync || !hasMember(this.epoch, this.#self);
@@ -504,6 +522,7 @@ export class Owner {
         call,
         from,
         digests: this.#digestsFrom(from, span, to),
+        unwritten: BigInt.asUintN(partitionCount, ~this.terms.where()),
         view,
       } as const;
       return { type: "request", to, request };

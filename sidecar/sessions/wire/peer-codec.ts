@@ -73,7 +73,7 @@ export function estimatePeerBytes(message: WireMessage): number {
   if ("entries" in body)
     for (const [, record] of body.entries) sizeBytes += 32 + recordSize(record);
   if (body.type === "write") sizeBytes += recordSize(body.entry[1]);
-  else if (body.type === "copy") sizeBytes += body.digests.bytes.length;
+  else if (body.type === "copy") sizeBytes += body.digests.bytes.length + setBytes;
   else if (body.type === "found" && body.record) sizeBytes += recordSize(body.record);
   else if (body.type === "copied") sizeBytes += 16 * body.terms.size;
   return sizeBytes;
@@ -114,6 +114,8 @@ function bodyToWire(
   switch (body.type) {
     case "write":
       return { case: "write", value: { entry: entryOf(body.entry), term: body.term } };
+    case "copy":
+      return oneofOf({ ...body, unwritten: encodeSet(body.unwritten) });
     case "found":
       return oneofOf({ ...body, record: body.record && encodeRecord(body.record, layout) });
     case "searched":
@@ -221,7 +223,8 @@ function readRequest(message: wire.PeerMessage): RingRequest {
       if (bytes.length % digestBytes !== 0 || bytes.length > digestBytes * partitionCount)
         malformed();
       const digests = { bytes, cutoffMs: valid.number(cutoffMs) };
-      return { type, call, view, from: readCursor(it.from ?? malformed()), digests };
+      const from = readCursor(it.from ?? malformed());
+      return { type, call, view, from, digests, unwritten: readSet(it.unwritten) };
     }
     default:
       return malformed();

@@ -211,7 +211,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     name: "first-start-reported",
     checker: "loss-report",
     file: `${ring}owner.ts`,
-    from: "[...this.#terms.all.keys()].some(isLost)",
+    from: "[...this.#writtenBefore].some(isLost)",
     to: "[0, 1, 2].some(isLost)",
     firstSeed: 36,
   },

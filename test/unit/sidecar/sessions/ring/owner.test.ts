@@ -287,6 +287,44 @@ test.each([
   });
 });
 
+/** Three owners with empty stores. Requests are lost unless `isDelivered` accepts them. */
+function threeNewOwners() {
+  const epoch = { number: 1, members: members(3) };
+  const all = new Map(
+    epoch.members.map(({ nodeId }) => [nodeId, ownerOf(nodeId, epoch, fullStore(0).store)]),
+  );
+  let nowMs = 0;
+  const run = (isDelivered: (from: string, to: string) => boolean): void => {
+    const send = (from: string, effects: ReturnType<Owner["advance"]>): void => {
+      for (const { to, ...message } of effects) {
+        if (message.type === "request" && !isDelivered(from, to)) continue;
+        send(to, all.get(to)?.handle({ ...message, from }, nowMs) ?? []);
+      }
+    };
+    for (const endMs = nowMs + 20_000; nowMs < endMs; nowMs += 100) {
+      for (const [name, owner] of all) send(name, owner.advance(nowMs));
+    }
+  };
+  return { owners: [...all.values()], run };
+}
+
+test("an owner that catches up last at the first start of a tier reports no loss", () => {
+  const { owners, run } = threeNewOwners();
+  run((from, to) => from !== "relief-0" || to !== "relief-2");
+  expect(owners.map(({ inSync }) => inSync)).toEqual([false, true, true]);
+  for (const voter of owners.slice(1)) voter.raiseTerm(7, 1);
+  run(() => true);
+  expect(owners[0]).toMatchObject({ inSync: true, lossAtMs: undefined });
+});
+
+test("two empty owners report a loss if the third had a term before it copied from them", () => {
+  const { owners, run } = threeNewOwners();
+  owners[2]?.raiseTerm(7, 1);
+  run((from) => from === "relief-2");
+  run(() => true);
+  expect(owners.slice(0, 2).some(({ lossAtMs }) => lossAtMs !== undefined)).toBe(true);
+});
+
 test("an owner does not respond to a non-member that names a newer store of its member", () => {
   const epoch = { number: 1, members: members(3) };
   const owner = ownerOf("relief-0", epoch, fullStore(0).store);

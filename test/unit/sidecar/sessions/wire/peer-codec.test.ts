@@ -82,7 +82,7 @@ const message = fc.oneof(
     record({ type: is("write"), call, view, entry, term: optional(number) }),
     record({ type: is("read"), call, view, key, term: number }),
     record({ type: is("search"), call, view, tag: text(8), partition, after: optional(key) }),
-    record({ type: is("copy"), call, view, from: cursor, digests }),
+    record({ type: is("copy"), call, view, from: cursor, digests, unwritten: set }),
   ].map((request) => record<unknown>({ type: is("request"), by, request })),
   ...[
     record({ type: is("written"), call, inSync }),
