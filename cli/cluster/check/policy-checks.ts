@@ -78,15 +78,34 @@ export function policiesUnsupported(subject: string, version: unknown): CheckLin
   return { status: "skipped", subject, text: `needs 1.${minMinorVersion}` };
 }
 
+/** The policies that restrict an operator. Rendering them is slow, so each set is kept. */
+export class OperatorPolicies {
+  readonly namespace: string;
+  readonly #rendered = new Map<string, Manifest[]>();
+
+  constructor(namespace: string) {
+    this.namespace = namespace;
+  }
+
+  forAccount(serviceAccount: string): Manifest[] {
+    const { namespace } = this;
+    const policies =
+      this.#rendered.get(serviceAccount) ?? installedPolicies({ namespace, serviceAccount });
+    this.#rendered.set(serviceAccount, policies);
+    return policies;
+  }
+}
+
 /**
  * Compares a policy and its bindings with those of this version.
- * @param operatorNamespace The policies that restrict the operator contain this name.
+ * @param operator The policies that restrict the operator contain its namespace.
  */
 export function checkPolicy(
   { policy: plain, bindings }: ExpectedPolicy,
   found: FoundPolicy,
-  operatorNamespace: string,
+  operator: OperatorPolicies,
 ): CheckLine {
+  const operatorNamespace = operator.namespace;
   const subject = subjectOf(plain);
   const { policy } = found;
   if (policy === undefined)
@@ -96,7 +115,7 @@ export function checkPolicy(
     const who = `is for ServiceAccount ${account.serviceAccount} of ${account.namespace}`;
     return bad(subject, `${who}, not of ${operatorNamespace}. ${elsewhere}.`);
   }
-  const ofOperator = account === undefined ? [] : installedPolicies(account);
+  const ofOperator = account === undefined ? [] : operator.forAccount(account.serviceAccount);
   const expected = ofOperator.find((it) => it.metadata.name === plain.metadata.name) ?? plain;
   const mismatch = specMismatch(
     withDefaults(specOf(expected), "matchConstraints"),

@@ -3,7 +3,6 @@ import { fetchVersion } from "../../inspect/index.ts";
 import {
   admissionManifests,
   hasSidecar,
-  installedPolicies,
   mutatingWebhook,
 } from "../../../operator/injection/index.ts";
 import { namespaceFull, ownObjects } from "../../../operator/manifests/index.ts";
@@ -37,6 +36,7 @@ import { checkResources, checkNamespaceQuota, checkSharedNodes } from "./resourc
 import {
   checkPolicy,
   type ExpectedPolicy,
+  OperatorPolicies,
   policiesIn,
   policiesUnsupported,
   subjectOf,
@@ -139,12 +139,10 @@ async function admissionChecks(context: AdmissionContext): Promise<CheckLine[]> 
   });
   const mode = effectiveMode(configured, found);
   const scope = { operatorNamespace, watchNamespaces: configured.watchNamespaces };
-  const manifests = [
-    ...installedPolicies({ namespace: operatorNamespace, serviceAccount: "" }),
-    ...admissionManifests(mode ?? "none", scope),
-  ];
+  const operator = new OperatorPolicies(operatorNamespace);
+  const manifests = [...operator.forAccount(""), ...admissionManifests(mode ?? "none", scope)];
   const policyLines = await Promise.all(
-    policiesIn(manifests).map((expected) => policyCheck(expected, context)),
+    policiesIn(manifests).map((expected) => policyCheck(expected, operator, context)),
   );
   const isByWebhook = mode === "webhook" && modeLines.every(({ status }) => status !== "skipped");
   const webhookLines = isByWebhook
@@ -155,7 +153,8 @@ async function admissionChecks(context: AdmissionContext): Promise<CheckLine[]> 
 
 function policyCheck(
   expected: ExpectedPolicy,
-  { access, version, options }: AdmissionContext,
+  operator: OperatorPolicies,
+  { access, version }: AdmissionContext,
 ): Promise<CheckLine[]> {
   const { kind, metadata } = expected.policy;
   const { name } = metadata;
@@ -171,7 +170,7 @@ function policyCheck(
         expected.bindings.map((it) => access.find(bindingType, { name: it.metadata.name })),
       ),
     ]);
-    return [checkPolicy(expected, { policy, bindings }, options.operatorNamespace)];
+    return [checkPolicy(expected, { policy, bindings }, operator)];
   });
 }
 

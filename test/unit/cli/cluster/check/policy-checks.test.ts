@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { admissionManifests, injectionPolicy } from "../../../../../operator/injection/index.ts";
 import {
   checkPolicy,
+  OperatorPolicies,
   type ExpectedPolicy,
   type FoundPolicy,
   policiesIn,
@@ -16,6 +17,8 @@ import {
 import { withFacts } from "../../../../support/message-facts.ts";
 
 const identity = { namespace: "sys", serviceAccount: "spillway-operator" };
+const inSys = new OperatorPolicies("sys");
+const elsewhere = new OperatorPolicies("elsewhere");
 const manifests = [
   ...deputyPolicy(),
   ...operatorPodPolicy({ ...identity, serviceAccount: "" }),
@@ -62,7 +65,7 @@ function installed(
 }
 
 function lineOf(name: string, found: FoundPolicy) {
-  return checkPolicy(expected(name), found, "sys");
+  return checkPolicy(expected(name), found, inSys);
 }
 
 describe("the check of an admission policy", () => {
@@ -115,7 +118,7 @@ describe("the check of an admission policy", () => {
   });
 
   test("names the namespace if the policy guards another operator", () => {
-    expect(checkPolicy(expected(podsName), installed(podsName), "elsewhere")).toMatchObject({
+    expect(checkPolicy(expected(podsName), installed(podsName), elsewhere)).toMatchObject({
       status: "bad",
       text: expect.stringMatching(/ of sys, not of elsewhere\..* --operator-namespace/),
     });
@@ -193,7 +196,7 @@ describe("the check of a policy for an operator in another namespace", () => {
       policy: stored(one.policy, "matchConstraints"),
       bindings: one.bindings.map((it) => stored(it, "matchResources")),
     };
-    expect(checkPolicy(one, found, "elsewhere")).toMatchObject({
+    expect(checkPolicy(one, found, elsewhere)).toMatchObject({
       status: "bad",
       text: expect.stringMatching(/^is for an operator in sys[,:] .* with --operator-namespace\.$/),
     });
