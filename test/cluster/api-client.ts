@@ -57,7 +57,10 @@ export class ApiClient {
     this.#headers = hasToken ? { authorization: `Bearer ${credentials.token}` } : {};
   }
 
-  /** Whether the API server says that it is ready. */
+  /**
+   * Whether the API server says that it is ready.
+   * @throws {ApiRefusal} if it says so, but still refuses writes while it compiles its policies.
+   */
   async isReady(): Promise<boolean> {
     const { statusCode, body } = await request(`${this.#server}/readyz`, {
       dispatcher: this.#agent,
@@ -65,7 +68,9 @@ export class ApiClient {
       headers: this.#headers,
     });
     await body.dump();
-    return statusCode === 200;
+    if (statusCode !== 200) return false;
+    await this.merge("/api/v1/namespaces/default?dryRun=All", {});
+    return true;
   }
 
   /** GET one object, or a list, or a subresource. */

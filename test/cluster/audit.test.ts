@@ -4,7 +4,7 @@
  * operator's fallback is covered too. It runs for a cluster-wide operator, and for a
  * single-namespace operator with a webhook.
  */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";
 import type { AccessOptions } from "../../operator/manifests/index.ts";
 import { expiringCaSecret } from "../support/expiring-ca.ts";
@@ -23,7 +23,7 @@ import {
   runPod,
   startCluster,
 } from "./index.ts";
-import { leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
+import { leaderOf, longLease, type OperatorProcess, startOperator } from "./operator-process.ts";
 import { clusterWideSecrets, grantedTo, unused, wildcards } from "./permissions.ts";
 import { terminatePod } from "./pods.ts";
 import { type SidecarProcess, startSidecar } from "./sidecar-process.ts";
@@ -81,7 +81,7 @@ async function start({ duties }: Mode): Promise<void> {
 /** A replica as the mode has it. */
 async function startReplica(name: string, { args }: Mode): Promise<OperatorProcess> {
   const webhookPort = `--webhook-port=${await reservePort()}`;
-  return await startOperator(cluster, name, { args: [...args, webhookPort] });
+  return await startOperator(cluster, name, { args: [...args, ...longLease, webhookPort] });
 }
 
 async function stop(): Promise<void> {
@@ -338,6 +338,10 @@ describe.each(modes)("an operator $name", (mode) => {
   beforeAll(async () => {
     await start(mode);
     operator = await startReplica("spillway-operator-0", mode);
+  });
+
+  afterEach(({ task }) => {
+    if (task.result?.state === "fail") process.stderr.write(operator.process.log.slice(-5_000));
   });
 
   afterAll(stop);

@@ -10,7 +10,7 @@ import { writeVerbs } from "./audit-log.ts";
 import { boundsMs, campaign, reportFault } from "./fault-report.ts";
 import { type Cluster, installOperator, operatorUser, startCluster } from "./index.ts";
 import { giveBack, oneSeatFlags, takeSeats } from "./api-throttling.ts";
-import { leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";
+import { leaderOf, longLease, type OperatorProcess, startOperator } from "./operator-process.ts";
 import { collection, conditionOf, converged, createWorkload, unseen } from "./workload.ts";
 
 const timeoutMs = campaign.stoppedMs + 240_000;
@@ -77,9 +77,6 @@ async function editDemands(value: number, editCount = campaign.demandCount): Pro
     await cluster.admin.api.merge(path, { spec: { maxProviders: 10 + value } });
   }
 }
-
-/** For faults that must not cost the Lease. A busy API server takes over 10 s to come back. */
-const longLease = ["--lease-duration=90s", "--renew-deadline=60s"];
 
 const seconds = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
 

@@ -150,6 +150,9 @@ export async function startOperator(
   return new OperatorProcess({ name, process: server, controlAddress, cluster, healthUrl });
 }
 
+/** For tests that must not cost the Lease. A busy API server can be silent for over 10 s. */
+export const longLease = ["--lease-duration=90s", "--renew-deadline=60s"];
+
 /** Waits until one of some replicas leads. @returns it. */
 export async function leaderOf(operators: readonly OperatorProcess[]): Promise<OperatorProcess> {
   return await eventually(
