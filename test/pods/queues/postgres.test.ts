@@ -42,12 +42,13 @@ async function ownAddress(): Promise<string> {
   return address;
 }
 
-function awaitReady(said: string): Promise<Json> {
+/** @param said begins like `Ready=False DatabaseAway`. */
+function awaitCondition(said: string): Promise<Json> {
   return eventually(() => {
     const { status } = read<Json>(["-n", namespace, "demand", "mails"]);
-    const ready = status.conditions.find(({ type }: Json) => type === "Ready");
-    expect(`Ready=${ready.status} ${ready.reason}`, ready.message).toContain(said);
-    return ready;
+    const found = status.conditions.find(({ type }: Json) => said.startsWith(`${type}=`));
+    expect(`${found.type}=${found.status} ${found.reason}`, found.message).toContain(said);
+    return found;
   }, waiting);
 }
 
@@ -92,7 +93,7 @@ afterAll(async () => {
 });
 
 test("100,000 rows start a worker from zero, and are all done after all pods were deleted by force", async () => {
-  await awaitReady("Ready=");
+  await awaitCondition("Ready=");
   const add = "select count(spillway.add('mails', to_jsonb(n))) from generate_series(1, $1) n";
   await eventually(() => server.poolOf().query(add, [rows]), waiting);
   const scale = {
@@ -108,7 +109,7 @@ test("100,000 rows start a worker from zero, and are all done after all pods wer
   deleteAllPods();
   expect(await doneRows()).toBeLessThan(rows);
   await eventually(async () => (await doneRows()) === rows, waiting);
-  await awaitReady("Ready=True");
+  await awaitCondition("Ready=True");
   const counts = () => read<Json>(["-n", namespace, "demand", "mails"]).status.jobs;
   await eventually(() => expect(counts()).toMatchObject({ ready: 0, dead: 0 }) ?? true, waiting);
 });
@@ -118,7 +119,7 @@ test("a wrong password shows in the condition and in status, and a right one nee
     server.poolOf().query(`alter role sidecars password '${password}';
       select pg_terminate_backend(pid) from pg_stat_activity where usename = 'sidecars'`);
   await setPassword("the-next-one");
-  const { message } = await awaitReady("Ready=False DatabaseAway");
+  const { message } = await awaitCondition("Ready=False DatabaseAway");
   expect(message).toContain("refuses the password");
   const status = runCommand(`node dist/cli/main.js status -n ${namespace} --json || true`);
   expect(status).toMatch(/DATABASE_AWAY/);
@@ -127,7 +128,9 @@ test("a wrong password shows in the condition and in status, and a right one nee
 
   const uri = sidecarsUri.replace(postgresPassword, "the-next-one");
   inNamespace("patch", "secret/shop-db", "-p", JSON.stringify({ stringData: { uri } }));
-  await awaitReady("Ready=True");
+  await awaitCondition("Ready=True");
+  // Each kubelet updates the Secret in its own time, and one pod is enough for `Ready`.
+  await awaitCondition("Degraded=False");
   const id = JSON.parse(spillway(["send", "-n", namespace, "mails", "{}", "--wait"]));
   expect(id).toMatchObject({ state: "done" });
 });
