@@ -98,7 +98,7 @@ export class OperatorPolicies {
 
 /**
  * Compares a policy and its bindings with those of this version.
- * @param operator The policies that restrict the operator contain its namespace.
+ * @param operator The namespace in which the operator is expected, and its policies.
  */
 export function checkPolicy(
   { policy: plain, bindings }: ExpectedPolicy,

@@ -37,8 +37,9 @@ export function holderUntilSent(reply: FastifyReply, budget: ByteBudget): ByteHo
 }
 
 /** A body that is produced while the client reads it. Its `length` is the bytes that it retains. */
-export type StreamedBody = Readable & { readonly length: number };
+type StreamedBody = Readable & { readonly length: number };
 
+/** A body whose `length` counts against the budget, in bytes. */
 export type ResponseBody = Uint8Array | StreamedBody;
 
 /**

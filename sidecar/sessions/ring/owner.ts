@@ -180,7 +180,7 @@ export class Owner {
   readonly #lackingSources = new Set<NodeId>();
   /** The partitions that may have had writes before this store began. */
   readonly #writtenBefore: Set<number>;
-  /** The partitions in which each other owner had no term when it copied from this one. */
+  /** The partitions in which each other owner had no term when it first copied from this one. */
   readonly #unwrittenAt = new Map<NodeId, PartitionSet>();
   #lossAtMs: number | undefined;
   /** The caches of `synced` and `terms`. */
@@ -420,10 +420,14 @@ export class Owner {
     return [];
   }
 
-  /** Whether a source's term may be older than this store. Only an owner's term shows that. */
+  /**
+   * Whether a source's term may be older than this store. A source that does not own the partition
+   * has only copied the term from its owners, and so does not count.
+   */
   #mayPredateStore(source: NodeId, partition: number): boolean {
-    const wasUnwritten = (this.#unwrittenAt.get(source) ?? 0n) & partitionSet([partition]);
-    return wasUnwritten === 0n && this.#membership.ownersOf(partition).current.includes(source);
+    const unwritten = this.#unwrittenAt.get(source) ?? 0n;
+    if ((unwritten & partitionSet([partition])) !== 0n) return false;
+    return this.#membership.ownersOf(partition).current.includes(source);
   }
 
   /** An owner that owns nothing may only have an old epoch, so it has not caught up. */
