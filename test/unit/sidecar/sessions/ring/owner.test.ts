@@ -7,6 +7,7 @@ import {
   type StateStore,
 } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { type Epoch, Owner, type OwnerState } from "../../../../../sidecar/sessions/ring/index.ts";
+import { Ring } from "../../../../../sidecar/sessions/ring/owners.ts";
 
 const members = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ nodeId: `relief-${String(index)}` }));
@@ -287,9 +288,9 @@ test.each([
   });
 });
 
-/** Three owners with empty stores. Requests are lost unless `isDelivered` accepts them. */
-function threeNewOwners() {
-  const epoch = { number: 1, members: members(3) };
+/** Owners with empty stores. Requests are lost unless `isDelivered` accepts them. */
+function newOwners(count: number) {
+  const epoch = { number: 1, members: members(count) };
   const all = new Map(
     epoch.members.map(({ nodeId }) => [nodeId, ownerOf(nodeId, epoch, fullStore(0).store)]),
   );
@@ -305,20 +306,36 @@ function threeNewOwners() {
       for (const [name, owner] of all) send(name, owner.advance(nowMs));
     }
   };
-  return { owners: [...all.values()], run };
+  return { epoch, owners: [...all.values()], run };
 }
 
 test("an owner that catches up last at the first start of a tier reports no loss", () => {
-  const { owners, run } = threeNewOwners();
+  const { owners, run } = newOwners(3);
   run((from, to) => from !== "relief-0" || to !== "relief-2");
   expect(owners.map(({ inSync }) => inSync)).toEqual([false, true, true]);
   for (const voter of owners.slice(1)) voter.raiseTerm(7, 1);
   run(() => true);
-  expect(owners[0]).toMatchObject({ inSync: true, lossAtMs: undefined });
+  expect([owners[0]?.inSync, owners[0]?.lossAtMs]).toEqual([true, undefined]);
+});
+
+test("a term that a member has only copied from the owners is no sign of a loss", () => {
+  const { epoch, owners, run } = newOwners(4);
+  const ring = new Ring(epoch);
+  const partitions = Array.from({ length: partitionCount }, (_, index) => index);
+  const partition = partitions.findIndex((it) => !ring.ownersOf(it).current.includes("relief-3"));
+  run((from, to) => from === "relief-0" && to === "relief-1");
+  run((from) => from === "relief-1" || from === "relief-2");
+  expect(owners.map(({ inSync }) => inSync)).toEqual([false, true, true, false]);
+  for (const voter of owners.slice(1, 3)) voter.raiseTerm(partition, 1);
+  run((from, to) => from === "relief-3" && to !== "relief-0");
+  expect(owners[3]?.termOf(partition)).toBe(1);
+  run((from, to) => from === "relief-0" && to === "relief-3");
+  run(() => true);
+  expect([owners[0]?.inSync, owners[0]?.lossAtMs]).toEqual([true, undefined]);
 });
 
 test("two empty owners report a loss if the third had a term before it copied from them", () => {
-  const { owners, run } = threeNewOwners();
+  const { owners, run } = newOwners(3);
   owners[2]?.raiseTerm(7, 1);
   run((from) => from === "relief-2");
   run(() => true);
