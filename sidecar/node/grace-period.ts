@@ -25,9 +25,12 @@ export class GracePeriod {
     return this.#isDraining;
   }
 
-  /** Until this is called, each wait may take the whole period. */
-  begin(): void {
-    this.#beganAtMs ??= this.#components.clock.nowMs();
+  /**
+   * Until this is called, each wait may take the whole period.
+   * @param elapsedMs the part of the period that has passed already.
+   */
+  begin(elapsedMs: number): void {
+    this.#beganAtMs ??= this.#components.clock.nowMs() - elapsedMs;
   }
 
   /** Resolves when the node has drained, or the period is over. */

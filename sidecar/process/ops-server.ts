@@ -16,7 +16,7 @@ import type { BudgetContext } from "../http/server/program-budget.ts";
 import { apiLimits } from "../http/limits.ts";
 import { paginate, type PageQuery } from "../http/bodies/page.ts";
 import type { NodeService } from "../node/ports.ts";
-import { pageQuerySchema } from "../http/bodies/schemas.ts";
+import { closedObject, pageQuerySchema } from "../http/bodies/schemas.ts";
 import { explainSessionRoute } from "../sessions/api/http/explain-session-route.ts";
 import { listSessionsRoute } from "../sessions/api/http/list-route.ts";
 import { listIndexesRoute, searchRoute } from "../sessions/api/http/search-route.ts";
@@ -26,6 +26,7 @@ import { ringRoutes } from "./ring-routes.ts";
 import { listenOnSocket } from "../http/server/unix-socket.ts";
 import { redactedExplanation } from "../work/service/explanation-view.ts";
 import type { DemandReport } from "../reports/demand-report.ts";
+import { realWallClock } from "../../runtime/index.ts";
 import { opsHeader } from "../../runtime/web-pages.ts";
 import { refuseWebPages } from "../http/server/web-pages.ts";
 
@@ -68,14 +69,7 @@ export class OpsServer {
     this.app.get("/v1/readiness", async () => components.node.readiness());
     this.app.get("/v1/reliefs", async () => ({ reliefs: components.node.reliefs?.() ?? [] }));
     this.app.get("/v1/sqs", async () => ({ problems: components.sqsProblems?.() ?? [] }));
-    this.app.post("/v1/drain", async (request, reply) => {
-      // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.
-      const isHook = request.headers.prefer === "respond-async";
-      const drained = components.node.drain({ isTerminating: isHook });
-      if (isHook) return reply.code(202).send({ drained: false });
-      await drained;
-      return { drained: true };
-    });
+    this.#drain();
     // Loaded when the listener opens.
     void this.app.register(async (open) => {
       refuseUnconfigured(open, components.node);
@@ -161,6 +155,25 @@ export class OpsServer {
         return reply.code(204).send();
       });
     }
+  }
+
+  #drain(): void {
+    const { node } = this.#components;
+    this.app.post<{ Querystring: { sinceEpochMs?: number } }>(
+      "/v1/drain",
+      { schema: { querystring: closedObject({ sinceEpochMs: { type: "integer", minimum: 0 } }) } },
+      async ({ headers, query }, reply) => {
+        if (headers.prefer !== "respond-async") {
+          await node.drain();
+          return { drained: true };
+        }
+        // RFC 7240 §4.1. The preStop hook only starts the drain, and must not wait for it.
+        const nowEpochMs = realWallClock.nowEpochMs();
+        const { sinceEpochMs = nowEpochMs } = query;
+        void node.drain({ terminatingForMs: Math.max(0, nowEpochMs - sinceEpochMs) });
+        return reply.code(202).send({ drained: false });
+      },
+    );
   }
 
   #peers(): void {

@@ -132,6 +132,19 @@ describe("the ops listener", () => {
     expect(node.drains).toBe(1);
   });
 
+  test("counts the grace period from the start of a slow preStop hook", async () => {
+    const { node, server } = opsServer();
+    const drain = vi.spyOn(node, "drain");
+    const { port } = await server.listen({ host: "127.0.0.1", port: 0 });
+    const slowStart = "--import=data:text/javascript,while(performance.now()<500);";
+    const startMs = Date.now();
+    const hook = [slowStart, "sidecar/pre-stop.ts", `--ops-port=${port}`];
+    await promisify(execFile)(process.execPath, hook);
+    const terminatingForMs = drain.mock.lastCall?.[0]?.terminatingForMs;
+    expect(terminatingForMs).toBeGreaterThanOrEqual(500);
+    expect(terminatingForMs).toBeLessThanOrEqual(Date.now() - startMs);
+  });
+
   test("on a port, refuses the announcement of a restart", async () => {
     const { server, call } = opsServer();
     const end = () => call("/v1/restart/end", { "spillway-ops": "1" }, "POST");

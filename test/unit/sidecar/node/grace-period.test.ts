@@ -15,7 +15,11 @@ async function endOfWaitMs(before: (grace: GracePeriod) => void): Promise<number
 }
 
 test("the grace period counts from the preStop hook, and not from the later SIGTERM", async () => {
-  expect(await endOfWaitMs((grace) => grace.begin())).toBe(298_000);
+  expect(await endOfWaitMs((grace) => grace.begin(0))).toBe(298_000);
+});
+
+test("the time that the hook took to start is a part of the grace period", async () => {
+  expect(await endOfWaitMs((grace) => grace.begin(3_000))).toBe(295_000);
 });
 
 test("an earlier drain by hand does not shorten the grace period", async () => {
