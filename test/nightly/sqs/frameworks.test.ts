@@ -215,6 +215,11 @@ describe("Celery", withInstall, () => {
     expect(shop.runs).toEqual({ plain: 1, revoked: 1 });
   });
 
+  test("fails to inspect its workers, because the reply queue does not exist", async () => {
+    const shop = await startShop("Celery");
+    await expect(shop.sendJobs("inspect")).rejects.toThrow(/QueueDoesNotExist.*pidbox/);
+  });
+
   test("asks for the queue a-b in place of a.b", async () => {
     const shop = await startShop("Celery");
     await expect(shop.sendJobs("dot")).rejects.toThrow('"a-b"');

@@ -21,6 +21,9 @@ def mail(name):
 
 if __name__ == "__main__":
     for name in sys.argv[1:]:
+        if name == "inspect":
+            app.control.inspect().ping()
+            continue
         delay = {"delayed": 20, "revoked": 5, "late": 3600}.get(name)
         result = mail.apply_async([name], countdown=delay, queue="a.b" if name == "dot" else None)
         if name == "revoked":
