@@ -466,7 +466,7 @@ export class MemoryNode implements NodeService, WorkService {
     return { ready: this.ready, reasons: this.ready ? [] : ["not configured yet"] };
   }
 
-  async drain(): Promise<void> {
+  async drain(_options?: Parameters<NodeService["drain"]>[0]): Promise<void> {
     this.drains += 1;
   }
 
