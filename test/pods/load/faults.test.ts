@@ -193,16 +193,20 @@ describe("control plane faults", () => {
       name: `operator scaled to 0 for ${String(campaign.awayMs / 1_000)} s, a new worker meanwhile`,
       run: async () => {
         await scaleOperator(0);
-        await eventually(
-          async () => (await examplePods(namespace)).every((it) => it.role !== "spillway-operator"),
-          { intervalMs: 500 },
-        );
-        const overAtMs = performance.now() + campaign.awayMs;
-        const victim = await podOf("worker");
-        await deletePod(victim, "graceful");
-        await startsAndWaits();
-        await delay(Math.max(0, overAtMs - performance.now()));
-        await scaleOperator(2);
+        try {
+          await eventually(
+            async () =>
+              (await examplePods(namespace)).every((it) => it.role !== "spillway-operator"),
+            { intervalMs: 500 },
+          );
+          const overAtMs = performance.now() + campaign.awayMs;
+          const victim = await podOf("worker");
+          await deletePod(victim, "graceful");
+          await startsAndWaits();
+          await delay(Math.max(0, overAtMs - performance.now()));
+        } finally {
+          await scaleOperator(2);
+        }
         return undefined;
       },
     });
