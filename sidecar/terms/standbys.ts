@@ -16,7 +16,9 @@
  * replaces or releases it like any other stopping backup.
  *
  * **A member that is no longer selected** is a standby from then on, and retires. So it hands its
- * queue to the pods that the new selector matches, and keeps it for as long as there are none.
+ * queue to the pods that the new selector matches, and keeps it for as long as there are none. As
+ * the backup, it retires only when another pod can replace it. The first pod of a release would
+ * otherwise have the only replica, just when it is most likely to crash.
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import { rendezvousRank } from "../../runtime/pure/rendezvous.ts";
@@ -30,6 +32,8 @@ import type { DemandPod, PodReport, Term } from "./queue-term.ts";
 export interface Worker extends DemandPod {
   /** The authority hears its sidecar. */
   readonly isConnected: boolean;
+  /** It works for the Demand, and standbys are turned off, so it retires even without a successor. */
+  readonly mustLeave?: boolean;
 }
 
 /** A worker as the authority judges it. */

@@ -289,11 +289,18 @@ export class TermAuthority {
     const isAtHome = primary && tierOf(primary) === 0 && this.#stateOf(primary) === "running";
     const replicaPods = replicaPodsOf(term);
     const reported = this.#reportedTerms();
-    return (this.#facts.workers?.pods ?? []).map((pod) => {
+    const workers = this.#facts.workers?.pods ?? [];
+    const hasSpare = [
+      ...this.#pods,
+      ...workers.filter((it) => it.isEligible && it.isConnected),
+    ].some((it) => term !== undefined && !isMemberOf(term, it) && this.#stateOf(it) === "running");
+    return workers.map(({ mustLeave, ...pod }) => {
       const report = this.#reportOf(pod);
       const isStandby =
         replicaPods.includes(pod.nodeId) || reported.some((it) => isMemberOf(it, pod));
-      const isRetiring = !pod.isEligible && isAtHome === true && report?.isFilling !== true;
+      const isOnlyBackup = !hasSpare && pod.nodeId === term?.backup?.nodeId && mustLeave !== true;
+      const isNeeded = pod.isEligible || isOnlyBackup || report?.isFilling === true;
+      const isRetiring = !isNeeded && isAtHome === true;
       return { ...pod, state: this.#stateOf(pod), isStandby, isRetiring, report };
     });
   }

@@ -20,10 +20,13 @@ const maxLines = 10;
  */
 export function checkBudgets(objects: BudgetObjects): CheckLine[] {
   const { demands, workloads, budgets } = objects;
-  const queues = demands.map((demand) => ({ demand, keepers: keepersOf(demand, objects) }));
+  const queues = demands.map((demand) => ({
+    demand,
+    withReplicas: replicaWorkloadsOf(demand, objects),
+  }));
   const texts = workloads.flatMap((workload) => {
     const { replicas = 1, selector } = workload.spec ?? {};
-    const demand = queues.find(({ keepers }) => keepers.includes(workload))?.demand;
+    const demand = queues.find(({ withReplicas }) => withReplicas.includes(workload))?.demand;
     if (demand === undefined || selector === undefined || replicas < 2) return [];
     if (budgets.some((it) => covers(it, workload))) return [];
     const { namespace = "", name } = workload.metadata;
@@ -44,7 +47,10 @@ export function checkBudgets(objects: BudgetObjects): CheckLine[] {
 }
 
 /** The workloads whose pods have the replicas. With fewer than two producers, workers have one. */
-function keepersOf(demand: OwnResource, { capabilities, workloads }: BudgetObjects): Workload[] {
+function replicaWorkloadsOf(
+  demand: OwnResource,
+  { capabilities, workloads }: BudgetObjects,
+): Workload[] {
   const { standbys = true } = demand.spec?.queue ?? {};
   if (demand.spec?.store === "Postgres") return [];
   const producers = workloads.filter((it) => covers(demand, it));

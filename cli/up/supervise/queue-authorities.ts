@@ -42,8 +42,9 @@ interface Queue {
   readonly replicas: readonly Replica[];
   /** All others. They may still have its queue. */
   readonly others: readonly Replica[];
-  /** The others that may be named standbys. */
+  /** The others that work for the Demand. */
   readonly workers: readonly Replica[];
+  readonly hasStandbys: boolean;
   /** The notice that each sidecar got last. */
   readonly sent: WeakMap<Socket, TermNotice>;
 }
@@ -102,10 +103,8 @@ export class QueueAuthorities {
       const { authority, sent } = known ?? { authority: new TermAuthority(), sent: new WeakMap() };
       const own = replicas.filter((it) => hasDemand(it, demand.resource));
       const others = replicas.filter((it) => !own.includes(it));
-      const workers = others.filter(
-        (it) => hasStandbys(spec) && worksFor(it, demand.resource, manifests),
-      );
-      const pods = { replicas: own, others, workers };
+      const workers = others.filter((it) => worksFor(it, demand.resource, manifests));
+      const pods = { replicas: own, others, workers, hasStandbys: hasStandbys(spec) };
       this.#queues.set(metadata.name, { authority, sent, ...pods });
     }
     this.#decide();
@@ -155,14 +154,16 @@ export class QueueAuthorities {
     }
   }
 
-  #setPods(demand: string, { authority, replicas, others, workers }: Queue): void {
+  #setPods(demand: string, queue: Queue): void {
+    const { authority, replicas, others, workers } = queue;
     const podOf = (replica: Replica): DemandPod[] => [this.#podOf(replica) ?? []].flat();
     const standbys = this.standbysOf(demand);
     const pods = others.flatMap((it) => {
-      const isEligible = workers.includes(it);
+      const isEligible = workers.includes(it) && queue.hasStandbys;
+      const mustLeave = workers.includes(it) && !isEligible;
       const running = podOf(it).filter(({ state }) => state === "running");
       if (!isEligible && !standbys.includes(it.nodeId)) return [];
-      return running.map((pod) => ({ ...pod, isEligible, isConnected: true }));
+      return running.map((pod) => ({ ...pod, isEligible, mustLeave, isConnected: true }));
     });
     authority.setPods(replicas.flatMap(podOf), { workers: { demand, pods } });
   }

@@ -23,7 +23,7 @@ export function doesSelect({ metadata, cachedSpec }: Selecting, pod: CachedPod):
 }
 
 /** The uids of the pods that get a Demand even if it does not select them (standbys.ts). */
-export function keeperUidsOf(term: Selecting["term"]): string[] {
+export function replicaUidsOf(term: Selecting["term"]): string[] {
   const replicaPods = [...(term?.standbys ?? []), term?.primary, term?.backup];
   return [...new Set(replicaPods.flatMap((it) => it?.uid ?? []))].sort();
 }

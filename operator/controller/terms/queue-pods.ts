@@ -7,7 +7,7 @@ import type { Sidecars } from "../ports.ts";
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
 import { observedPod } from "../cache/pod-view.ts";
-import { doesSelect, keeperUidsOf } from "../cache/selection.ts";
+import { doesSelect, replicaUidsOf } from "../cache/selection.ts";
 import type { PodState } from "../cache/reported.ts";
 
 /** Whether a selected pod has yet to start, and could then take the queue over. */
@@ -38,8 +38,12 @@ export function demandPodOf({ cached, state }: PodState, isMember: boolean): Dem
 
 /** Whether a pod that the Demand does not select may be named its standby. */
 export function mayStandBy(demand: CachedDemand, pod: CachedPod, cluster: ClusterCache): boolean {
-  const { hasStandbys, route = "" } = demand.cachedSpec?.summary ?? {};
-  return hasStandbys === true && cluster.capabilitiesOf(route).some((it) => doesSelect(it, pod));
+  return demand.cachedSpec?.summary?.hasStandbys === true && worksFor(demand, pod, cluster);
+}
+
+function worksFor(demand: CachedDemand, pod: CachedPod, cluster: ClusterCache): boolean {
+  const route = demand.cachedSpec?.summary?.route ?? "";
+  return cluster.capabilitiesOf(route).some((it) => doesSelect(it, pod));
 }
 
 /**
@@ -53,7 +57,7 @@ export function workersOf(
   { cluster, sidecars }: { cluster: ClusterCache; sidecars: Pick<Sidecars, "stateOf"> },
 ): Worker[] {
   const { hasStandbys, route = "" } = demand.cachedSpec?.summary ?? {};
-  const standbys = keeperUidsOf(term).flatMap((uid) => {
+  const standbys = replicaUidsOf(term).flatMap((uid) => {
     const cached = cluster.podOf(uid);
     const isOwn = cached?.metadata.namespace === demand.metadata.namespace;
     return isOwn ? [{ cached, state: sidecars.stateOf(uid) }] : [];
@@ -64,6 +68,7 @@ export function workersOf(
     const pod = doesSelect(demand, it.cached) ? undefined : demandPodOf(it, true);
     if (pod === undefined) return [];
     const isEligible = !isStandby(it.cached) || mayStandBy(demand, it.cached, cluster);
-    return [{ ...pod, isEligible, isConnected: it.state?.attached === true }];
+    const mustLeave = !isEligible && worksFor(demand, it.cached, cluster);
+    return [{ ...pod, isEligible, mustLeave, isConnected: it.state?.attached === true }];
   });
 }

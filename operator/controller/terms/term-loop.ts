@@ -38,7 +38,7 @@ import { deepEqual, failoverEvents, lossOfTerm, type ObservedTerm } from "../../
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import { isInMemory } from "../cache/demand-store.ts";
 import type { ClusterCache } from "../cache/cluster-cache.ts";
-import { doesSelect, keeperUidsOf } from "../cache/selection.ts";
+import { doesSelect, replicaUidsOf } from "../cache/selection.ts";
 import type { Sidecars } from "../ports.ts";
 import { demandPodOf, isPendingPod, mayStandBy, workersOf } from "./queue-pods.ts";
 import { reloadMs } from "../quota/namespace-quota.ts";
@@ -251,7 +251,7 @@ export class TermLoop {
     });
     const pods = found.map(({ pod }) => pod);
     const workers = workersOf(demand, queue.stored.term, this.#components);
-    const standbyUids = keeperUidsOf(queue.stored.term);
+    const standbyUids = replicaUidsOf(queue.stored.term);
     for (const pod of workers.filter(({ nodeId }) => standbyUids.includes(nodeId))) {
       found.push({ pod, state: sidecars.stateOf(pod.nodeId) });
     }

@@ -26,6 +26,28 @@ test("a rollout of producers and workers at once loses nothing", async (context)
   await day.expectNothingLost();
 });
 
+test("a release that changes the pods' labels and the selector loses nothing", async (context) => {
+  const selectorOf = (release: string) => ({ matchLabels: { app: "asks", release } });
+  // Without standbys, only the old producers can hand the queue over.
+  const demand = { selector: selectorOf("one"), queue: { standbys: false } };
+  const day = new Day(context, "selector", { demand });
+  await day.deploy(producers({ replicas: 2, labels: { release: "one" } }), workers());
+  await day.goesOn();
+  await day.fill(600);
+  await day.redundant();
+  const old = day.pods("asks");
+  const patch = JSON.stringify({ spec: { selector: selectorOf("two") } });
+  await day.kubectl("patch", "demand", "asks", "--type=merge", "--patch", patch);
+  await day.until(
+    "the old pods to stand by",
+    () => day.timeline.status.term?.standbys?.length === 2,
+  );
+  await day.deploy(producers({ replicas: 2, labels: { release: "two" } }));
+  await day.replaced(old);
+  await day.goesOn();
+  await day.expectNothingLost();
+});
+
 test("a rollout beside busy neighbours loses none of 9,400 jobs of 5 KB", {
   timeout: 720_000,
 }, async (context) => {

@@ -35,7 +35,7 @@ interface Options extends Partial<ProgramPod> {
 
 export function deployment(name: keyof typeof ends, options: Options & ProgramPod): Deployment {
   const { replicas, placement, strategy = "RollingUpdate", ...pod } = options;
-  const { metadata, spec } = podTemplate({ ...pod, labels: ends[name] });
+  const { metadata, spec } = podTemplate({ ...pod, labels: { ...ends[name], ...pod.labels } });
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",

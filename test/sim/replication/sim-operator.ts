@@ -169,6 +169,7 @@ export class SimOperator {
       .map(({ pod, entry }) => ({
         ...entry,
         isEligible: this.hasStandbys && pod.worker !== undefined && pod.isSelectedWorker,
+        mustLeave: !this.hasStandbys && pod.worker !== undefined && pod.isSelectedWorker,
         isConnected: pod.isAlive && !pod.isFrozen && !network.isCut(pod.id, operatorId),
       }));
     this.#authority.setPods(pods, {

@@ -97,7 +97,7 @@ test("a new authority keeps the standbys that have not reconnected yet", () => {
 });
 
 test("a pod that may no longer stand by stays while it is filled, proposed or a member", () => {
-  const workers = [worker("a", "two", { isEligible: false })];
+  const workers = [worker("a", "two", { isEligible: false, mustLeave: true })];
   const term = { standbys: ["a"] };
   expect(standbysIn({ workers, term, reports: { a: {} } })).toBeUndefined();
   for (const report of [{ isFilling: true }, { isCurrent: true }]) {
@@ -109,7 +109,7 @@ test("a pod that may no longer stand by stays while it is filled, proposed or a 
 });
 
 test("such a pod is not asked to leave while no producer stays", () => {
-  const workers = [worker("a", "two", { isEligible: false })];
+  const workers = [worker("a", "two", { isEligible: false, mustLeave: true })];
   const situation = { workers, term: { standbys: ["a"], backup: member("a") }, reports: { a: {} } };
   const producers = [pod("web", "one", { state: "stopping" })];
   expect(stateOf("a", { ...situation, producers })).toBe("running");

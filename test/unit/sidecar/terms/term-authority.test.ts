@@ -80,12 +80,21 @@ test("members that are no longer selected stand by, however long no other pod co
   expect(authority.decide(86_400_000, 200)).toBeUndefined();
 });
 
+const handedOver = { ...term, number: 9, primary: c, primarySince: 9, backup: a };
+const listedA = (authority: TermAuthority) =>
+  authority.notice()?.pods.find(({ nodeId }) => nodeId === "a");
+
 test("a member that is no longer selected retires once a selected pod is the primary", () => {
-  const authority = withNewSelector(pod("c"));
-  const stateOfA = () => authority.notice()?.pods.find(({ nodeId }) => nodeId === "a");
-  expect(stateOfA()).toMatchObject({ state: "running", isStandby: true });
-  authority.stored({ ...term, number: 9, primary: c, primarySince: 9, backup: a });
-  expect(stateOfA()).toMatchObject({ state: "stopping" });
+  const authority = withNewSelector(pod("c"), pod("d"));
+  expect(listedA(authority)).toMatchObject({ state: "running", isStandby: true });
+  authority.stored(handedOver);
+  expect(listedA(authority)).toMatchObject({ state: "stopping" });
+});
+
+test("a backup that is no longer selected stays while no pod can replace it", () => {
+  const authority = withNewSelector(pod("c"), pod("d", { state: "stopping" }));
+  authority.stored(handedOver);
+  expect(listedA(authority)).toMatchObject({ state: "running" });
 });
 
 test("the pod of a Kubernetes Job is named only for a newer replica, or if there is no other pod", () => {
