@@ -130,9 +130,9 @@ export class StreamsFolder {
     });
   }
 
-  /** With Memory and Disk, a list covers only the pod that is asked. */
-  #queuesAt(sockets: readonly string[]): Queue[] {
-    return sockets.flatMap((socketPath) => this.#demands.map((it) => [socketPath, it] as const));
+  /** Every producer's sidecar lists the whole queue, so the first is enough. */
+  #queuesAt([socketPath = ""]: readonly string[]): Queue[] {
+    return this.#demands.map((it) => [socketPath, it]);
   }
 }
 
