@@ -33,19 +33,18 @@ const memoryFolder = "/dev/shm";
  * output is not a terminal, it gets the same lines without colours. Only `--json` selects JSON.
  */
 export function readHostEnvironment({ env, argv, cwd, isTerminal }: ProcessView): HostEnvironment {
-  const runtimeFolder = env["XDG_RUNTIME_DIR"];
-  const hasRuntimeFolder = runtimeFolder !== undefined && runtimeFolder !== "";
+  // The XDG Base Directory Specification says to ignore relative paths.
+  const folderIn = (name: string) => (env[name]?.startsWith("/") === true ? env[name] : undefined);
+  const runtimeFolder = folderIn("XDG_RUNTIME_DIR");
   const HOME = env["HOME"] ?? "/";
-  const stateHome = env["XDG_STATE_HOME"];
   return {
     environment: { PATH: env["PATH"] ?? "/usr/bin:/bin", HOME },
     shellEnvironment: env,
     stateRoots: {
-      ...(hasRuntimeFolder ? { runtimeFolder } : {}),
+      ...(runtimeFolder === undefined ? {} : { runtimeFolder }),
       temporaryFolder: tmpdir(),
       ...(existsSync(memoryFolder) ? { memoryFolder } : {}),
-      persistentFolder:
-        stateHome === undefined || stateHome === "" ? `${HOME}/.local/state` : stateHome,
+      persistentFolder: folderIn("XDG_STATE_HOME") ?? `${HOME}/.local/state`,
     },
     colour: isTerminal && (env["NO_COLOR"] ?? "") === "",
     isTerminal,

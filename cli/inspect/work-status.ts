@@ -120,6 +120,8 @@ export function workStatus(
           ...(isShown === true ? replicationProblems(name, replication) : []),
           ...(isShown === true ? databaseProblems(name, databasesOf(name, observed)) : []),
           ...(queue === undefined ? [] : queueProblems(queue, { observed, target, isExplained })),
+          // A new Demand of this name need not select the pod that has the old queue.
+          ...all.filter((it) => it !== queue).flatMap(removalProblems),
         ];
       }),
       ...observed.flatMap(capabilityProblems),
@@ -199,10 +201,10 @@ interface QueueContext {
 }
 
 function queueProblems(queue: DemandReport, context: QueueContext): Problem[] {
-  const { name, fullRefusals, droppedInSeconds } = queue;
+  const { name, fullRefusals } = queue;
   const { observed, target, isExplained } = context;
   // A removed Demand needs no workers, and its jobs cannot be redriven.
-  if (droppedInSeconds !== undefined) return removalProblems(queue, droppedInSeconds);
+  if (!isActive(queue)) return removalProblems(queue);
   return [
     ...workerProblems(queue, isExplained),
     ...(fullRefusals ? [problem("QUEUE_FULL", `The Demand ${name} is full: ${fullRefusals}`)] : []),
@@ -227,9 +229,9 @@ function workerProblems(queue: DemandReport, isExplained: boolean): Problem[] {
   return [problem("WORKERS_MISSING", `The Demand ${name} has ${found}`)];
 }
 
-function removalProblems({ name, counts }: DemandReport, droppedInSeconds: number): Problem[] {
+function removalProblems({ name, counts, droppedInSeconds }: DemandReport): Problem[] {
   const jobs = counts.ready + counts.delayed + counts.running + counts.dead;
-  if (jobs === 0) return [];
+  if (jobs === 0 || droppedInSeconds === undefined) return [];
   const text =
     `The Demand ${name} was removed, or its selector changed. Its unfinished jobs ` +
     `(${jobs}) will be deleted in ${Math.ceil(droppedInSeconds / 60)} min. Restore its manifest ` +

@@ -173,19 +173,19 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   primary: {
     kind: "gauge",
     name: "spillway_demand_primary",
-    help: "1 at the primary of a Replicated queue, and 0 at its other pods, which count no jobs.",
+    help: "1 at the primary of a queue, and 0 at its other pods, which count no jobs.",
     labels: demand,
   },
   term: {
     kind: "gauge",
     name: "spillway_demand_term",
-    help: "The latest term of a Replicated queue that this pod knows. 0 before the first.",
+    help: "The latest term of the queue that this pod knows. 0 before the first.",
     labels: demand,
   },
   redundant: {
     kind: "gauge",
     name: "spillway_demand_redundant",
-    help: "Only at the primary of a Replicated queue: 1 while its backup has every change, else 0.",
+    help: "Only at the primary of a queue: 1 while its backup has every change, else 0.",
     labels: demand,
   },
   databaseUp: {

@@ -83,7 +83,7 @@ class Campaign {
     }
   }
 
-  /** @returns false while the producer is idle, or `Replicated` would not survive the kill. */
+  /** @returns false while the producer is idle, or a queue in memory would not survive the kill. */
   async #prepareKill(
     { process: program, sidecar }: RecordedProgram,
     part: string,

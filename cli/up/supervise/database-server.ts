@@ -75,7 +75,9 @@ export class DatabaseServer {
     if (!existsSync(dataFolder)) await this.#createDataFolder(signal);
     const settings = {
       listen_addresses: "",
-      unix_socket_directories: socketFolder,
+      // The setting is a list, and a path may have a comma.
+      unix_socket_directories: `"${socketFolder.replaceAll('"', '""')}"`,
+      unix_socket_permissions: "0700",
       port: databasePort,
       log_line_prefix: "",
       // A statement may contain a payload.

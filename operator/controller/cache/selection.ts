@@ -33,8 +33,8 @@ export function isStandbyOf(demand: Selecting, pod: CachedPod): boolean {
   const { uid } = pod.metadata;
   const { standbys, primary, backup } = demand.term ?? {};
   const isMember = uid !== undefined && (primary?.uid === uid || backup?.uid === uid);
-  const isKeeper = isMember || standbys?.some((it) => it.uid === uid) === true;
-  return isKeeper && !doesSelect(demand, pod);
+  const mayHaveReplica = isMember || standbys?.some((it) => it.uid === uid) === true;
+  return mayHaveReplica && !doesSelect(demand, pod);
 }
 
 /** Whether a pod's sidecar gets a valid resource of its namespace. */

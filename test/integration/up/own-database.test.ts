@@ -194,8 +194,10 @@ skipUnless(hasPostgres(), needsPostgres)("the database of spillway up", () => {
         current_setting('unix_socket_directories') as sockets`,
     );
     const stateFolder = dirname(summary.programs[0]?.socketPath ?? "");
-    expect(rows).toEqual([{ hosts: "", fsync: "on", sockets: stateFolder }]);
-    for (const it of [stateFolder, project.dataFolder]) expect(statSync(it).mode & 0o77).toBe(0);
+    expect(rows).toEqual([{ hosts: "", fsync: "on", sockets: `"${stateFolder}"` }]);
+    for (const it of [stateFolder, `${stateFolder}/.s.PGSQL.5432`, project.dataFolder]) {
+      expect(statSync(it).mode & 0o77).toBe(0);
+    }
   });
 
   test("is in DATABASE_URL of the programs, unless that is set, of which up warns", async () => {

@@ -8,7 +8,7 @@ import {
 } from "../../../sidecar/terms/queue-term.ts";
 import { Violation } from "../work/observed.ts";
 import type { Cut } from "./partitioned-network.ts";
-import { maxBackoffMs, operatorId, SimOperator } from "./sim-operator.ts";
+import { isSelected, maxBackoffMs, operatorId, SimOperator } from "./sim-operator.ts";
 import { SimPod } from "./sim-pod.ts";
 import { SimWorker } from "./sim-worker.ts";
 import type { Dependencies } from "./dependencies.ts";
@@ -292,8 +292,11 @@ export class SimDemand {
 
   #checkEnd(last: Term, decision: TermDecision): void {
     // A deleted status names no standbys, so a replica that only they have is lost, as documented.
-    const hasLostStatus = decision.cause === "first" && this.operator.hasLostStatus;
-    const isForgotten = ({ nodeId }: Member) => hasLostStatus && this.pods.get(nodeId)?.worker;
+    const hasLostTerm = this.operator.hasLostStatus && decision.term.number <= last.number;
+    const isForgotten = ({ nodeId }: Member): boolean => {
+      const pod = this.pods.get(nodeId);
+      return hasLostTerm && pod !== undefined && !isSelected(pod);
+    };
     // One fault can lose the queue: it keeps the term from changing for a whole grace period.
     const isForced = [last.primary, last.backup].every(
       (it) => it === undefined || this.#forced.has(it.nodeId) || isForgotten(it),
@@ -399,7 +402,8 @@ export class SimDemand {
       this.operator.leave(forMs);
       if (!random.chance(0.3)) return;
       this.operator.loseStatus();
-      this.dependencies.promises.mayLoseStandbys = this.dependencies.standbys !== "none";
+      const { promises, standbys, changesSelector = false } = this.dependencies;
+      promises.mayLoseStandbys = standbys !== "none" || changesSelector;
       // The term is recovered only from the reports of all pods, also of those that back off.
       this.#hurtAll(world.nowMs + forMs + maxBackoffMs);
     };

@@ -30,7 +30,7 @@ interface Listed {
   isReportDue: boolean;
 }
 
-function isSelected({ worker, isSelectedProducer }: SimPod): boolean {
+export function isSelected({ worker, isSelectedProducer }: SimPod): boolean {
   return worker === undefined && isSelectedProducer;
 }
 

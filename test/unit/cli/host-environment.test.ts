@@ -26,8 +26,9 @@ test("suggested commands match the way in which the program was started", () => 
   expect(readHostEnvironment({ ...view, argv: installed }).ownCommand).toBe("spillway");
 });
 
-test("an empty XDG_RUNTIME_DIR counts as unset", () => {
-  expect(
-    readHostEnvironment({ ...view, env: { XDG_RUNTIME_DIR: "" } }).stateRoots,
-  ).not.toHaveProperty("runtimeFolder");
+test("empty and relative paths in the XDG variables count as unset", () => {
+  const env = { HOME: "/home/ann", XDG_RUNTIME_DIR: "", XDG_STATE_HOME: "state" };
+  const { stateRoots } = readHostEnvironment({ ...view, env });
+  expect(stateRoots.runtimeFolder).toBeUndefined();
+  expect(stateRoots.persistentFolder).toBe("/home/ann/.local/state");
 });

@@ -50,3 +50,16 @@ test("a stalled batch is a problem, unless its jobs only wait for their times", 
   const withoutRoom = { counts: sleeping, stalledBatches: [{ ...batch, id: "", open: 0 }] };
   expect(problemsOf(withoutRoom)).toMatchObject([{ text: withFacts("no room") }]);
 });
+
+test("the jobs of a removed Demand are reported, also if another pod has a new one of its name", () => {
+  const fresh = new DemandRig().queue.report(0);
+  const removed = { ...fresh, counts: { ...noJobs(), ready: 3 }, droppedInSeconds: 540 };
+  const observed = Object.entries({ web: fresh, worker: removed }).map(([name, demand]) => {
+    const report = { ok: true, demands: [demand], capabilities: [], tiers: [], peers: [] } as const;
+    return { name, nodeId: name, report };
+  });
+  expect(workStatus(observed, "-n shop").problems).toContainEqual({
+    code: "DEMAND_REMOVED",
+    text: withFacts("(3)", "9 min"),
+  });
+});

@@ -237,6 +237,25 @@ test("members that are no longer selected keep the Demand until they have handed
   expect(written("QueueLost")).toEqual([]);
 });
 
+test("a backup that is no longer selected stays until a second pod can replace it", async () => {
+  const primary = putPod("a");
+  const backup = putPod("b", { labels: shopPod("b", { app: "other" }).metadata.labels });
+  const stored = { number: 7, queueId: 100, primarySince: 5, primary, backup };
+  const term = termFromStored(stored);
+  putDemand(stored);
+  await rig.lead();
+  says(primary, { term, primaryTerm: 7n });
+  says(backup, { term });
+  const listed = ({ uid }: typeof backup) => lastNotice()?.pods.find((it) => it.nodeId === uid);
+  await rig.until(
+    () => [primary, backup].every((it) => listed(it)?.incarnation === 1),
+    "both pods",
+  );
+  expect(listed(backup)).toMatchObject({ state: "running", isStandby: true });
+  says(putPod("c"), { term });
+  await rig.until(() => listed(backup)?.state === "stopping", "the backup to retire");
+});
+
 test("the loss is recorded when members that are no longer selected terminate", async () => {
   const { a, term } = threePods();
   await rig.lead();

@@ -168,6 +168,14 @@ describe("a sidecar's reports", () => {
     expect(report.capabilities[0]?.idle).toBeUndefined();
   });
 
+  it("carry the loss of the queue of an earlier Demand", () => {
+    const lostQueue = { jobs: 3, deadJobs: 1, time: "2030-01-31T09:00:00Z" };
+    const demands = [{ ...demandStatus({}), lostQueue }];
+    expect(reportOf(nodeStatus({ demands }), resourceOf, none).demands).toMatchObject([
+      { lostQueue },
+    ]);
+  });
+
   it("carry a queue's term, and each worker's node once", () => {
     const replication = { role: "primary", term: 3, isRedundant: true } as const;
     const demands = [{ ...demandStatus({}, ["p", "p"]), replication }];
