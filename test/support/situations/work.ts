@@ -198,7 +198,7 @@ const attempts: readonly Situation[] = [
   {
     name: "forgetful",
     what: "Unfinished jobs were lost: both replicas of a queue in memory ended, or its Demand was created again with another store.",
-    says: { status: ["JOBS_LOST", "as last reported"], alert: "SpillwayJobsLost" },
+    says: { status: ["JOBS_LOST", "Add the jobs again"], alert: "SpillwayJobsLost" },
     next: "Add the jobs again. [Stores](../jobs/queues.md) says how to prevent the next loss.",
     reproducedBy: "folder",
   },
