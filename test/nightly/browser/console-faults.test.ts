@@ -45,7 +45,9 @@ test("a frozen primary is named, and its successor lists and changes all jobs", 
     changed: 1,
     problems: [expect.stringContaining(primary)],
   });
-  expect(runCli(["jobs", up.folder]).code).toBe(0);
+  expect(runCli(["jobs", up.folder, demand]).code).toBe(0);
+  // A new command cannot know whether the frozen sidecar has further Demands.
+  expect(runCli(["jobs", up.folder]).code).toBe(1);
 });
 
 test("while no pod of a Demand responds, lists and actions say so", async () => {

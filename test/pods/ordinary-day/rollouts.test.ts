@@ -31,7 +31,9 @@ test("a release that changes the pods' labels and the selector loses nothing", a
   // Without standbys, only the old producers can hand the queue over.
   const demand = { selector: selectorOf("one"), queue: { standbys: false } };
   const day = new Day(context, "selector", { demand });
-  await day.deploy(producers({ replicas: 2, labels: { release: "one" } }), workers());
+  const producersOf = (release: string) =>
+    producers({ replicas: 2, labels: { release }, placement: spreadOverNodes });
+  await day.deploy(producersOf("one"), workers());
   await day.goesOn();
   await day.fill(600);
   await day.redundant();
@@ -42,7 +44,7 @@ test("a release that changes the pods' labels and the selector loses nothing", a
     "the old pods to stand by",
     () => day.timeline.status.term?.standbys?.length === 2,
   );
-  await day.deploy(producers({ replicas: 2, labels: { release: "two" } }));
+  await day.deploy(producersOf("two"));
   await day.replaced(old);
   await day.goesOn();
   await day.expectNothingLost();
