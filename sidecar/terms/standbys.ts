@@ -32,7 +32,7 @@ import type { DemandPod, PodReport, Term } from "./queue-term.ts";
 export interface Worker extends DemandPod {
   /** The authority hears its sidecar. */
   readonly isConnected: boolean;
-  /** It works for the Demand, and standbys are turned off, so it retires even without a successor. */
+  /** It works for the Demand, whose standbys are turned off. It retires without a successor. */
   readonly mustLeave?: boolean;
 }
 

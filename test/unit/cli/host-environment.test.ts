@@ -27,8 +27,8 @@ test("suggested commands match the way in which the program was started", () => 
 });
 
 test("empty and relative paths in the XDG variables count as unset", () => {
-  const env = { HOME: "/home/ann", XDG_RUNTIME_DIR: "", XDG_STATE_HOME: "state" };
+  const env = { HOME: "/ann", XDG_RUNTIME_DIR: "", XDG_STATE_HOME: "state" };
   const { stateRoots } = readHostEnvironment({ ...view, env });
   expect(stateRoots.runtimeFolder).toBeUndefined();
-  expect(stateRoots.persistentFolder).toBe("/home/ann/.local/state");
+  expect(stateRoots.persistentFolder).toBe("/ann/.local/state");
 });
