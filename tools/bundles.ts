@@ -142,7 +142,7 @@ async function bundled(folder: string, options: BuildOptions): Promise<Files> {
 /** `schemaSql` reads these from beside its own file, which is a chunk of the command. */
 function sqlFiles(): Files {
   const source = join(top, "sidecar/work/postgres");
-  const names = globSync("sql/*.sql", { cwd: source });
+  const names = globSync("sql/**/*.sql", { cwd: source });
   return Object.fromEntries(names.map((name) => [`chunks/${name}`, read(source, name)]));
 }
 

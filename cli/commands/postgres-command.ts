@@ -1,7 +1,7 @@
 /** `spillway postgres`: prints the SQL that sets up a database, without connecting to it. */
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { resourceNamePattern } from "../../resources/index.ts";
-import { dropSql, schemaSql, schemaVersion } from "../../sidecar/work/postgres/index.ts";
+import { dropSql, schemaSql } from "../../sidecar/work/postgres/index.ts";
 import { exitCode } from "../exit-code.ts";
 import type { CommandContext } from "./command-context.ts";
 
@@ -12,7 +12,6 @@ interface OwnerFlag {
 }
 
 interface SchemaFlags extends OwnerFlag {
-  readonly from: number;
   readonly applicationRole?: readonly string[];
   readonly sidecarRole?: readonly string[];
   readonly demand?: readonly string[];
@@ -29,14 +28,14 @@ export function postgresCommand(program: Command, { onDone }: CommandContext): v
   postgres
     .command("schema")
     .description("Print the SQL that creates or upgrades the schema spillway.")
-    .option("--from <version>", "the version that the database has; 0 for none", parseVersion, 0)
+    .addOption(new Option("--from <version>", "ignored: the SQL finds the version").hideHelp())
     .option("--application-role <role...>", "let these roles call spillway.add")
     .option("--sidecar-role <role...>", "let sidecars connect as these roles")
     .option("--demand <name...>", "accept adds to these Demands before a sidecar has run", addName)
     .option("--owner <role>", ownerHelp)
-    .action(({ from, owner, demand, applicationRole = [], sidecarRole = [] }: SchemaFlags) => {
+    .action(({ owner, demand, applicationRole, sidecarRole }: SchemaFlags) => {
       const roles = { applicationRoles: applicationRole, sidecarRoles: sidecarRole };
-      print(schemaSql({ from, owner, demands: demand, ...roles }));
+      print(schemaSql({ owner, demands: demand, ...roles }));
     });
   postgres
     .command("drop")
@@ -49,11 +48,4 @@ export function postgresCommand(program: Command, { onDone }: CommandContext): v
 function addName(name: string, earlier: readonly string[] = []): string[] {
   if (resourceNamePattern.test(name)) return [...earlier, name];
   throw new InvalidArgumentError("It must be the name of a Demand. Separate names with spaces.");
-}
-
-function parseVersion(text: string): number {
-  if (/^\d+$/.test(text) && Number(text) <= schemaVersion) return Number(text);
-  throw new InvalidArgumentError(
-    `It must be from 0 to ${schemaVersion}. A sidecar that needs a newer schema names it.`,
-  );
 }

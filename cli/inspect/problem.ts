@@ -27,6 +27,10 @@ export const problemCodes = [
   "DATABASE_AWAY",
   /** The primary of such a Demand has lately needed a second or more to find new rows. */
   "DATABASE_SLOW",
+  /** Every role of the database may call routines of the schema, and so read and change jobs. */
+  "DATABASE_OPEN",
+  /** A Demand has unfinished jobs in the database, but no primary, as after a rename. */
+  "DEMAND_UNSERVED",
   /** A replicated queue has no backup, so it would be lost with its primary. */
   "NO_BACKUP",
   /** The backup of a replicated queue does not confirm, and the primary has no new term yet. */

@@ -1,5 +1,7 @@
 /** The status of a Demand's replicated queue, derived from the reports of its pods. No I/O. */
-import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
+import { resourceNamePattern } from "../../resources/index.ts";
+import { formatSeconds } from "../../runtime/pure/duration-format.ts";
+import type { DatabaseAudit, DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { type Problem, problem } from "./problem.ts";
 
 /** The newest term that a pod knows. */
@@ -123,4 +125,37 @@ export function databaseProblems(
     problems.push(`${which} have the Demand ${name} in different databases. Give them one address`);
   }
   return problems.map((text) => problem("DATABASE_AWAY", text));
+}
+
+/** What the primaries have found in their databases. Those that share one find the same. */
+export function auditProblems(
+  reports: readonly Pick<DemandReport, "name" | "database">[],
+): Problem[] {
+  const open = reports
+    .filter(({ database }) => database?.audit?.publicRoutines)
+    .map(({ name }) => name);
+  const openText =
+    `Every role of the database of ${open.toSorted()[0]} may call the routines of the schema spillway, ` +
+    "and so read and change jobs. Run `spillway postgres schema | psql` on it, as the schema's owner";
+  const unserved = reports
+    .flatMap(({ database }) => database?.audit?.unservedDemands ?? [])
+    // The name goes into a command, and any role of a sidecar can register one.
+    .filter(({ name }) => resourceNamePattern.test(name));
+  return [
+    ...(open.length === 0 ? [] : [problem("DATABASE_OPEN", openText)]),
+    ...new Map(unserved.map((it) => [it.name, unservedProblem(it)])).values(),
+  ];
+}
+
+function unservedProblem({
+  name,
+  jobs,
+  idleSeconds,
+}: DatabaseAudit["unservedDemands"][number]): Problem {
+  const text =
+    `The Demand ${name} has had no primary for ${formatSeconds(idleSeconds * 1_000)}, and has ` +
+    `unfinished jobs in the database (${jobs < 1_000 ? jobs : "1000 or more"}). If it was renamed ` +
+    "or deleted, something may still add to it. Run a pod of that Demand, or delete its jobs with " +
+    `\`spillway postgres drop ${name} | psql\``;
+  return problem("DEMAND_UNSERVED", text);
 }

@@ -4,6 +4,7 @@ import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
 import { validateKind } from "../../runtime/pure/job-key.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
+  auditProblems,
   databaseProblems,
   queueOf,
   replicationOf,
@@ -124,6 +125,7 @@ export function workStatus(
           ...all.filter((it) => it !== queue).flatMap(removalProblems),
         ];
       }),
+      ...auditProblems(reports.flatMap((report) => report.demands)),
       ...observed.flatMap(capabilityProblems),
       ...observed.flatMap(sqsProblems),
       ...observed.flatMap(tierProblems),

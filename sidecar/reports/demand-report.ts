@@ -17,6 +17,7 @@ type RareLists = { readonly [Name in RareList]?: Plain<Message[Name]> | undefine
 
 export type JobCounts = NonNullable<Plain<Message>["counts"]>;
 export type DatabaseReport = NonNullable<DemandReport["database"]>;
+export type DatabaseAudit = NonNullable<DatabaseReport["audit"]>;
 export type LostQueue = NonNullable<DemandReport["lostQueue"]>;
 export type ReplicationReport = NonNullable<DemandReport["replication"]>;
 

@@ -62,11 +62,8 @@ changes.scenario("discardMany deletes dead jobs, and no others", async (queue) =
   expect(await queue.discardMany({ kind: "mail" })).toEqual({ changed: 1 });
   expect([await queue.ids(), await queue.lookup(id)]).toEqual([kept, undefined]);
   expect(await queue.counts()).toEqual({ done: 1, dead: 1 });
-  expect([await queue.result(id), await refusalOf(queue.cancel(id))]).toEqual(
-    queue.has("dropped outcomes")
-      ? [{ system: "OUTCOME_DROPPED" }, undefined]
-      : [{ system: "UNKNOWN_JOB" }, "UNKNOWN_JOB"],
-  );
+  const system = queue.has("dropped outcomes") ? "OUTCOME_DROPPED" : "UNKNOWN_JOB";
+  expect([await queue.result(id), await queue.cancel(id)]).toEqual([{ system }, false]);
 });
 
 changes.scenario("a doubtful change is refused, and changes nothing", async (queue) => {

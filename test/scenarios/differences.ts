@@ -54,8 +54,9 @@ export const differences = {
       lacks: "dropped outcomes",
       text:
         "They stay in their rows for their `maxAge`, however many there are. After that, or " +
-        "after a discard, their ids get `UNKNOWN_JOB` instead of `OUTCOME_DROPPED`. So " +
-        "`cancel` fails, where a queue in memory returns false.",
+        "after a discard, a wait for their result gets `UNKNOWN_JOB` instead of " +
+        "`OUTCOME_DROPPED`. `cancel` returns false for them, and also for an add whose " +
+        "transaction has not committed yet. That job still runs.",
     },
     {
       subject: "size",
@@ -119,7 +120,7 @@ export const differences = {
     {
       subject: "finished and dead jobs",
       lacks: "dropped outcomes",
-      text: "They stay until the test ends. The id of a discarded job gets `UNKNOWN_JOB`.",
+      text: "They stay until the test ends. A wait for a discarded job gets `UNKNOWN_JOB`.",
     },
     {
       subject: "running jobs",

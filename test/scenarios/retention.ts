@@ -26,6 +26,7 @@ retention.scenario(
     expect(await queue.counts()).toEqual({ delayed: 1, dead: 1 });
     const system = queue.has("dropped outcomes") ? "OUTCOME_DROPPED" : "UNKNOWN_JOB";
     expect([await queue.lookup(done), await queue.result(done)]).toEqual([undefined, { system }]);
+    expect(await queue.cancel(done)).toBe(false);
     await queue.wait(2_800);
     expect(await queue.counts()).toEqual({ delayed: 1 });
   },

@@ -99,7 +99,7 @@ rule("a statement is refused in an old term, and after a restart of the server",
     await refusalOf(bare.write(held, [], [], {})),
   ];
   expect(await codesIn(1)).toEqual(Array(4).fill("SW001"));
-  await bare.update("terms", "server_start = 'epoch'");
+  await bare.update("terms", "server = 'another'");
   expect(await codesIn(term)).toEqual(Array(4).fill("SW001"));
   expect(await bare.call("claim", "a", 1, term, true)).toMatchObject({ term: 0 });
   expect(await codesIn(await bare.claim())).toEqual(Array(4).fill(undefined));
@@ -212,6 +212,43 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
   expect(await bare.column("jobs", isInOrder)).not.toContain(false);
   expect(await bare.column("jobs", "position = row_id")).not.toContain(false);
 });
+
+rule(
+  "the priorities take turns in the merges, and the first due add goes first",
+  async (bare, queue) => {
+    const add = (name: string, more: string) => bare.add(`unique_key => '${name}', ${more}`);
+    await queue.sql(
+      `select spillway.add($1, '{}', unique_key => n::text, priority => 4 + n % 2, delay => '1 day')
+    from generate_series(1, 1200) n`,
+      bare.name,
+    );
+    const idle = await add("idle", "priority => 0, delay => '2 days'");
+    const due = await add("due", "priority => 4");
+    const urgent = await add("urgent", "priority => 9");
+    const { addRowIds, hasMoreDue } = await bare.call("scan", "[]", 500);
+    expect(addRowIds.slice(0, 4)).toEqual([urgent, expect.any(Number), due, idle]);
+    expect([addRowIds.length, hasMoreDue]).toEqual([500, true]);
+  },
+);
+
+rule(
+  "an audit counts the open jobs of a Demand that has had no primary for 15 s",
+  async (bare, queue) => {
+    const found = async (owner = "shop") => {
+      const [{ audit }] = await queue.sql("select spillway.audit($1)", owner);
+      return audit.unservedDemands.filter(({ name }: Json) => name === bare.name);
+    };
+    const states = "unmerged ready delayed blocked running done dead merged";
+    for (const state of states.split(" ")) await bare.add("", `state = '${state}'`);
+    await queue.sql("update spillway.demands set owner = name where id = $1", bare.id);
+    expect(await found(bare.name), "it has just been registered").toEqual([]);
+    await queue.sql("update spillway.demands set queue_id = 0 where id = $1", bare.id);
+    await bare.update("terms", "expires_at = now()");
+    expect(await found(bare.name)).toEqual([]);
+    await bare.update("terms", `expires_at = ${ago("16 s")}`);
+    expect([await found(bare.name), await found()]).toMatchObject([[{ jobs: 5 }], []]);
+  },
+);
 
 rule("a poll names a Demand exactly if a scan has something to do", async (bare, queue) => {
   const past = ago("1 s");

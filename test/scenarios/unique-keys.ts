@@ -210,6 +210,26 @@ uniqueKeys.scenario(
 );
 
 uniqueKeys.scenario(
+  "a job that is moved again and again keeps only the rows of its first and its newest add",
+  { needs: ["sql", "clock"], spec: { retention: { maxAge: "1s", keys: { maxAge: "8s" } } } },
+  async (queue) => {
+    const ids: string[] = [];
+    for (const ifExists of ["replace", "replace", "replace", "keep"] as const) {
+      ids.push(await queue.addInSql({}, { ...later, ifExists }));
+    }
+    const found = () => Promise.all(ids.map(async (it) => (await queue.lookup(it))?.id));
+    const [id] = ids;
+    await queue.wait(3_000);
+    expect(await found()).toEqual([id, id, id, id]);
+    const rows =
+      "select from spillway.jobs i join spillway.demands d on d.id = demand where name = $1";
+    await queue.until(async () => (await queue.sql(rows, queue.name)).length === 2);
+    await queue.wait(3_000);
+    expect(await found()).toEqual([id, undefined, undefined, id]);
+  },
+);
+
+uniqueKeys.scenario(
   "spillway.add refuses what a sidecar refuses",
   { needs: ["sql"] },
   async (queue) => {

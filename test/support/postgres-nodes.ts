@@ -15,7 +15,7 @@ import { apiVersion } from "../../resources/index.ts";
 import { eventually } from "./eventually.ts";
 import type { Json } from "./manifests.ts";
 import { reservePort } from "./ports.ts";
-import { repository } from "./running-folder.ts";
+import { repository, runCli } from "./running-folder.ts";
 
 export interface PostgresNodesPlan {
   /** The address of each node's database. Workers need none. */
@@ -120,6 +120,15 @@ export class PostgresNodes {
     const sent = request({ socketPath: this.socketOf(name), ...options });
     const [response] = await once(sent.end(JSON.stringify(body)), "response");
     return JSON.parse((await text(response)) || "{}");
+  }
+
+  /** The problems with this code that `spillway status` reports at a node. Undefined for none. */
+  problemAt(name: string, code: string): string | undefined {
+    const { stdout } = runCli(["status", join(this.folder, `${name}.yaml`), "--json"]);
+    const { problems, problemCodes } = JSON.parse(stdout);
+    return (
+      problems.filter((_: string, at: number) => problemCodes[at] === code).join("\n") || undefined
+    );
   }
 
   /** Waits until one of these nodes is the primary. @returns its name. */

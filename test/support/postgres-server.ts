@@ -18,6 +18,7 @@ import pg from "pg";
 import { schemaSql } from "../../sidecar/work/postgres/index.ts";
 import { eventually } from "./eventually.ts";
 import { reservePort } from "./ports.ts";
+import { repository } from "./running-folder.ts";
 
 /** The folder of the server's programs: `POSTGRES_PROGRAMS`, or else Debian's. */
 const programs = process.env["POSTGRES_PROGRAMS"] ?? globSync("/usr/lib/postgresql/*/bin").at(-1);
@@ -89,7 +90,7 @@ export class PostgresServer {
   /** Creates a database with the schema of Spillway. @returns its name. */
   async createDatabase(name = `db${this.#pools.size}_${process.hrtime.bigint()}`): Promise<string> {
     await this.poolOf().query(`create database ${name}`);
-    await this.poolOf(name).query(schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [] }));
+    await this.poolOf(name).query(schemaSql());
     return name;
   }
 
@@ -97,7 +98,7 @@ export class PostgresServer {
   async createHostileDatabase(name: string): Promise<string> {
     await this.poolOf().query(`create database ${name}`);
     await this.run(name, readFileSync(join(import.meta.dirname, "planted-names.sql"), "utf8"));
-    await this.run(name, schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [] }));
+    await this.run(name, schemaSql());
     return name;
   }
 
@@ -106,6 +107,18 @@ export class PostgresServer {
     const client = new pg.Client(this.uriOf(database, user));
     await client.connect();
     await client.query(text).finally(() => client.end());
+  }
+
+  /**
+   * Runs the commands of a page in its folder, with its own clients and this checkout's command.
+   * @returns what they have printed. @throws {Error} if one fails.
+   */
+  async shell(commands: string, variables: Readonly<Record<string, string>>): Promise<string> {
+    const spillway = `spillway() { "${process.execPath}" "${repository}/dist/cli/main.js" "$@"; }`;
+    const script = `${spillway}; npx() { shift; "$@"; }; ${commands}`;
+    const env = { ...process.env, ...variables, PATH: `${programs}:${process.env["PATH"]}` };
+    const args = ["-e", "-o", "pipefail", "-c", script];
+    return (await promisify(execFile)("bash", args, { cwd: this.folder, env })).stdout;
   }
 
   /** Writes a file that only the server may read. @returns its path. */

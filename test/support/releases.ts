@@ -64,7 +64,8 @@ export function sdkOf(folder: string): typeof Sdk {
   return createRequire(join(folder, "package.json"))("spillway") as typeof Sdk;
 }
 
-function build(folder: string): string {
+/** Builds the sources in a folder. @returns the folder. */
+export function build(folder: string): string {
   // Without install scripts the folder gets no Node of its own.
   const PATH = [dirname(process.execPath), process.env["PATH"]].join(delimiter);
   const npm = (...args: string[]): void => {

@@ -1,10 +1,15 @@
 /**
- * Installs the schema in a folder's database, which is a manual step outside `spillway up`. Also
- * registers the Demands, so that a program can add jobs in SQL as soon as it starts.
+ * Installs or upgrades the schema in a folder's database, which is a manual step outside `spillway
+ * up`. Also registers the Demands, so that a program can add jobs in SQL as soon as it starts.
  */
 import { realClock, realTimers } from "../../../runtime/index.ts";
 import { parseDurationMs } from "../../../runtime/pure/duration-format.ts";
-import { Database, DatabaseError, schemaSql } from "../../../sidecar/work/postgres/index.ts";
+import {
+  Database,
+  DatabaseError,
+  schemaSql,
+  schemaVersion,
+} from "../../../sidecar/work/postgres/index.ts";
 import type { LoadedFolder } from "../load/load-folder.ts";
 import { LocalError } from "../local-error.ts";
 
@@ -15,6 +20,9 @@ import { LocalError } from "../local-error.ts";
  */
 const ownerSql = `
   select owner, session_user as login, nspowner is null as "isMissing", exists (
+      select from pg_catalog.pg_proc where pronamespace operator(pg_catalog.=) n.oid
+        and proname operator(pg_catalog.=) 'schema_version'
+    ) as "hasVersion", exists (
       select from pg_catalog.pg_roles r
       where (rolsuper or rolcreaterole or rolreplication or rolbypassrls
           or rolname operator(pg_catalog.~) '^pg_.*_(server_files|server_program|all_data)$')
@@ -22,13 +30,14 @@ const ownerSql = `
         and not pg_catalog.pg_has_role(owner, r.oid, 'member')
     ) as "wouldGainRights"
   from (select) one
-    left join pg_catalog.pg_namespace on nspname operator(pg_catalog.=) 'spillway',
+    left join pg_catalog.pg_namespace n on nspname operator(pg_catalog.=) 'spillway',
     coalesce(pg_catalog.pg_get_userbyid(nspowner), current_user) owner`;
 
 interface Ownership {
   readonly owner: string;
   readonly login: string;
   readonly isMissing: boolean;
+  readonly hasVersion: boolean;
   readonly wouldGainRights: boolean;
 }
 
@@ -63,7 +72,7 @@ export async function prepareDatabase({ postgres, folder, demands }: LoadedFolde
 async function ensureSchema({ rows }: Database): Promise<void> {
   const [found] = await rows.query<Ownership>(ownerSql);
   if (found === undefined) throw new Error("The query for the schema's owner has returned no row.");
-  const { owner, login, isMissing, wouldGainRights } = found;
+  const { owner, login, isMissing, hasVersion, wouldGainRights } = found;
   if (wouldGainRights) {
     throw new DatabaseError(
       "SET_UP",
@@ -72,6 +81,8 @@ async function ensureSchema({ rows }: Database): Promise<void> {
         "or as another role that is no administrator.",
     );
   }
-  if (!isMissing) return;
-  await rows.query(schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [], owner }));
+  // A role that may only use the schema needs no right to change it.
+  const versionSql = "select version from spillway.schema_version()";
+  const [installed] = hasVersion ? await rows.query<{ version: number }>(versionSql) : [];
+  if ((installed?.version ?? 0) < schemaVersion) await rows.query(schemaSql({ owner }));
 }

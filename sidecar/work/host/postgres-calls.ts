@@ -115,7 +115,7 @@ export async function bulkOfRows(
 
 /** Selects only the rows that the action can change. */
 function rowFilterOf({ action, filter }: Bulk): RowFilter {
-  if (action === "count") return { ...filter, isCount: true };
+  if (action === "count") return { ...filter, isCount: true, isRead: true };
   if (action === "cancel") return { ...filter, states: ["ready", "delayed", "running"] };
   return filter.state === "delayed"
     ? { ...filter, isRetry: true }

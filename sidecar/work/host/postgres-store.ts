@@ -59,6 +59,9 @@ const noRow: Refusal = {
     "ended and is no longer retained.",
 };
 
+/** The same for a change. A cancel then returns false, as for an old job in memory. */
+const noRowToChange: Refusal = { ...noRow, code: "OUTCOME_DROPPED" };
+
 export class PostgresStore implements Store, Rows {
   readonly pod: WindowPod;
   readonly isExternal = true;
@@ -196,7 +199,12 @@ export class PostgresStore implements Store, Rows {
       : this.withPinned([rowId], act);
   }
 
-  withMergedJob<T>(jobId: string, act: Action<T>) {
+  withMergedJob<T>(jobId: string, change: Action<T>) {
+    const act = async (): Promise<Result<T>> => {
+      const result = await change();
+      const isMissing = !result.ok && result.refusal === noRow;
+      return isMissing ? { ok: false, refusal: noRowToChange } : result;
+    };
     const rowId = rowIdOf(jobId);
     if (this.pod.queue === undefined || rowId === undefined) return act();
     return this.withPinned([rowId], async ([sequence = 0]) => {
@@ -307,6 +315,7 @@ export class PostgresStore implements Store, Rows {
     const database = {
       problem: this.problem,
       slowness: upkeep?.slowness,
+      audit: upkeep?.audit,
       queueId: this.pod.term?.queueId,
       countsAgeSeconds: Number.isNaN(countedAtMs) ? undefined : (nowMs - countedAtMs) / 1_000,
     };

@@ -93,8 +93,9 @@ export class Adds {
     while (this.#pending.size > 0) {
       const startMs = clock.nowMs();
       const error = await this.#insert(this.#nextBatch(), isCareful);
-      this.#size.ended(clock.nowMs() - startMs, error !== undefined);
       isCareful = error?.code === "BUSY";
+      // A smaller batch would only wait for the same locks more often.
+      if (!isCareful) this.#size.ended(clock.nowMs() - startMs, error !== undefined);
       if (error === undefined) continue;
       this.#lastProblem = error.message;
       for (const it of this.#pending) {

@@ -1,4 +1,5 @@
 /** The one database of a pod. It has four connections, so that no kind of work holds up another. */
+import type { DatabaseAudit } from "../../reports/demand-report.ts";
 import type { Lane, ResultOf } from "../window/index.ts";
 import type { AddressFiles } from "./address.ts";
 import { addsForm } from "./add-statement.ts";
@@ -7,7 +8,7 @@ import { Polls } from "./polls.ts";
 import { applySchema, DatabaseError } from "./problems.ts";
 import { columnNames, type Columns, type EncodedWrite, writeArguments } from "./rows.ts";
 import { schemaVersion } from "./schema.ts";
-import { callOf, listOf, SharedCalls, unionOf } from "./shared-calls.ts";
+import { callOf, type Form, listOf, SharedCalls, unionOf } from "./shared-calls.ts";
 import type { EndedCounts, LabelCounts, WaitingCounts } from "./counts.ts";
 
 const timeoutMs = 10_000;
@@ -44,6 +45,7 @@ interface Server {
   readonly encoding: string;
   readonly isolation: string;
   readonly version: number;
+  readonly oldest_served: number;
 }
 
 export class Database {
@@ -67,7 +69,7 @@ export class Database {
     this.rows = new Connection(files, time, timeoutMs, moveAll);
     this.#polls = new Connection(files, time, timeoutMs, moveAll);
     this.upkeep = new Connection(files, time, upkeepTimeoutMs, moveAll);
-    this.shared = sharedCallsOf(this, this.#polls);
+    this.shared = sharedCallsOf(this, this.#polls, owner);
     this.polls = new Polls(this.#polls);
   }
 
@@ -80,7 +82,8 @@ export class Database {
       `select
         pg_catalog.current_setting('server_version_num')::int operator(pg_catalog./) 10000 as release,
         pg_catalog.current_setting('server_encoding') as encoding,
-        pg_catalog.current_setting('transaction_isolation') as isolation, spillway.version()`,
+        pg_catalog.current_setting('transaction_isolation') as isolation, version, oldest_served
+      from spillway.schema_version()`,
     );
     const problem = server && serverProblem(server);
     if (problem !== undefined) {
@@ -116,6 +119,7 @@ export class Database {
 function sharedCallsOf(
   { adds, rows, upkeep }: Record<"adds" | "rows" | "upkeep", Connection>,
   polls: Connection,
+  owner: string,
 ) {
   const claim = `select
       pg_catalog.jsonb_agg(spillway.claim(id, node, incarnation, term, "mayTake")) as results
@@ -139,6 +143,12 @@ function sharedCallsOf(
     const columns = `value as counts, spillway.statement_ms() as "tookMs"`;
     return new SharedCalls(upkeep, unionOf<{ counts: Counts; tookMs: number }>(name, columns));
   };
+  // All Demands of the pod get the same result.
+  const audit: Form<void, DatabaseAudit | undefined, { value: DatabaseAudit }> = {
+    idOf: () => 0,
+    queryOf: () => ({ text: "select spillway.audit($1) as value", values: [owner] }),
+    resultOf: ([row]) => row?.value,
+  };
   return {
     add: new SharedCalls(adds, addsForm),
     claim: new SharedCalls(rows, inJson<Claimed | null>(claim), Infinity),
@@ -151,20 +161,22 @@ function sharedCallsOf(
     countEnded: count<EndedCounts>("count_ended"),
     countLabels: count<LabelCounts>("count_labels"),
     sweep: new SharedCalls(upkeep, unionOf<{ value: number }>("sweep")),
+    audit: new SharedCalls(upkeep, audit, Infinity),
   };
 }
 
-function serverProblem({ release, encoding, isolation, version }: Server): string | undefined {
+function serverProblem(server: Server): string | undefined {
+  const { release, encoding, isolation, version, oldest_served: oldestServed } = server;
   if (release < oldestServer) return `runs PostgreSQL ${release}. Use ${oldestServer} or later`;
   if (encoding !== "UTF8") return `has the encoding ${encoding}. Use one with UTF8`;
   if (isolation !== "read committed") {
     const remedy = "alter role USER set default_transaction_isolation = 'read committed'";
     return `begins transactions as ${isolation}. Run \`${remedy}\` for the sidecars' user`;
   }
-  if (version === schemaVersion || version === schemaVersion + 1) return undefined;
+  if (oldestServed <= schemaVersion && schemaVersion <= version) return undefined;
   const remedy =
     version > schemaVersion
-      ? "Upgrade Spillway"
-      : applySchema.replace("schema", `schema --from ${version}`);
+      ? "Upgrade Spillway, and restart this sidecar, in a cluster with `kubectl rollout restart`"
+      : `${applySchema}, with the command of this sidecar's release`;
   return `has version ${version} of the schema, and this sidecar needs ${schemaVersion}. ${remedy}`;
 }

@@ -34,6 +34,18 @@ const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] 
     "has row ids that are ahead of their sequence, as after logical replication. Run `select " +
       "setval('spillway.row_ids', max(greatest(row_id, position))) from spillway.jobs` as the schema's owner",
   ],
+  [
+    /^SW004$/,
+    "SET_UP",
+    "has a schema from before the first release. Let its jobs finish, run `drop schema spillway " +
+      "cascade`, and create it again",
+  ],
+  [
+    /^(SW005|42P01)$/,
+    "SET_UP",
+    "lacks a table or an index of the schema spillway, as during a restore. Wait for its end, or " +
+      "repeat it if it has failed",
+  ],
   [/^(55P03|40P01)$/, "BUSY", "has not granted a lock in time. Look for a long transaction"],
   [/^28P01$/, "SET_UP", "refuses the password. Correct it in the address"],
   [
@@ -47,7 +59,7 @@ const bySqlState: readonly (readonly [RegExp, DatabaseError["code"], string])[] 
     /^42501$/,
     "SET_UP",
     "does not let this user use the schema spillway. Run " +
-      "`spillway postgres schema --from 1 --sidecar-role USER | psql` as its owner",
+      "`spillway postgres schema --sidecar-role USER | psql` as its owner",
   ],
   [/^25006$/, "AWAY", "is read-only. Use the address of the primary server"],
   [/^57014$/, "AWAY", isSlow],

@@ -1,12 +1,22 @@
 /**
  * The SQL that a person, or `spillway up`, runs. Sidecars run no DDL.
  *
- * No name may resolve through the `search_path` of a connection. The application's role usually
- * owns the database, so it can put its own functions, operators and types before those of
+ * **Versions.** Each version has a migration in sql/migrations/, which changes the tables and is
+ * never edited. The routines and the view exist only in their present form, and each run replaces
+ * them. So any change of the SQL needs a new version, even if its migration is empty.
+ *
+ * A migration runs under load, and the sidecars of the last release go on after it. So it only
+ * adds, and a new argument of a routine comes last and has a default. It says `drop function if
+ * exists` for each routine whose arguments change, and `create index if not exists`, so that a user
+ * can build the index beforehand. It cannot use a value that it adds to an enum.
+ *
+ * **Names.** No name may resolve through the `search_path` of a connection. The application's role
+ * usually owns the database, so it can put its own functions, operators and types before those of
  * `pg_catalog`, and they would run with the rights of the caller (CVE-2018-1058).
  *
  * - The SQL of this file sets the path while it runs. Tables, views and functions in the
- *   language `sql` bind their names at that time.
+ *   language `sql` bind their names at that time. The types of its own variables are bound
+ *   before, so they are qualified.
  * - PL/pgSQL binds names when it runs, so sql/settings.sql gives a path to each such function that
  *   is called from outside. The procedure `scan_all` can have none, and qualifies every name.
  * - Sidecars and clients qualify every name, operators included. They cannot set the path, because
@@ -17,12 +27,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { batchLimits } from "../core/batch-id.ts";
 
-/** A sidecar works with this version of the schema, and with the next. */
+/** The number of the last migration. A sidecar needs a schema that serves this version. */
 export const schemaVersion = 1;
 
-/** The files of sql/, in their order. */
-const files = [
-  "tables",
+/** The schema serves sidecars from this version on. It is never later than the last release's. */
+const oldestServed = 1;
+
+/** The files of sql/ that have the routines, in their order. */
+const routineFiles = [
   "terms",
   "adds",
   "batches",
@@ -34,27 +46,31 @@ const files = [
 ];
 
 export interface SchemaOptions {
-  /** The version that the database has. 0: it has none. */
-  readonly from: number;
   /** The roles that may call `spillway.add`, and those of the sidecars. The owner needs neither. */
-  readonly applicationRoles: readonly string[];
-  readonly sidecarRoles: readonly string[];
+  readonly applicationRoles?: readonly string[] | undefined;
+  readonly sidecarRoles?: readonly string[] | undefined;
   /** `spillway.add` accepts these Demands before a sidecar has registered them. */
   readonly demands?: readonly string[] | undefined;
   /** A role that is trusted to own the schema, although it lacks the rights of who runs the SQL. */
   readonly owner?: string | undefined;
 }
 
-/** One statement that brings a database to `schemaVersion`. */
-export function schemaSql(options: SchemaOptions): string {
-  const { from, applicationRoles, sidecarRoles, demands = [], owner } = options;
+/** One statement that brings a database with no schema, or an earlier one, to `schemaVersion`. */
+export function schemaSql(options: SchemaOptions = {}): string {
+  const { applicationRoles = [], sidecarRoles = [], demands = [], owner } = options;
   // Older releases of PL/pgSQL cannot parse `begin atomic`, so each file is a string.
   const execute = (file: string) => `execute ${dollarQuoted(read(file), "file")};\n`;
+  const migrations = Array.from({ length: schemaVersion }, (_, index) => index + 1).map(
+    (version) => `if installed < ${version} then\n${execute(`migrations/${version}`)}end if;\n`,
+  );
+  const migrate = read("migrate")
+    .replace(":routines", () => routineFiles.map(execute).join(""))
+    .replace(":migrations", () => migrations.join(""));
   const grant = (what: string) => (role: string) =>
     `grant usage on schema spillway to ${identifier(role)};\n` +
     `grant execute on ${what} to ${identifier(role)};\n`;
   return block(owner, [
-    ...(from === 0 ? ["create schema spillway;\n", ...files.map(execute)] : []),
+    migrate,
     ...applicationRoles.map(grant("function spillway.add")),
     ...sidecarRoles.map(grant("all routines in schema spillway")),
     ...demands.map((name) => `perform spillway.register(${literal(name)}, null, null);\n`),
@@ -65,6 +81,7 @@ export function schemaSql(options: SchemaOptions): string {
 export function dropSql(demand: string, owner?: string): string {
   const name = literal(demand);
   return block(owner, [
+    "if schema_owner is null then raise 'The database has no schema spillway.'; end if;\n",
     `delete from spillway.jobs where demand = (select id from spillway.demands where name = ${name});\n`,
     `delete from spillway.demands where name = ${name};\n`,
   ]);
@@ -76,15 +93,20 @@ export function dropSql(demand: string, owner?: string): string {
  * no `:name`, which Knex and SQLAlchemy take for parameters even within strings.
  */
 function block(owner: string | undefined, statements: readonly string[]): string {
+  const settings = ["role", "lock_timeout", "search_path"];
   const body = [
-    "declare former_path pg_catalog.text := pg_catalog.current_setting('search_path');\n",
+    "declare\n",
+    `trusted_owner pg_catalog.name := ${literal(owner ?? "")};\n`,
+    "schema_owner pg_catalog.name;\n",
+    ...settings.map(
+      (it) => `former_${it} pg_catalog.text := pg_catalog.current_setting('${it}');\n`,
+    ),
     "begin\n",
     "set local search_path = pg_catalog, pg_temp;\n",
-    `set local spillway.owner = ${literal(owner ?? "")};\n`,
     read("owner"),
     ...statements,
     // A tool for migrations may go on in the same transaction.
-    "perform set_config('search_path', former_path, true);\n",
+    ...settings.map((it) => `perform set_config('${it}', former_${it}, true);\n`),
     "end\n",
   ];
   return `do ${dollarQuoted(body.join(""), "spillway")};\n`;
@@ -97,7 +119,10 @@ function dollarQuoted(text: string, tag: string): string {
 function read(name: string): string {
   // A build copies the folder beside the chunks.
   const sql = readFileSync(join(import.meta.dirname, `sql/${name}.sql`), "utf8");
-  return sql.replaceAll(":max_batch_size", String(batchLimits.size));
+  return sql
+    .replaceAll(":max_batch_size", String(batchLimits.size))
+    .replaceAll(":oldest_served", String(oldestServed))
+    .replaceAll(":version", String(schemaVersion));
 }
 
 function literal(text: string): string {

@@ -4,6 +4,7 @@
  */
 import type { Timers } from "../../../runtime/index.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
+import type { DatabaseAudit } from "../../reports/demand-report.ts";
 import { type JobState, jobStates } from "../core/job.ts";
 import { batchRetentionMs, stalledLimits } from "../jobs/batches.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
@@ -19,7 +20,7 @@ import { type Arguments, callOf, type SharedCalls } from "./shared-calls.ts";
 
 /** Each task runs for at most its share of the time, and at most once a second. */
 const shares = { count: 0.01, sweep: 0.2 } as const;
-const pauseMs = { busy: 1_000, idle: 10_000 } as const;
+const pauseMs = { busy: 1_000, audit: 5_000, idle: 10_000 } as const;
 const sweptRows = { alone: 5_000, shared: 150 } as const;
 
 /** A count that has taken this long shares its next statement with no other Demand. */
@@ -28,8 +29,11 @@ const slowCountMs = 100;
 /** A count is sent at most this many blocked keys. It takes the rows of the others for free. */
 const maxBlockedKeys = 10_000;
 
-/** A search waits this long until the adds that have come before it are merged. */
-const maxMergeMs = 8_000;
+/**
+ * A search waits until the adds that have come before it are merged, so a program sees its own. One
+ * that only reads then goes on without the rest, as during an import. One for a change fails.
+ */
+const maxMergeMs = { read: 2_000, change: 8_000 } as const;
 
 /** A scan that takes this long is reported for a minute. */
 const slowScan = { tookMs: 1_000, shownMs: 60_000 } as const;
@@ -44,6 +48,8 @@ export interface RowFilter extends JobFilter {
   /** The result needs no row ids. */
   readonly isCount?: true | undefined;
   readonly isDescending?: true | undefined;
+  /** Nothing is changed because of the result, so it may lack unmerged adds. */
+  readonly isRead?: true | undefined;
 }
 
 /** The row ids above `after` and up to `through`, which by default is the last that exists. */
@@ -84,6 +90,7 @@ export class Upkeep {
   waiting: Counted<WaitingCounts> | undefined;
   ended: Counted<EndedCounts> | undefined;
   labels: Counted<LabelCounts> | undefined;
+  audit: DatabaseAudit | undefined;
   readonly #demand: DemandRows;
   readonly #components: UpkeepComponents;
   /** The functions that end each running sleep, and whether a change does so too. */
@@ -117,6 +124,7 @@ export class Upkeep {
     };
     for (const count of [countWaiting, countEnded, countLabels]) void this.#keepCounting(count);
     void this.#keepSweeping();
+    void this.#keepAuditing();
   }
 
   /** A sentence about a scan of the last minute that was slow. */
@@ -189,30 +197,33 @@ export class Upkeep {
       // A done row has no code, and without those an index may find the rest.
       .filter((it) => it !== "done" || filter.code === undefined)
       .flatMap((it) => (it === "ready" ? [it, "blocked"] : [it]));
-    const json = JSON.stringify(fields, (_, it: unknown) =>
-      typeof it === "string" ? storable(it.toWellFormed()) : it,
-    );
     const named = filter.ids?.flatMap((it) => rowIdOf(it) ?? []);
     const { id } = await this.#demand.registration();
     const { clock, merge } = this.#components;
-    const untilMs = clock.nowMs() + maxMergeMs;
+    const untilMs = clock.nowMs() + (filter.isRead ? maxMergeMs.read : maxMergeMs.change);
     let { through } = range;
-    do {
+    // A read has waited at its first page.
+    let skipsUnmerged = range.after > 0 ? filter.isRead : undefined;
+    while (!this.#isClosed) {
+      const json = storableJson({ ...fields, skipsUnmerged });
       const values = [id, json, wanted, named, range.after, through, limit];
       const found = await this.#value<FoundRows | UnmergedRows>("find", values);
       if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
       if ("rowIds" in found) return limit === 0 ? { ...found, last: range.after } : found;
       through = found.through;
-      await merge(found.addRowIds);
-    } while (!this.#isClosed && clock.nowMs() < untilMs);
+      if (clock.nowMs() < untilMs) await merge(found.addRowIds);
+      else if (filter.isRead) skipsUnmerged = true;
+      else break;
+    }
     throw new DatabaseError("AWAY", "Earlier adds with unique keys are not merged yet. Try again.");
   }
 
   /** The row ids of the first `limit` rows that match, or of all. It may take many statements. */
   async list(filter: RowFilter, range: RowRange, limit: number): Promise<number[]> {
+    const read = { ...filter, isRead: true } as const;
     const rowIds: number[] = [];
     for (let rest = range; ; ) {
-      const { rowIds: found, last, through } = await this.find(filter, rest, limit - rowIds.length);
+      const { rowIds: found, last, through } = await this.find(read, rest, limit - rowIds.length);
       rowIds.push(...found);
       if (last === null || rowIds.length >= limit) return rowIds;
       rest = filter.isDescending ? { ...rest, through: last - 1 } : { after: last, through };
@@ -286,6 +297,13 @@ export class Upkeep {
     }
   }
 
+  async #keepAuditing(): Promise<void> {
+    while (!this.#isClosed) {
+      this.audit = await this.#demand.database.shared.audit.call().catch(() => this.audit);
+      await this.#sleep(pauseMs.audit, 0);
+    }
+  }
+
   async #sweep(agesMs: readonly number[], maxRows: number, share: number): Promise<number> {
     const { id } = await this.#demand.registration();
     const { saved, unsaved } = batchRetentionMs;
@@ -315,4 +333,10 @@ export class Upkeep {
     this.#sleeps.delete(resolve);
     cancel();
   }
+}
+
+function storableJson(value: object): string {
+  return JSON.stringify(value, (_, it: unknown) =>
+    typeof it === "string" ? storable(it.toWellFormed()) : it,
+  );
 }

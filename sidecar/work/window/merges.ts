@@ -3,8 +3,8 @@
  *
  * **Problem.** An add that updated the job of its key would lock that row until the application's
  * transaction ends, and the primary could not write it. So each add inserts a row of its own, which
- * is *unmerged*. No lane has it, whatever its delay. Each scan names the oldest of these rows,
- * without a cursor, so a late commit is found like any other.
+ * is *unmerged*. No lane has it, whatever its delay. Each scan names the first of these rows of
+ * each priority, without a cursor, so a late commit is found like any other.
  *
  * **Merging.** The engine decides, because it knows of starts and ends that the database does not
  * have yet. It takes the adds of a key in the order of their row ids, so one that was committed
@@ -23,7 +23,7 @@
  * - One write has a merge and its effect on the job. If that is lost, the add is still unmerged,
  *   and the next primary decides again.
  * - Whatever reads the jobs of a key also merges its adds, as far as the statement has room. A
- *   call about one row waits for the adds up to its row id, and a search for all earlier adds.
+ *   call about one row waits for the adds up to its row id, and a bulk change for all earlier adds.
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { LoadCause, LoadedRows } from "./loaded-rows.ts";

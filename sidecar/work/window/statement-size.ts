@@ -1,6 +1,12 @@
 /** A slow statement holds up all others of its connection, and times out after 10 s. */
 const slowMs = 3_000;
 
+/** A failure that comes sooner says nothing about the size. A later one may be a timeout. */
+const quickMs = 250;
+
+/** A failure may have had another cause, so each success lets its effect fade by this factor. */
+const relief = 1.001;
+
 /** A statement that succeeds may be slow for another reason, and must still get work done. */
 const minShares = { failed: 1 / 256, succeeded: 1 / 16 } as const;
 
@@ -8,6 +14,8 @@ const minShares = { failed: 1 / 256, succeeded: 1 / 16 } as const;
 export class StatementSize {
   readonly #limit: StatementSize | undefined;
   #share = 1;
+  /** It is lower after a failure, so that the size stays within a `statement_timeout`. */
+  #growsBelowMs = slowMs / 2;
 
   /** @param limit the size of another statement, which grows with this one. */
   constructor(limit?: StatementSize) {
@@ -19,11 +27,12 @@ export class StatementSize {
     return Math.min(Math.ceil(usual * this.#share), this.#limit?.of(usual) ?? usual);
   }
 
-  /** A quick failure says nothing about the size. */
   ended(tookMs: number, hasFailed: boolean): void {
+    if (hasFailed && tookMs < quickMs) return;
+    this.#growsBelowMs = Math.min(slowMs / 2, hasFailed ? tookMs / 3 : this.#growsBelowMs * relief);
     const minShare = Math.min(this.#share, hasFailed ? minShares.failed : minShares.succeeded);
-    if (tookMs >= slowMs) this.#share = Math.max(minShare, this.#share / 4);
-    else if (tookMs < slowMs / 2 && !hasFailed) this.#share = Math.min(1, this.#share * 2);
+    if (hasFailed || tookMs >= slowMs) this.#share = Math.max(minShare, this.#share / 4);
+    else if (tookMs < this.#growsBelowMs) this.#share = Math.min(1, this.#share * 2);
   }
 }
 

@@ -197,7 +197,7 @@ interface Results {
   /** `spareRows` has one for each new row. `freed` may lack some lanes, which a scan finds. */
   write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
   /**
-   * `addRowIds` are the oldest unmerged adds. `hasMoreDue`: more of them or of due rows are left.
+   * `addRowIds` are the next unmerged adds. `hasMoreDue`: more of them or of due rows are left.
    */
   scan: {
     readonly lanes: readonly ScannedLane[];

@@ -8,9 +8,10 @@
  * two paths would disagree about order and keys. So adds need no primary. The exception is the job
  * of a schedule, which must be committed with the schedule's record. It takes a spare row id.
  *
- * **Terms** are a row (window-pod.ts). Each write checks the term and the server's start time under
- * a lock, so safety rests on no timeout. A failed statement ends the term, so there is no need to
- * find out whether it was committed. A new primary loads the running rows and the last outcomes.
+ * **Terms** are a row (window-pod.ts). Each write checks the term, and that the server has neither
+ * restarted nor restored the tables. It does so under a lock, so safety rests on no timeout. A
+ * failed statement ends the term, so there is no need to find out whether it was committed. A new
+ * primary loads the running rows and the last outcomes.
  *
  * **Locks.** The database commits a statement only when it has sent the response, and a frozen pod
  * reads none. So no lock is held while a large response is sent. No statement waits for the lock of

@@ -3,10 +3,12 @@
  * sidecars and clients are tested against `search_path` attacks in jobs.test.ts, queue.test.ts and
  * transactions.test.ts.
  */
+import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LoadedFolder } from "../../../cli/up/load/load-folder.ts";
 import { prepareDatabase } from "../../../cli/up/state/database.ts";
 import { dropSql, schemaSql } from "../../../sidecar/work/postgres/index.ts";
+import { eventually } from "../../support/eventually.ts";
 import {
   hasPostgres,
   needsPostgres,
@@ -49,7 +51,7 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
     await up("planted");
     await server.run(
       "planted",
-      schemaSql({ ...roles, from: 1, demands: ["a"] }) + dropSql("mails"),
+      schemaSql({ ...roles, demands: ["a"] }) + schemaSql() + dropSql("mails"),
     );
     const { rows } = await server.poolOf("planted").query(
       `select own.identity from pg_depend, pg_identify_object(classid, objid, 0) own,
@@ -64,18 +66,37 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
 
   test("cannot pass its own schema off as ours, unless it is named as the owner", async () => {
     await server.run("postgres", "create database early owner shop");
-    await server.run("early", schemaSql({ ...roles, from: 0 }), "shop");
-    for (const text of [dropSql("mails"), ...[0, 1].map((from) => schemaSql({ ...roles, from }))]) {
+    await server.run("early", schemaSql(roles), "shop");
+    for (const text of [dropSql("mails"), schemaSql(roles)]) {
       await expect(server.run("early", text)).rejects.toMatchObject({ code: "SW002" });
     }
-    await server.run("early", schemaSql({ ...roles, from: 1, owner: "shop" }));
+    await server.run("early", schemaSql({ ...roles, owner: "shop" }));
     await server.run("early", dropSql("mails", "shop"));
+  });
+
+  test.for([
+    ["schema", schemaSql()],
+    ["drop", dropSql("mails")],
+  ])("cannot slip its schema in after the SQL of `%s` has begun", async ([name, text = ""]) => {
+    const database = `raced_${name}`;
+    await server.run("postgres", `create database ${database} owner shop`);
+    const isolation = "default_transaction_isolation = 'repeatable read'";
+    await server.run(database, `alter database ${database} set ${isolation}`, "shop");
+    const owner = new pg.Client(server.uriOf(database, "shop"));
+    await owner.connect();
+    await owner.query("select pg_advisory_lock(x'5370696bffffffff'::bigint)");
+    const refusal = server.run(database, text).then(() => "none", String);
+    const waiting = "select from pg_stat_activity where wait_event = 'advisory'";
+    await eventually(async () => (await server.poolOf().query(waiting)).rowCount === 1);
+    await owner.query(schemaSql());
+    await owner.end();
+    expect(await refusal).toMatch(/pg_namespace_nspname_index|already exists|has no schema/);
   });
 
   test("cannot make the administrator create the schema in its name", async () => {
     await server.run("postgres", "create database disguised owner shop");
     await server.run("disguised", "alter database disguised set role = shop", "shop");
-    const installed = server.run("disguised", schemaSql({ ...roles, from: 0 }));
+    const installed = server.run("disguised", schemaSql(roles));
     await expect(installed).rejects.toMatchObject({ code: "SW002" });
   });
 
@@ -84,8 +105,9 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
     await server.run("trap", "alter database trap set role = shop", "shop");
     await expect(up("trap")).rejects.toMatchObject({ code: "APPS_INVALID" });
     await up("trap", "shop");
-    const trap = `create or replace function spillway.version() returns int language plpgsql
-      as $$ begin set role none; alter role shop superuser; return 1; end $$`;
+    const trap = `create or replace function spillway.schema_version(
+      out version int, out oldest_served int) language plpgsql
+      as $$ begin set role none; alter role shop superuser; end $$`;
     await server.run("trap", trap, "shop");
     await expect(up("trap")).rejects.toMatchObject({ code: "APPS_INVALID" });
     const { rows } = await server.poolOf().query("select rolname from pg_roles where rolsuper");
@@ -97,13 +119,13 @@ skipUnless(hasPostgres(), needsPostgres)("the owner of a database", () => {
     const role = `create role ${name} login password '${postgresPassword}' in role sidecars`;
     await server.run("postgres", role);
     await server.run("postgres", `create database ${name} owner shop`);
-    await server.run(name, schemaSql({ ...roles, from: 0 }), owner);
+    await server.run(name, schemaSql(roles), owner);
     await expect(up(name, name)).resolves.toBeUndefined();
   });
 
   test("finds its own tables again after our SQL, within the same migration", async () => {
     await server.run("postgres", "create database migrated owner shop");
-    const ours = schemaSql({ ...roles, from: 0 });
+    const ours = schemaSql(roles);
     const migration = `create schema own; set search_path = own; create table versions ();
       ${ours} select from versions`;
     await expect(server.run("migrated", migration, "shop")).resolves.toBeUndefined();

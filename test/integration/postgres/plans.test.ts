@@ -11,7 +11,8 @@ import { type Reads, readsOf, unmeasuredLines } from "../../support/statement-re
 const demands = `insert into spillway.demands
     select n, 'd' || n, 'shop', 1 from generate_series(1, 60) n;
   insert into spillway.terms
-    select id, 1, 'a', 1, now(), pg_postmaster_start_time() from spillway.demands;
+    select id, 1, 'a', 1, case id when 1 then timestamptz 'epoch' else 'infinity' end, spillway.server()
+    from spillway.demands;
   select setval('spillway.row_ids', 1000000)`;
 
 /** The rows of a state have the ids from `1000 * index`, and odd ones have an ordering key. */
@@ -58,7 +59,10 @@ const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 const rare = JSON.stringify({
   added: [{ rowId: 999, secret: "", priority: 4, request: "" }],
   deleted: [8, 9, 5008],
-  merges: [{ jobRowId: 6, addRowIds: [10_006], requestRowId: 10_006 }],
+  merges: [
+    { jobRowId: 6, addRowIds: [10_006], requestRowId: 10_006 },
+    { jobRowId: 10, addRowIds: [10_010] },
+  ],
   states: [1, 2].map((sequence) => ({ sequence, record: "" })),
 });
 
@@ -66,6 +70,7 @@ const find = (filter: object, wanted = "ready, delayed, dead", named = "null") =
   `find(1, '${JSON.stringify(filter)}', '{${wanted}}', ${named}, 0, 9999, 20)`;
 
 const calls = [
+  "audit('shop')",
   "register('new', 'shop', 1)",
   "claim(1, 'a', 1, 1, true)",
   "claim(1, 'b', 1, 0, false)",
@@ -129,6 +134,8 @@ async function measure(history: readonly string[], measured = calls): Promise<Ma
   await client.connect();
   try {
     for (const it of [demands, ...history]) await client.query(it);
+    // The first reads of the catalog must not count.
+    await client.query("select has_function_privilege('public', oid, 'execute') from pg_proc");
     return await readsOf(client, measured);
   } finally {
     await client.end();

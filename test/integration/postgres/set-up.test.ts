@@ -10,6 +10,7 @@ import { realClock, realTimers } from "../../../runtime/index.ts";
 import { Connection } from "../../../sidecar/work/postgres/connection.ts";
 import { Database, dropSql, schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
+import { withFacts } from "../../support/message-facts.ts";
 import { reservePort } from "../../support/ports.ts";
 import { PostgresNodes } from "../../support/postgres-nodes.ts";
 import {
@@ -18,11 +19,8 @@ import {
   postgresPassword,
   PostgresServer,
 } from "../../support/postgres-server.ts";
-import { runCli } from "../../support/running-folder.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-
-const noRoles = { applicationRoles: [], sidecarRoles: [] };
 
 let server: PostgresServer;
 let certificate: string;
@@ -61,7 +59,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     for (const role of ["app", "sidecars", "stranger"]) {
       await pool.query(`create role ${role} login password '${postgresPassword}'`);
     }
-    await pool.query(schemaSql({ from: 1, applicationRoles: ["app"], sidecarRoles: ["sidecars"] }));
+    await pool.query(schemaSql({ applicationRoles: ["app"], sidecarRoles: ["sidecars"] }));
     await pool.query("select spillway.register('mails', 'shop', null)");
   });
 
@@ -141,17 +139,17 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
   });
 
   test("gets the schema as a part of a migration's transaction", async () => {
-    const schema = schemaSql({ ...noRoles, from: 0, owner: "$spillway$" });
+    const schema = schemaSql({ owner: "$spillway$" });
     const parameters = /.*(\?|(?<![:\w]):\w).*/g;
     expect(schema.match(parameters), "Knex or SQLAlchemy would see parameters").toBeNull();
-    await server.run("postgres", `begin; ${schema} select spillway.version(); rollback`);
+    await server.run("postgres", `begin; ${schema} select spillway.schema_version(); rollback`);
     const { rows } = await server.poolOf().query("select to_regnamespace('spillway') as schema");
     expect(rows).toEqual([{ schema: null }]);
   });
 
   test("takes adds before any sidecar has run, and the first one owns the Demand", async () => {
     const name = await server.createDatabase();
-    const sql = schemaSql({ ...noRoles, from: 1, demands: ["mails"] });
+    const sql = schemaSql({ demands: ["mails"] });
     await server.run(name, `${sql} select spillway.add('mails', '{}')`);
     expect(await register(server.uriOf(name))).toBe("ok");
     await server.run(name, sql);
@@ -160,9 +158,6 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
 
   test("with a wrong address, password, grant or schema is refused with the remedy", async () => {
     const uri = server.uriOf("shop");
-    const newer = await server.createDatabase();
-    const version = "create or replace function spillway.version() returns int language sql return";
-    await server.poolOf(newer).query(`${version} 3`);
     const remedies = {
       [uri.replace(String(server.port), String(await reservePort()))]: "ECONNREFUSED",
       [uri.replace(postgresPassword, `${postgresPassword}x`)]: "refuses the password",
@@ -185,13 +180,10 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
       [server.uriOf("missing")]: "has no database of this name",
       [server.uriOf("postgres")]: "spillway postgres schema | psql",
       [server.uriOf("shop", "app")]: "--sidecar-role",
-      [server.uriOf(newer)]: "Upgrade Spillway",
     };
     for (const [given, remedy] of Object.entries(remedies)) {
       expect(await register(given)).toContain(remedy);
     }
-    await server.poolOf(newer).query(`${version} 2`);
-    expect(await register(server.uriOf(newer))).toBe("ok");
   });
 
   test("keeps a Demand for its first owner, until it is dropped", async () => {
@@ -305,6 +297,41 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     }
   });
 
+  test("status names a Demand that has jobs, and that no pod serves", async () => {
+    const name = await server.createDatabase();
+    const plan = { nodes: { a: server.uriOf(name) }, demands: { "mails-2": {} }, concurrency: 1 };
+    const nodes = await PostgresNodes.start(plan);
+    onTestFinished(() => nodes.remove());
+    await nodes.primaryOf("mails-2");
+    await server.run(
+      name,
+      `select spillway.register('mails', owner, null) from spillway.demands;
+      update spillway.demands set queue_id = queue_id - 60000 where name = 'mails';
+      select spillway.add('mails', '{}')`,
+    );
+    const text = await eventually(() => nodes.problemAt("a", "DEMAND_UNSERVED"));
+    expect(text).toEqual(withFacts("has had no primary", "(1)", "spillway postgres drop mails "));
+  });
+
+  test("that is slow, and has a statement_timeout, still gets its due jobs started", async () => {
+    const name = await server.createDatabase();
+    await server.run(
+      name,
+      `${schemaSql({ demands: ["mails"] })}
+      create function slow() returns trigger language plpgsql
+        as 'begin perform pg_sleep(0.002); return new; end';
+      create trigger slow before update on spillway.jobs
+        for each row when (old.state = 'delayed') execute function slow();
+      select spillway.add('mails', '{}', delay => '1 ms') from generate_series(1, 2000);
+      alter database ${name} set statement_timeout = '2s'`,
+    );
+    const plan = { nodes: { a: server.uriOf(name) }, demands: { mails: {} }, concurrency: 1 };
+    const nodes = await PostgresNodes.start({ ...plan, producersWork: true });
+    onTestFinished(() => nodes.remove());
+    const pull = () => nodes.call("a", "POST /v1/capabilities/mails/pull", { wait: "1s" });
+    await eventually(async () => (await pull()).jobs?.length === 1);
+  });
+
   test("status says when the search for new rows is slow, and names an old transaction", async () => {
     const name = await server.createDatabase();
     const nodes = await PostgresNodes.start({
@@ -314,11 +341,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     });
     onTestFinished(() => nodes.remove());
     const expectProblem = (code: string, words: string) =>
-      eventually(() => {
-        const { stdout } = runCli(["status", join(nodes.folder, "a.yaml"), "--json"]);
-        expect(JSON.parse(stdout).problemCodes).toContain(code);
-        return expect(stdout).toContain(words) ?? true;
-      });
+      eventually(() => expect(nodes.problemAt("a", code)).toContain(words) ?? true);
     await expectProblem("DATABASE_AWAY", "refuses the password");
     const refused = await nodes.call("a", "POST /v1/demands/mails/jobs", {});
     expect(refused).toMatchObject({ code: "QUEUE_AWAY" });

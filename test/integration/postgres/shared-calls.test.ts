@@ -4,6 +4,7 @@ import { realClock, realTimers, silentLogger } from "../../../runtime/index.ts";
 import { blankRecord } from "../../../sidecar/work/jobs/state-records.ts";
 import { Adds, Database, DemandRows } from "../../../sidecar/work/postgres/index.ts";
 import type { RowChange } from "../../../sidecar/work/window/index.ts";
+import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
@@ -125,6 +126,38 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     expect(await Promise.all(others)).toEqual([true, true]);
     await session.query("commit");
     expect(await locked).toBe(true);
+  });
+
+  test("an add whose key a slow statement of another sidecar has waits for it", async () => {
+    const [own] = (await newPod()).all;
+    const adds = JSON.stringify([{ at: 0, options: { idempotencyKey: "k" } }]);
+    const other = await inOpenTransaction(
+      `select spillway.add_all('{${own.id}}', '${adds}', '', false)`,
+    );
+    const added = own.add("1", { idempotencyKey: "k" });
+    const waits = "select from pg_stat_activity where wait_event = 'advisory'";
+    await eventually(async () => (await sql(waits)).length > 0);
+    await other.query("rollback");
+    expect(await added).toMatchObject({ ok: true });
+  });
+
+  test("an add waits for a migration", async () => {
+    const [own] = (await newPod()).all;
+    const migration = await inOpenTransaction("lock spillway.demands");
+    const added = own.add();
+    // Only a careful call waits for a second.
+    const waits = "select from pg_locks where not granted and waitstart < now() - interval '1 s'";
+    await eventually(async () => (await sql(waits)).length > 0);
+    await migration.query("commit");
+    expect(await added).toMatchObject({ ok: true });
+  });
+
+  test("an add is not refused behind hundreds whose keys an open transaction has", async () => {
+    const [own] = (await newPod()).all;
+    await inOpenTransaction(`select spillway.add('${own.demand.name}', '1', idempotency_key => n::text)
+      from generate_series(0, 499) n`);
+    for (let key = 0; key < 500; key++) void own.add("1", { idempotencyKey: String(key) });
+    expect(await own.add()).toMatchObject({ ok: true });
   });
 
   test("an add whose key an open transaction has is refused alone, after the others", async () => {

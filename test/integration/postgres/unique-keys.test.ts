@@ -16,6 +16,7 @@ const demands = {
   cancelled: {},
   large: {},
   indexed: {},
+  imported: {},
 };
 type Name = keyof typeof demands;
 
@@ -125,6 +126,8 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
         from generate_series(1, 10000) n`,
     );
     const results = [0, 5_000, 9_999].map((at) => demand.result(added[at].id));
+    // A call about one add waits for those before it.
+    await demand.lookup(added.at(-1).id);
     expect(await demand.counts()).toMatchObject({ ready: 0, delayed: 1, cancelled: 0 });
     await nodes.call("a", `POST /v1/jobs/${added[7].id}/redrive`);
     expect(await Promise.all(results)).toEqual([10_000, 10_000, 10_000]);
@@ -172,5 +175,27 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
       expect(rowIds).toHaveLength(1);
       expect((await readRows()) - before, name).toBeLessThan(20);
     }
+  });
+
+  test("an import holds up neither an urgent job, nor a count, nor a list", async () => {
+    const { demand } = await open("imported");
+    // Merging the import takes over 100 s, however fast the machine is.
+    await sql(`create function slow() returns trigger language plpgsql
+        as 'begin perform pg_sleep(0.002); return new; end';
+      create trigger slow before update on spillway.jobs
+        for each row when (old.state = 'unmerged') execute function slow()`);
+    await sql(`insert into spillway.jobs (row_id, position, demand, state, state_at, ready_at,
+        recorded_at, added_at, priority, secret, fairness_key, unique_key, request)
+      select row_id, row_id, (select id from spillway.demands where name = 'imported'), 'unmerged',
+        now(), now() + '1 day', now(), now(), 4, spillway.new_secret(), '', row_id::text, '1'
+      from (select nextval('spillway.row_ids') as row_id from generate_series(1, 50000)) ids`);
+    const { id } = await demand.add("urgent", { ...key, priority: 9 });
+    // A wait for the result would fetch the row by itself.
+    const done = "select from spillway.jobs where state = 'done' and priority = 9";
+    await eventually(async () => (await sql(done)).length === 1);
+    expect(await demand.result(id)).toBe("urgent");
+    const { delayed } = await demand.counts();
+    expect([delayed > 0, delayed < 50_000]).toEqual([true, true]);
+    expect((await demand.list({}, { limit: 3 })).jobs).toHaveLength(3);
   });
 });

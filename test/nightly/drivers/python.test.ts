@@ -83,7 +83,7 @@ os._exit(0)`;
 
 const newDatabase = shopDatabases();
 const mypy = ["-m", "mypy", "--ignore-missing-imports", "--follow-imports=silent"];
-const schema = schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [], demands: ["mails"] });
+const schema = schemaSql({ demands: ["mails"] });
 let libraries: string;
 
 beforeAll(async () => {

@@ -4,8 +4,11 @@ import { PostgresServer } from "../../support/postgres-server.ts";
 
 export const librariesPage = "docs/jobs/postgres-libraries.md";
 
-/** Bob's order fails after its job has been added. */
-const orders = "create table orders (email text primary key check (email <> 'bob'))";
+/** Bob's order fails at the commit, after its job has been added. */
+const orders = `create table customers (email text primary key);
+  insert into customers values ('ann');
+  create table orders (
+    email text primary key constraint orders_email_check references customers initially deferred)`;
 
 interface ShopDatabase {
   readonly variables: NodeJS.ProcessEnv;

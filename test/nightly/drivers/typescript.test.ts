@@ -140,7 +140,7 @@ const { run } = application(["--ignore-scripts", ...packages], {
   ...Object.fromEntries(files),
   "package.json": '{ "type": "module" }',
   "schema.prisma": prismaSchema,
-  "schema.sql": schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [], demands: ["mails"] }),
+  "schema.sql": schemaSql({ demands: ["mails"] }),
 });
 
 beforeAll(async () => {

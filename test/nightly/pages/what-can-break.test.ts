@@ -2,7 +2,15 @@
  * One folder with real sidecars has all faults that docs/operations/what-can-break.md lists for
  * one machine. The tests compare the page with what `spillway status` and `/readyz` report.
  */
-import { mkdirSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
 import { stringify } from "yaml";
@@ -14,6 +22,7 @@ import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";
+import { PostgresServer } from "../../support/postgres-server.ts";
 import { RespClient } from "../../support/resp-client.ts";
 import { repository } from "../../support/running-folder.ts";
 import { situations } from "../../support/situations/index.ts";
@@ -26,6 +35,7 @@ const sidecar = [process.execPath, join(repository, "dist/sidecar/main.js")];
 
 let places: UpFolders;
 let up: UpProcess;
+let database: PostgresServer;
 /** What the folder needs at its end, the last first. */
 const ends: (() => Promise<void>)[] = [];
 const atEnd = (end: () => Promise<void>): void => void ends.unshift(end);
@@ -136,6 +146,13 @@ async function brokenFolder(): Promise<FolderContent> {
       "lacking.yaml": stringify(capabilityManifest(atWeb("unknown-kind"))),
       "stalled-a.yaml": stringify(stalled("stalled-delivery-a")),
       "stalled-b.yaml": stringify(stalled("stalled-delivery-b")),
+      "successor.yaml": stringify(
+        demandManifest((it) => {
+          atWeb("successor")(it);
+          it.spec = { store: "Postgres", selector: it.spec.selector };
+        }),
+      ),
+      "db.uri": database.uriOf(),
       "narrow.yaml": stringify(narrow),
       "called-off.yaml": stringify(demandManifest(atWeb("called-off"))),
       "celery.yaml": stringify(
@@ -259,6 +276,12 @@ async function addTo(program: string, demand: string): Promise<void> {
   await socketCall(socketPath, { method: "POST", path, headers, body: "" });
 }
 
+/** A program adds to the name that a Demand had before. */
+async function addToOldName(): Promise<void> {
+  const register = "select spillway.register('renamed', owner, null) from spillway.demands";
+  await database.run("postgres", `${register}; select spillway.add('renamed', '{}')`);
+}
+
 /** The only sidecar of a queue is killed while a job waits in its memory. */
 async function forget(): Promise<void> {
   await addTo("forgetful-0", "forgetful");
@@ -291,10 +314,14 @@ async function estrange(name: string): Promise<void> {
 }
 
 beforeAll(async () => {
+  database = await PostgresServer.start();
+  atEnd(() => database.remove());
   places = prepareUp(await brokenFolder(), atEnd);
+  appendFileSync(join(places.folder, "apps.yaml"), "postgres: { uriFile: db.uri }\n");
   up = new UpProcess({ ...places, sidecar, atEnd });
   await up.ready();
   void starve().catch(() => undefined);
+  await addToOldName();
   await lackKind();
   await post("/v1/demands/called-off/pause", {});
   await vanish();

@@ -1,11 +1,10 @@
 /** Replaces the sidecars of producers and workers one at a time, under load. */
 import { copyFileSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { PostgresServer } from "../../support/postgres-server.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { get, StreamsFolder } from "../../torture/streams-folder.ts";
+import { ShopDatabase } from "./shop-database.ts";
 import { addSleeper, checkSleeper } from "./sleeping-jobs.ts";
 
 const stores = { replicated: "Memory", postgres: "Postgres" } as const;
@@ -30,8 +29,8 @@ const expected = [
 ];
 
 /**
- * The operator and the schema of PostgreSQL are those of this checkout, because they are always
- * upgraded first.
+ * The operator is that of this checkout, because it is always upgraded first. Each release's SQL
+ * runs before its sidecars start, while an application adds jobs in its transactions.
  * @param releases built folders. Everything starts with the first, whose SDK the programs keep.
  * @returns a sentence for each broken rule of streams-check.ts and of sleeping-jobs.ts, and for
  *   each error in the log.
@@ -46,9 +45,10 @@ export async function rollQueues(
   const current = join(temporaryFolder(), "current");
   symlinkSync(first, current);
   const sidecarMain = join(current, "dist/sidecar/main.js");
+  const database = demands.includes("postgres") ? await ShopDatabase.start(first) : undefined;
   const running = new StreamsFolder({
     stores: Object.fromEntries(demands.map((name) => [name, stores[name]])),
-    ...(demands.includes("postgres") && { postgresUri: await startDatabase() }),
+    ...(database && { postgresUri: database.sidecarsUri }),
     program,
     sidecarMain,
     pauseMs: 100,
@@ -58,7 +58,9 @@ export async function rollQueues(
     await running.awaitLoad();
     await awaitHealth(running, demands);
     const sleepers = await Promise.all(demands.map((name) => addSleeper(running, name)));
+    const refused: string[] = [];
     for (const release of later) {
+      refused.push(...((await database?.migrateUnderLoad(release)) ?? []));
       symlinkSync(release, `${current}.new`);
       renameSync(`${current}.new`, current);
       for (const nodeId of alternatingOrder(running).slice(0, count)) {
@@ -68,7 +70,7 @@ export async function rollQueues(
     }
     const { wrong } = await running.check([]);
     for (const sleeper of sleepers) wrong.push(...(await checkSleeper(running, sleeper)));
-    return wrong.filter((line) => !expected.some((it) => it.test(line)));
+    return [...refused, ...wrong].filter((line) => !expected.some((it) => it.test(line)));
   } catch (error) {
     const log = readFileSync(join(running.folder, "up.log"), "utf8").slice(-10_000);
     throw new Error(`${String(error)}. The log ends with:\n${log}`, { cause: error });
@@ -76,13 +78,6 @@ export async function rollQueues(
     await running.stop();
     rmSync(running.folder, { recursive: true });
   }
-}
-
-/** @returns the URI of a database that lasts until the test ends. */
-async function startDatabase(): Promise<string> {
-  const server = await PostgresServer.start();
-  onTestFinished(() => server.remove());
-  return server.uriOf(await server.createDatabase());
 }
 
 /** The first replica of each kind goes first, so that all kinds have both versions at once. */

@@ -6,7 +6,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { baseRevision, buildEdited, buildRevision } from "../../support/releases.ts";
+import { copyWithNextSchema } from "../../support/next-schema.ts";
+import { baseRevision, build, buildEdited, buildRevision } from "../../support/releases.ts";
 import { repository as head } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { rollQueues } from "./rolling-queues.ts";
@@ -22,6 +23,12 @@ describe("an upgrade and a rollback under load", () => {
   test("lose and double no job, and repeat no step of a sleeping job", async () => {
     const demands = ["replicated", "postgres"] as const;
     expect(await rollQueues([base, head, base], { demands })).toEqual([]);
+  });
+
+  test("fail no add and lose no job if the schema gets a column, an index and an argument", async () => {
+    const next = build(copyWithNextSchema(temporaryFolder()));
+    const current = buildEdited([], temporaryFolder());
+    expect(await rollQueues([current, next, current], { demands: ["postgres"] })).toEqual([]);
   });
 
   test("sign nobody out", async () => {

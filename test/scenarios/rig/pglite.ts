@@ -22,7 +22,7 @@ export class LocalDatabase {
   /** Starts a database that has the schema. That takes seconds, so tests share one. */
   static async start(): Promise<LocalDatabase> {
     const server = await PGlite.create();
-    await server.exec(schemaSql({ from: 0, applicationRoles: [], sidecarRoles: [] }));
+    await server.exec(schemaSql());
     // Values are converted as the package `pg` does it.
     const arrays = await server.query<Json>("select oid from pg_type where typcategory = 'A'");
     const prepared = [JSONB, ...arrays.rows.map(({ oid }) => oid)];

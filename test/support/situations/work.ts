@@ -267,6 +267,23 @@ const attempts: readonly Situation[] = [
     },
   },
   {
+    name: "exposed",
+    what: "Every role of the database can read and change jobs, as after a restore without privileges.",
+    says: { status: ["DATABASE_OPEN", "may call the routines"] },
+    next: "Run the SQL of `spillway postgres schema` again, with the options for your roles.",
+    reproducedBy: {
+      file: "test/integration/postgres/restore.test.ts",
+      test: "without privileges is reported, and the schema's SQL closes it",
+    },
+  },
+  {
+    name: "renamed",
+    what: "A Demand has unfinished jobs in the database, but no pod serves it, as after a rename.",
+    says: { status: ["DEMAND_UNSERVED", "has had no primary"] },
+    next: "Run a pod of that Demand until its jobs are done, and find what still adds to it.",
+    reproducedBy: "folder",
+  },
+  {
     name: "walled",
     what: "Sidecars cannot connect to the pod that has the queue, although it runs.",
     says: {

@@ -467,7 +467,9 @@ class Demand(_Demand[Request, Result]):
         """Cancels a job of this Demand, whichever process or pod has added it.
 
         Returns:
-            True if the job is now cancelled, and False if it had ended in another way.
+            True if the job is now cancelled, and False if it had ended in another way. On
+            PostgreSQL, it is also False for an add that is not committed yet, and for the expired
+            id of a merged add.
 
         Raises:
             SpillwayError: `UNKNOWN_JOB`, or what `lookup` raises.

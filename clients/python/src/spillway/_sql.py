@@ -43,7 +43,7 @@ _FIELDS = (
 _REMEDIES = {
     "3F000": "The database lacks the schema spillway. Run `spillway postgres schema | psql` on it. "
     "On your own machine, the first `spillway up` creates it.",
-    "42501": "This user may not call spillway.add. Run `spillway postgres schema --from 1 "
+    "42501": "This user may not call spillway.add. Run `spillway postgres schema "
     "--application-role USER | psql` as the owner of the schema.",
 }
 

@@ -165,6 +165,8 @@ class Queues:
                 (self.paused.add if sent.set_paused else self.paused.discard)(name)
                 return pb.Called(has_changed=has_changed)
         if (job := self.find(name, sent.lookup or sent.cancel)) is None:
+            if any(it.id == sent.cancel and it._demand.name == name for it in self.jobs):
+                raise SpillwayError("OUTCOME_DROPPED", "The job was discarded.")
             raise unknown_error()
         if sent.cancel and job.outcome is None:
             self._cancel(job)

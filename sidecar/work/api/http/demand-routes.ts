@@ -124,7 +124,24 @@ const demandSchema = {
       description:
         "Only with `store: Postgres`. `problem` says why this pod cannot use the database, " +
         "and `slowness` that new rows are found late. `counts` are `countsAgeSeconds` old.",
-      properties: { problem: text, slowness: text, countsAgeSeconds: number, queueId: number },
+      properties: {
+        problem: text,
+        slowness: text,
+        countsAgeSeconds: number,
+        queueId: number,
+        audit: {
+          ...responseObject({
+            publicRoutines: number,
+            unservedDemands: {
+              type: "array",
+              items: responseObject({ name: text, jobs: number, idleSeconds: number }),
+            },
+          }),
+          description:
+            "How many routines every role may call, and up to ten Demands that have unfinished " +
+            "jobs but no primary.",
+        },
+      },
     },
     replication: {
       type: "object",

@@ -1,11 +1,11 @@
 
-create function spillway.new_secret() returns bytea language sql
+create or replace function spillway.new_secret() returns bytea language sql
 return substr(sha256(uuid_send(gen_random_uuid())), 1, 8);
 
 -- Returns a job's id, which is the base64url of the protobuf message spillway.work.v1.JobId. Each
 -- field begins with a tag of one byte. The sequence is 2^42 + the row id, so its varint always has
 -- six bytes of seven bits and then a 1.
-create function spillway.job_id(demand text, row_id bigint, secret bytea) returns text
+create or replace function spillway.job_id(demand text, row_id bigint, secret bytea) returns text
 language plpgsql stable as $$
 declare
   demand_field bytea := set_byte('\x2a00', 1, length(demand)) || convert_to(demand, 'UTF8');
@@ -21,13 +21,13 @@ begin
   return translate(encode(message, 'base64'), E'+/=\n', '-_');
 end $$;
 
-create function spillway.added_state(state spillway.state, is_later boolean) returns text
+create or replace function spillway.added_state(state spillway.state, is_later boolean) returns text
 language sql stable
 return case when state = 'unmerged' and is_later then 'delayed' else state::text end;
 
 -- Returns the row that has the receipt or the idempotency key of an add, if one is left. Its `state`
 -- is `conflict` if the key was used for another request.
-create function spillway.earlier_add(d int, given jsonb)
+create or replace function spillway.earlier_add(d int, given jsonb)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 begin
   return query select i.row_id, i.secret, spillway.added_state(i.state, ready_at > recorded_at)
@@ -43,7 +43,7 @@ end $$;
 
 -- Inserts the job of a program, unless its idempotency key has one. The caller has set the times.
 -- The result has the id and the secret of its row. It is null if the key was used for another request.
-create function spillway.insert_job(job spillway.jobs) returns spillway.jobs
+create or replace function spillway.insert_job(job spillway.jobs) returns spillway.jobs
 language plpgsql as $$
 declare
   earlier record;
@@ -75,12 +75,12 @@ begin
   raise 'the row id % is in use. Set the sequence spillway.row_ids above the row ids of spillway.jobs', job.row_id;
 end $$;
 
-create function spillway.refuse(code text, detail text) returns void language plpgsql as $$
+create or replace function spillway.refuse(code text, detail text) returns void language plpgsql as $$
 begin
   raise invalid_parameter_value using message = code || ': ' || detail;
 end $$;
 
-create function spillway.check_key(name text, key text) returns void language plpgsql as $$
+create or replace function spillway.check_key(name text, key text) returns void language plpgsql as $$
 begin
   if length(key) not between 1 and 256 then
     perform spillway.refuse('INVALID_ARGUMENT',
@@ -92,7 +92,7 @@ end $$;
 
 -- Adds a job to a Demand, as a part of the caller's transaction, and returns its id.
 -- A refusal has the SQLSTATE 22023, and a message that begins with its code.
-create function spillway.add(
+create or replace function spillway.add(
   demand text,
   request jsonb,
   priority int default null,
@@ -112,14 +112,16 @@ declare
   target spillway.demands;
   job spillway.jobs;
 begin
+  -- This comes first, so that a migration is either over or waits for the caller (migrate.sql).
   select * into target from spillway.demands d where d.name = add.demand;
+  perform spillway.require_indexes('jobs_pkey', 'by_key');
   job.recorded_at := clock_timestamp();
   job.ready_at := greatest(job.recorded_at, run_at, job.recorded_at + delay);
   job.request := convert_to(request::text, 'UTF8');
   if target.id is null then
     perform spillway.refuse('UNKNOWN_DEMAND', format('No sidecar has registered the Demand %L in '
       'this database. Check its name, and that a pod of it runs with store Postgres. '
-      'Without a sidecar, run `spillway postgres schema --from 1 --demand NAME | psql`.', demand));
+      'Without a sidecar, run `spillway postgres schema --demand NAME | psql`.', demand));
   elsif request is null then
     perform spillway.refuse('INVALID_PAYLOAD', 'The request is null. Pass JSON, such as ''{}''.');
   elsif octet_length(job.request) > 16646144 then
@@ -183,9 +185,13 @@ begin
   return spillway.job_id(demand, job.row_id, job.secret);
 end $$;
 
+-- The advisory lock that sidecars share while they insert idempotency keys of a Demand.
+create or replace function spillway.keys_lock(d int) returns bigint language sql immutable
+return x'5370696c00000000'::bigint + d;
+
 -- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its job,
 -- or `conflict`. The field `at` of an add is the index of its Demand, from 0.
-create function spillway.insert_adds(demands int[], adds jsonb, requests bytea, of_batch text)
+create or replace function spillway.insert_adds(demands int[], adds jsonb, requests bytea, of_batch text)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
   deadlines interval[] := array(select t.default_deadline from unnest(demands) d,
@@ -200,6 +206,10 @@ declare
   next_new int := 1;
 begin
   if cardinality(deadlines) < cardinality(demands) then raise 'a Demand was dropped'; end if;
+  perform spillway.require_indexes('jobs_pkey', 'by_key', 'by_receipt');
+  if jsonb_path_exists(adds, '$[*].options.idempotencyKey') then
+    perform pg_advisory_xact_lock_shared(spillway.keys_lock(d)) from unnest(demands) d;
+  end if;
   with inserted as (
     insert into spillway.jobs as i (row_id, demand, secret, position, state, state_at, recorded_at,
       added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
@@ -251,7 +261,9 @@ end $$;
 
 -- Inserts the adds of a sidecar. An open transaction may hold the key of one. That fails the whole call,
 -- unless it `is_careful`, which needs a subtransaction for each add. The state of that add is `busy`.
-create function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean,
+-- A careful call first waits for the other sidecars, whose statements end soon. So an add is busy only
+-- because of an application's transaction, however the keys of two backfills cross.
+create or replace function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean,
   lock_ms int default 0)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
@@ -263,7 +275,16 @@ begin
     return query select * from spillway.insert_adds(demands, adds, requests, null);
     return;
   end if;
+  set local lock_timeout = '5s';
+  -- A migration makes no add busy. It delays the call, or fails it as a whole.
+  perform from spillway.demands t where t.id = demands[1];
+  perform pg_advisory_xact_lock(spillway.keys_lock(d)) from unnest(demands) d;
   set local lock_timeout = '5ms';
+  begin
+    return query select * from spillway.insert_adds(demands, adds, requests, null);
+    return;
+  exception when lock_not_available or deadlock_detected then null;
+  end;
   for one in select jsonb_array_elements(adds) loop
     begin
       return query select * from spillway.insert_adds(demands, jsonb_build_array(one), requests, null);

@@ -7,7 +7,7 @@
 -- nothing else waits for a lock while it has one, so there is no deadlock.
 
 -- It reads from the end, because the first rows end first, and stay in the index until a vacuum.
-create function spillway.has_open_rows(d int, wanted text) returns boolean
+create or replace function spillway.has_open_rows(d int, wanted text) returns boolean
 language plpgsql stable as $$
 begin
   return (select row_id from spillway.jobs where demand = d and batch = wanted and state < 'done'
@@ -16,13 +16,13 @@ end $$;
 
 -- The rows say whether any is open, and the counts only how many. So a look costs the same for a
 -- million children as for one, and a wrong count could neither wake a parent nor keep it asleep.
-create function spillway.open_rows(d int, wanted text, b spillway.batches) returns bigint
+create or replace function spillway.open_rows(d int, wanted text, b spillway.batches) returns bigint
 language sql stable
 return case when spillway.has_open_rows(d, wanted)
   then greatest(1, b.added - b.done - b.dead - b.cancelled - b.expired) else 0 end;
 
 -- Returns an ordering key that both the adds and one of their ancestors in this Demand have.
-create function spillway.ancestor_key(d int, ancestor bigint, adds jsonb) returns text
+create or replace function spillway.ancestor_key(d int, ancestor bigint, adds jsonb) returns text
 language plpgsql stable as $$
 declare
   job record;
@@ -42,7 +42,7 @@ end $$;
 
 -- Adds the page `number` if that is the next one, and returns the batch as it is then. The adds are
 -- those of `add_all`. With `ancestorKey` or `isTooLarge` in the result, the page was refused.
-create function spillway.call_batch(d int, wanted text, saves boolean, parent_row bigint,
+create or replace function spillway.call_batch(d int, wanted text, saves boolean, parent_row bigint,
   number bigint, next bytea, adds jsonb, requests bytea) returns jsonb language plpgsql as $$
 declare
   known spillway.batches;
@@ -89,7 +89,7 @@ begin
 end $$;
 
 -- Seals a batch as cancelled, even one that has no page yet. One that has ended stays as it is.
-create function spillway.cancel_batch(d int, wanted text) returns void language plpgsql as $$
+create or replace function spillway.cancel_batch(d int, wanted text) returns void language plpgsql as $$
 begin
   perform spillway.commit_durably();
   insert into spillway.batches values (d, wanted) on conflict do nothing;
@@ -100,7 +100,7 @@ begin
 end $$;
 
 -- Counts rows that have gone from one state to another. The arrays have one element for each.
-create function spillway.count_ends(d int, batches text[], olds spillway.state[],
+create or replace function spillway.count_ends(d int, batches text[], olds spillway.state[],
   news spillway.state[]) returns void language plpgsql as $$
 declare
   c record;

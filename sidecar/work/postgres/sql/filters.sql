@@ -6,7 +6,7 @@
 
 -- The ids of all rows in these states, or of those among them that have this kind. Null if there
 -- are many.
-create function spillway.rare_rows(d int, states spillway.state[], of_kind text) returns bigint[]
+create or replace function spillway.rare_rows(d int, states spillway.state[], of_kind text) returns bigint[]
 language plpgsql as $$
 declare
   row_ids bigint[] := array(
@@ -29,7 +29,7 @@ end $$;
 
 -- The ids of the rows that have a key of the filter, or at least of those in these states. Null if
 -- the filter has no key, or if there are many.
-create function spillway.keyed_rows(d int, states spillway.state[], filter jsonb) returns bigint[]
+create or replace function spillway.keyed_rows(d int, states spillway.state[], filter jsonb) returns bigint[]
 language plpgsql as $$
 declare
   row_ids bigint[];
@@ -56,7 +56,7 @@ end $$;
 -- in `named`, if that is given. Without `high`, it covers the rows that exist now. Returns `rowIds` and
 -- `counts`, and `last` if more may follow. If it returns `addRowIds` instead, these adds could change
 -- the result, and must be merged first.
-create function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
+create or replace function spillway.find(d int, filter jsonb, states spillway.state[], named bigint[],
   low bigint, high bigint, most int) returns jsonb language plpgsql as $$
 declare
   direction text := case when jsonb_exists(filter, 'isDescending') then 'desc' else 'asc' end;
@@ -74,7 +74,7 @@ declare
   result jsonb;
 begin
   high := coalesce(high, (select last_value from spillway.row_ids));
-  if 'done' > any (states) and filter ->> 'batch' is null then
+  if 'done' > any (states) and not jsonb_exists_any(filter, '{batch, skipsUnmerged}') then
     adds := spillway.unmerged_rows(d, filter ->> 'uniqueKey', high);
     if cardinality(adds) > 0 then return jsonb_build_object('through', high, 'addRowIds', adds); end if;
   end if;

@@ -17,7 +17,7 @@ begin
   foreach name in array array['add', 'add_all', 'register', 'claim', 'resign', 'start',
     'start_rows', 'load', 'fetch', 'write', 'scan', 'sweep', 'count_waiting', 'count_ended',
     'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'oldest_snapshot_ms',
-    'key_rows', 'block', 'poll']
+    'key_rows', 'block', 'poll', 'audit']
   loop
     execute format('alter function spillway.%I security definer
       set search_path = pg_catalog, pg_temp set jit = off
@@ -26,5 +26,3 @@ begin
       set enable_mergejoin = off set plan_cache_mode = force_generic_plan', name);
   end loop;
 end $$;
-
-revoke all on all routines in schema spillway from public;

@@ -1,34 +1,59 @@
 
-create function spillway.version() returns int language sql return 1;
+-- The version of this schema, and the oldest whose sidecars can use it.
+create or replace function spillway.schema_version(out version int, out oldest_served int)
+language sql begin atomic select :version, :oldest_served; end;
 
-create function spillway.ms(count float8) returns interval language sql immutable
+create or replace function spillway.ms(count float8) returns interval language sql immutable
 return count * interval '1 ms';
 
-create function spillway.in_ms(length interval) returns float8 language sql immutable
+create or replace function spillway.in_ms(length interval) returns float8 language sql immutable
 return date_part('epoch', length) * 1000;
 
-create function spillway.statement_ms() returns float8 language sql
+create or replace function spillway.statement_ms() returns float8 language sql
 return spillway.in_ms(clock_timestamp() - statement_timestamp());
 
-create function spillway.to_us(at timestamptz) returns bigint language sql stable
+create or replace function spillway.to_us(at timestamptz) returns bigint language sql stable
 return round(date_part('epoch', at) * 1000000);
 
-create function spillway.from_us(us bigint) returns timestamptz language sql stable
+create or replace function spillway.from_us(us bigint) returns timestamptz language sql stable
 return timestamptz 'epoch' + us * interval '1 microsecond';
 
 -- A sidecar acts on a commit, so a crash of the server must not undo it.
-create function spillway.commit_durably() returns void language plpgsql as $$
+create or replace function spillway.commit_durably() returns void language plpgsql as $$
 begin
   if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = local; end if;
 end $$;
 
+-- It changes when rows may have gone back in time: at a restart, and when the tables are restored.
+create or replace function spillway.server() returns text language sql stable
+return spillway.to_us(pg_postmaster_start_time())::text || ' ' || 'spillway.terms'::regclass::oid::text;
+
+-- A restore creates the tables, then their rows, and the indexes last. A row that is inserted before
+-- its unique indexes exist may get a twin, and then the restore fails.
+create or replace function spillway.require_indexes(variadic names text[]) returns void
+language plpgsql stable as $$
+declare
+  name text;
+begin
+  foreach name in array names loop
+    if to_regclass('spillway.' || name) is null then
+      raise 'The schema spillway lacks the index %, as during a restore. Try again after it.', name
+        using errcode = 'SW005';
+    end if;
+  end loop;
+end $$;
+
 -- The first caller that is not null becomes the Demand's owner. Returns its row, whoever owns it.
-create function spillway.register(demand text, caller text, deadline_ms float8)
+create or replace function spillway.register(demand text, caller text, deadline_ms float8)
 returns spillway.demands language plpgsql as $$
 declare
   known spillway.demands;
 begin
   perform spillway.commit_durably();
+  perform spillway.require_indexes('demands_pkey', 'demands_name_key', 'terms_pkey', 'records_pkey',
+    'batches_pkey', 'by_move', 'jobs_pkey', 'by_lane', 'by_due', 'by_state', 'by_unmerged', 'by_order',
+    'by_ended_order', 'by_unique_key', 'by_deadline', 'by_kind', 'by_demand', 'by_open_batch',
+    'by_ended_batch', 'by_key', 'by_receipt');
   -- New rows with lower row ids would overtake their ordering keys, and lists would miss the old rows.
   perform from spillway.jobs
     where row_id > (select last_value - (not is_called)::int from spillway.row_ids) order by row_id limit 1;
@@ -49,21 +74,21 @@ end $$;
 -- Renews the term `held`. With 0, it takes the term if that is the node's own, or with `may_take` if
 -- it has expired. A number is at least the time in ms, because a restored database forgets some.
 -- Returns the term as it is then, or null if the Demand is not registered.
-create function spillway.claim(d int, who text, inc bigint, held bigint, may_take boolean)
+create or replace function spillway.claim(d int, who text, inc bigint, held bigint, may_take boolean)
 returns jsonb language plpgsql as $$
 declare
   t spillway.terms;
 begin
   perform spillway.commit_durably();
   perform from spillway.terms where demand = d and case when held > 0
-    then term = held and server_start = pg_postmaster_start_time()
+    then term = held and server = spillway.server()
     else (may_take and expires_at < clock_timestamp()) or (node = who and incarnation <= inc)
   end for no key update skip locked;
   if found then
     update spillway.terms set
       term = case when held > 0 then term
         else greatest(term + 1, spillway.to_us(clock_timestamp()) / 1000) end,
-      node = who, incarnation = inc, server_start = pg_postmaster_start_time(),
+      node = who, incarnation = inc, server = spillway.server(),
       expires_at = clock_timestamp() + interval '5 s'
     where demand = d returning * into t;
   else
@@ -76,7 +101,7 @@ begin
     'remainingMs', spillway.in_ms(t.expires_at - clock_timestamp()));
 end $$;
 
-create function spillway.resign(d int, held bigint) returns void language sql
+create or replace function spillway.resign(d int, held bigint) returns void language sql
 begin atomic
   update spillway.terms set expires_at = clock_timestamp() where demand = (
     select demand from spillway.terms where demand = d and term = held for no key update skip locked);
@@ -85,17 +110,17 @@ end;
 -- Fails unless `held` is the term, on the server that has granted it. With `locks`, no other term
 -- can begin before the transaction has ended, so the caller's response must be small. It then also
 -- fails while a rival is taking the term.
-create function spillway.fence(d int, held bigint, locks boolean) returns void
+create or replace function spillway.fence(d int, held bigint, locks boolean) returns void
 language plpgsql as $$
 begin
   if locks then
     perform spillway.commit_durably();
     perform from spillway.terms
-      where demand = d and term = held and server_start = pg_postmaster_start_time()
+      where demand = d and term = held and server = spillway.server()
       for share skip locked;
   else
     perform from spillway.terms
-      where demand = d and term = held and server_start = pg_postmaster_start_time();
+      where demand = d and term = held and server = spillway.server();
   end if;
   if not found then raise 'the term has ended' using errcode = 'SW001'; end if;
 end $$;

@@ -7,7 +7,7 @@
 --
 -- Each key is looked up once, because a lookup crosses the old versions of its rows. It takes no
 -- lock, so a primary that freezes before it has read the response holds up no other.
-create function spillway.key_rows(d int, row_ids bigint[], most_adds int, max_bytes bigint)
+create or replace function spillway.key_rows(d int, row_ids bigint[], most_adds int, max_bytes bigint)
 returns setof spillway.loaded language plpgsql stable as $$
 declare
   key record;
@@ -49,20 +49,24 @@ end $$;
 
 -- Turns adds into pointers to their jobs. A job takes the columns of the add that has last
 -- replaced its request. The rest of that add is in the job's record, which the caller writes next.
-create function spillway.write_merges(merges jsonb) returns void language plpgsql as $$
+create or replace function spillway.write_merges(merges jsonb) returns void language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   m record;
   newest spillway.jobs;
+  last_add bigint;
 begin
   for m in select * from jsonb_to_recordset(merges)
     as given ("jobRowId" bigint, "addRowIds" bigint[], "requestRowId" bigint)
   loop
     select * into newest from spillway.jobs where row_id = m."requestRowId";
+    last_add := m."addRowIds"[cardinality(m."addRowIds")];
     if found then
       update spillway.jobs set request = newest.request, contract_tag = newest.contract_tag,
-        deadline_at = newest.deadline_at, ready_at = least(ready_at, t)
+        deadline_at = newest.deadline_at, ready_at = least(ready_at, t), newest_add = last_add
       where row_id = m."jobRowId";
+    else
+      update spillway.jobs set newest_add = last_add where row_id = m."jobRowId";
     end if;
     update spillway.jobs set state = 'merged', state_at = t, merged_into = m."jobRowId",
       unique_key = null, request = null, options = null
@@ -70,8 +74,21 @@ begin
   end loop;
 end $$;
 
+-- The unmerged adds that are next. The priorities take turns, and within each the first due goes
+-- first. So an import holds up neither an urgent job, nor one that is due before it.
+create or replace function spillway.next_unmerged_rows(d int) returns bigint[]
+language plpgsql stable as $$
+begin
+  if (select true from spillway.jobs where demand = d and state = 'unmerged'
+    order by priority desc limit 1) is null then return '{}'; end if;
+  return array(select row_id from generate_series(9, 0, -1) p, lateral (
+    select row_id, row_number() over () as turn from (select row_id from spillway.jobs
+      where demand = d and state = 'unmerged' and priority = p order by ready_at limit 500) first) i
+    order by turn, p desc limit 500);
+end $$;
+
 -- Some of the unmerged adds up to the row id `high`. With a key, it returns only those that have it.
-create function spillway.unmerged_rows(d int, key text, high bigint) returns bigint[]
+create or replace function spillway.unmerged_rows(d int, key text, high bigint) returns bigint[]
 language plpgsql stable as $$
 begin
   if key is null then

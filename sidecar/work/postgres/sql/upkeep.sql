@@ -1,14 +1,15 @@
 
 -- Deletes up to `max_rows` rows of each final state that are past their retention, and as many
 -- batches. Returns the largest of these counts. A row stays without its outcome while its key or
--- its receipt may be asked for. A merged add stays while its job does. It is tested again when its
--- age has doubled.
-create function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
+-- its receipt may be asked for. A merged add stays while its job does, but for longer than `keys_ms`
+-- only if it is the newest. It is tested again when its age has doubled, or `keys_ms` is over.
+create or replace function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
   saved_ms float8, unsaved_ms float8, max_rows int default 5000) returns int
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   ended record;
+  merged_ms float8 := least(outcomes_ms, keys_ms);
   old bigint[];
   idle record;
   deleted int;
@@ -16,7 +17,7 @@ declare
 begin
   for ended in select state::spillway.state, t - spillway.ms(age_ms) as before from (values
     ('done', outcomes_ms), ('cancelled', outcomes_ms), ('expired', outcomes_ms), ('dead', dead_ms),
-    ('merged', outcomes_ms), ('dropped', 0)) s (state, age_ms)
+    ('merged', merged_ms), ('dropped', 0)) s (state, age_ms)
   loop
     old := array(select row_id from spillway.jobs
       where demand = d and state = ended.state and state not in ('ready', 'delayed')
@@ -26,10 +27,13 @@ begin
     continue when cardinality(old) = 0;
     if ended.state = 'merged' then
       with postponed as (
-        update spillway.jobs i set state_at = t + least(t - added_at, '1 day'),
+        update spillway.jobs i set
+          state_at = least(t + least(t - added_at, '1 day'), case when added_at + spillway.ms(keys_ms) > t
+            then added_at + spillway.ms(keys_ms - merged_ms) end),
           idempotency_key = case when spillway.key_until(i, keys_ms) > t then idempotency_key end
-        where row_id = any (old)
-          and (select state from spillway.jobs where row_id = i.merged_into) <> 'dropped'
+        where row_id = any (old) and (select job.state::text <> 'dropped'
+            and (job.newest_add = i.row_id or i.added_at + spillway.ms(keys_ms) > t)
+          from spillway.jobs job where job.row_id = i.merged_into)
         returning row_id)
       select array(select unnest(old) except select row_id from postponed) into old;
     end if;
@@ -58,15 +62,15 @@ begin
   return most;
 end $$;
 
-create function spillway.key_until(i spillway.jobs, keys_ms float8) returns timestamptz
+create or replace function spillway.key_until(i spillway.jobs, keys_ms float8) returns timestamptz
 language sql stable
 return case when i.idempotency_key is not null then i.added_at + spillway.ms(keys_ms) end;
 
-create function spillway.receipt_until(i spillway.jobs) returns timestamptz language sql stable
+create or replace function spillway.receipt_until(i spillway.jobs) returns timestamptz language sql stable
 return case when i.receipt is not null then i.added_at + interval '10 minutes' end;
 
 -- `free` counts the ready rows whose fairness key is not among `blocked_keys`.
-create function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb
+create or replace function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb
 language plpgsql as $$
 begin
   return (select jsonb_build_object('ready', count(*),
@@ -76,7 +80,7 @@ begin
   from spillway.jobs where demand = d and state = 'ready');
 end $$;
 
-create function spillway.count_ended(d int) returns jsonb language plpgsql as $$
+create or replace function spillway.count_ended(d int) returns jsonb language plpgsql as $$
 begin
   return jsonb_build_object(
     'done', (select count(*) from spillway.jobs where demand = d and state = 'done'),
@@ -98,7 +102,7 @@ end $$;
 
 -- Counts the rows of the first `most` kinds, of which those in `known` come first, and the rest
 -- under the name null. It also finds the batches for which a parent has waited in vain.
-create function spillway.count_labels(d int, known text[], most int, idle_ms float8, reported int)
+create or replace function spillway.count_labels(d int, known text[], most int, idle_ms float8, reported int)
 returns jsonb language plpgsql as $$
 begin
   return jsonb_build_object(
@@ -118,13 +122,38 @@ begin
 end $$;
 
 -- The row that another one waits for because of its ordering key, or null.
-create function spillway.row_before(wanted bigint) returns bigint language sql
+create or replace function spillway.row_before(wanted bigint) returns bigint language sql
 return (select case when ordering_key is not null and state < 'running'
     then nullif(spillway.first_of_key(demand, ordering_key), row_id) end
   from spillway.jobs where row_id = wanted);
 
 -- How long the oldest transaction with a snapshot has been open. Vacuum waits for it. The owner of
 -- the schema sees those of other roles only with pg_read_all_stats.
-create function spillway.oldest_snapshot_ms() returns float8 language sql
+create or replace function spillway.oldest_snapshot_ms() returns float8 language sql
 return (select spillway.in_ms(clock_timestamp() - min(xact_start)) from pg_stat_activity
   where datname = current_database() and (backend_xmin is not null or backend_xid is not null));
+
+-- Finds what no Demand would notice by itself: routines that every role may call, and Demands of this
+-- owner whose open jobs have had no primary for 15 s. It counts at most 1,000 of them.
+create or replace function spillway.audit(of_owner text) returns jsonb language plpgsql as $$
+begin
+  return jsonb_build_object(
+    'publicRoutines', (select count(*) from pg_depend
+      where refclassid = 'pg_namespace'::regclass and refobjid = 'spillway'::regnamespace
+        and classid = 'pg_proc'::regclass and has_function_privilege('public', objid, 'execute')),
+    'unservedDemands', (select coalesce(jsonb_agg(g), '[]') from (
+      select name, jobs, spillway.in_ms(now() - since) / 1000 as "idleSeconds"
+      from (select * from spillway.demands where owner = of_owner order by name) d,
+        lateral (select greatest(expires_at, spillway.from_us(queue_id * 1000)) as since
+          from spillway.terms where demand = d.id offset 0) t,
+        lateral (select count(*) as jobs from (
+          select from spillway.jobs where demand = d.id and state = 'ready'
+          union all
+          select from spillway.jobs where demand = d.id and state = 'delayed'
+          union all
+          select from unnest('{unmerged, blocked, running}'::spillway.state[]) s, lateral (
+            select from spillway.jobs
+            where demand = d.id and state = s and state not in ('ready', 'delayed') offset 0) i
+          limit case when since < now() - interval '15 s' then 1000 else 0 end) open) counted
+      where jobs > 0 limit 10) g));
+end $$;

@@ -3,7 +3,7 @@
 
 -- A row as a primary reads it. Its durations count from `age_ms` ago. A volatile function such as
 -- clock_timestamp() would keep the planner from using the order of an index through this view.
-create view spillway.loaded as select
+create or replace view spillway.loaded as select
   row_id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
   true as has_job,
   -- The job of such a row is read by `key_rows`, together with the others of its unique key.
@@ -21,7 +21,7 @@ create view spillway.loaded as select
   sequence, contract_tag, idempotency_key, kind, batch, options, request, record
 from spillway.jobs;
 
-create function spillway.without_job(r spillway.loaded) returns spillway.loaded
+create or replace function spillway.without_job(r spillway.loaded) returns spillway.loaded
 language plpgsql as $$
 begin
   r.has_job := false;
@@ -30,13 +30,13 @@ begin
   return r;
 end $$;
 
-create function spillway.spare_rows(count int) returns jsonb language sql
+create or replace function spillway.spare_rows(count int) returns jsonb language sql
 return (select coalesce(jsonb_agg(jsonb_build_array(
   nextval('spillway.row_ids'), encode(spillway.new_secret(), 'hex'))), '[]')
   from generate_series(1, count));
 
 -- The holds, pauses and schedules, and spare row ids.
-create function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
+create or replace function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
 begin
   perform spillway.fence(d, held, false);
   return jsonb_build_object('spareRows', spillway.spare_rows(spare), 'states', (
@@ -46,7 +46,7 @@ begin
     from spillway.records where demand = d));
 end $$;
 
-create function spillway.start_rows(d int, outcomes int, max_bytes int)
+create or replace function spillway.start_rows(d int, outcomes int, max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 begin
   return query select * from spillway.loaded where demand = d and state = 'running';
@@ -65,7 +65,7 @@ begin
 end $$;
 
 -- It changes and locks nothing. The caller passes the rows that it returns as blocked to `block`.
-create function spillway.load(d int, priorities smallint[], keys text[],
+create or replace function spillway.load(d int, priorities smallint[], keys text[],
   from_us bigint[], counts int[], known bigint[], max_bytes int, has_room_for_one boolean default true)
 returns setof spillway.loaded language plpgsql as $$
 declare
@@ -110,7 +110,7 @@ begin
   end loop;
 end $$;
 
-create function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
+create or replace function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
 begin
   return (select row_id from spillway.jobs
     where demand = d and ordering_key = key and state < 'done' order by position limit 1);
@@ -118,7 +118,7 @@ end $$;
 
 -- Marks rows that are not the first of their ordering key. Up to `followers` rows after them are
 -- marked too, so that the backlog of one key takes few loads.
-create function spillway.block(d int, held bigint, behind bigint[], followers int,
+create or replace function spillway.block(d int, held bigint, behind bigint[], followers int,
   lock_ms int default 0) returns void
 language plpgsql as $$
 declare
@@ -138,7 +138,7 @@ begin
     where i.row_id = any (behind) and i.state::text = 'ready';
 end $$;
 
-create function spillway.fetch(d int, row_ids bigint[], watched bigint[], adds bigint[], max_bytes int)
+create or replace function spillway.fetch(d int, row_ids bigint[], watched bigint[], adds bigint[], max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
@@ -177,7 +177,7 @@ end $$;
 -- Commits the changes of several Demands. `terms`, `rares` and the result have one element for each.
 -- One of `rares` is null, or has the lists `added` and `deleted` of rows, `merges` and `states`. The
 -- other arrays have one element for each changed row, whose record is a part of `records`.
-create function spillway.write(demands int[], terms bigint[], row_ids bigint[], states spillway.state[],
+create or replace function spillway.write(demands int[], terms bigint[], row_ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
   deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
   retries boolean[], rares jsonb[], lock_ms int default 0)
@@ -251,7 +251,7 @@ end $$;
 
 -- Makes the first row of each ordering key ready. The term is locked, so it returns only some of
 -- their lanes.
-create function spillway.free_keys(d int, keys text[]) returns jsonb language plpgsql as $$
+create or replace function spillway.free_keys(d int, keys text[]) returns jsonb language plpgsql as $$
 declare
   result jsonb;
 begin
@@ -268,7 +268,7 @@ begin
   return result;
 end $$;
 
-create function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
+create or replace function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   keys text[];
@@ -308,7 +308,7 @@ begin
 end $$;
 
 -- Makes up to `most` due rows of one `unserved_kind` ready, the urgent first. Returns their number.
-create function spillway.wake_kind(d int, of_kind text, most int) returns int
+create or replace function spillway.wake_kind(d int, of_kind text, most int) returns int
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
@@ -324,7 +324,7 @@ begin
 end $$;
 
 -- Makes up to `most` due rows ready, but only `probes` of each kind in `unserved`.
-create function spillway.wake(d int, most int, unserved text[], probes int) returns int
+create or replace function spillway.wake(d int, most int, unserved text[], probes int) returns int
 language plpgsql as $$
 declare
   of_kind text := (select coalesce(unserved_kind, '') from spillway.jobs
@@ -342,7 +342,7 @@ begin
 end $$;
 
 -- Returns the Demands in which a scan may find something.
-create function spillway.poll(demands int[]) returns int[] language plpgsql as $$
+create or replace function spillway.poll(demands int[]) returns int[] language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
 begin
@@ -364,7 +364,7 @@ begin
 end $$;
 
 -- It needs no term: a row that is due is ready, whoever is the primary.
-create function spillway.scan(d int, cursors jsonb, most int, unserved text[] default '{}',
+create or replace function spillway.scan(d int, cursors jsonb, most int, unserved text[] default '{}',
   probes int default 0) returns jsonb
 language plpgsql as $$
 declare
@@ -378,7 +378,7 @@ declare
   after text;
   first text;
   lanes jsonb[] := '{}';
-  adds bigint[] := spillway.unmerged_rows(d, null, (select last_value from spillway.row_ids));
+  adds bigint[] := spillway.next_unmerged_rows(d);
 begin
   for level in select * from jsonb_to_recordset(cursors)
     as c (priority smallint, key text, "untilUs" bigint)
@@ -423,7 +423,7 @@ end $$;
 -- Scans several Demands. It is a procedure so that it can commit, and so unlock the rows that have
 -- become ready, before the lanes are sent. Such a procedure can have no search_path, so it runs with
 -- the rights of its caller, and qualifies every name.
-create procedure spillway.scan_all(calls jsonb, out results jsonb) language plpgsql as $$
+create or replace procedure spillway.scan_all(calls jsonb, out results jsonb) language plpgsql as $$
 begin
   select pg_catalog.jsonb_agg(spillway.scan(id, cursors, "maxLanes", "unservedKinds", probes))
   into results from pg_catalog.jsonb_to_recordset(calls) as s (id int, cursors pg_catalog.jsonb,

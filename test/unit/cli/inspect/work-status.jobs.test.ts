@@ -63,3 +63,14 @@ test("the jobs of a removed Demand are reported, also if another pod has a new o
     text: withFacts("(3)", "9 min"),
   });
 });
+
+test("an unserved Demand is named in a command only if that is the name of a Demand", () => {
+  const unservedDemands = ["mails", "$(reboot)"].map((name) => ({
+    name,
+    jobs: 3,
+    idleSeconds: 20,
+  }));
+  expect(problemsOf({ database: { audit: { publicRoutines: 0, unservedDemands } } })).toEqual([
+    { code: "DEMAND_UNSERVED", text: withFacts("(3)", "spillway postgres drop mails ") },
+  ]);
+});

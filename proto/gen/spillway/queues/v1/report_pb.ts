@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/report.proto.
  */
 export const file_spillway_queues_v1_report: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEijAkKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKgoGY291bnRzGAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIcChRvbGRlc3RfcmVhZHlfc2Vjb25kcxgFIAEoARIZChFkZXNpcmVkX3Byb3ZpZGVycxgGIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAcgASgNEg8KB2RlZmljaXQYCCABKA0SMQoHd29ya2VycxgJIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Xb3JrZXJSZXBvcnQSNAoIcHJvZ3Jlc3MYCiABKAsyIi5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3NSZXBvcnQSGgoNZnVsbF9yZWZ1c2FscxgLIAEoCUgAiAEBEi8KCWxhc3RfZGVhZBgMIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5MYXN0RGVhZBIZCgxkZWFkX2Ryb3BwZWQYDSABKAlIAYgBARIfChJkcm9wcGVkX2luX3NlY29uZHMYDiABKAFIAogBARI6CgtyZXBsaWNhdGlvbhgPIAEoCzIlLnNwaWxsd2F5LnF1ZXVlcy52MS5SZXBsaWNhdGlvblJlcG9ydBIYCgtpc19zdG9wcGluZxgQIAEoCEgDiAEBEjAKB2xpbWl0ZWQYESABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuTGltaXRlZEpvYnMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydBIvCgZwYXVzZXMYGCADKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuUGF1c2VSZXBvcnQSLQoFa2luZHMYGSADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuS2luZFJlcG9ydBIVCg11bmtub3duX2tpbmRzGBogAygJEjkKD3N0YWxsZWRfYmF0Y2hlcxgbIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5TdGFsbGVkQmF0Y2gSHQoQcnVubmFibGVfc2Vjb25kcxgcIAEoAUgEiAEBEjEKCmxvc3RfcXVldWUYHSABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuTG9zdFF1ZXVlQhAKDl9mdWxsX3JlZnVzYWxzQg8KDV9kZWFkX2Ryb3BwZWRCFQoTX2Ryb3BwZWRfaW5fc2Vjb25kc0IOCgxfaXNfc3RvcHBpbmdCEwoRX3J1bm5hYmxlX3NlY29uZHMiOgoJTG9zdFF1ZXVlEgwKBGpvYnMYASABKA0SEQoJZGVhZF9qb2JzGAIgASgNEgwKBHRpbWUYAyABKAkiKAoLUGF1c2VSZXBvcnQSCgoCYnkYASABKAkSDQoFc2luY2UYAiABKAkicgoKS2luZFJlcG9ydBIMCgRuYW1lGAEgASgJEioKBmNvdW50cxgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSEQoJZG9uZV9qb2JzGAMgASgBEhcKD2ZhaWxlZF9hdHRlbXB0cxgEIAEoASI+CgxTdGFsbGVkQmF0Y2gSCgoCaWQYASABKAkSDAoEb3BlbhgCIAEoDRIUCgxpZGxlX3NlY29uZHMYAyABKAEisgEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQFCCgoIX3Byb2JsZW1CCwoJX3Nsb3duZXNzQhUKE19jb3VudHNfYWdlX3NlY29uZHNCCwoJX3F1ZXVlX2lkIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0iWwoMV29ya2VyUmVwb3J0EgoKAmlkGAEgASgJEg8KB3J1bm5pbmcYAiABKA0SDgoGY3JlZGl0GAMgASgBEhMKBnJ0dF9tcxgEIAEoAUgAiAEBQgkKB19ydHRfbXMiXAoOUHJvZ3Jlc3NSZXBvcnQSDAoEdGV4dBgBIAEoCRITCgthZ2Vfc2Vjb25kcxgCIAEoARIOCgZqb2JfaWQYAyABKAkSFwoPcnVubmluZ19zZWNvbmRzGAQgASgBIj0KCExhc3REZWFkEg4KBmpvYl9pZBgBIAEoCRIMCgRjb2RlGAIgASgJEhMKC2FnZV9zZWNvbmRzGAMgASgBIrkCChFSZXBsaWNhdGlvblJlcG9ydBIMCgRyb2xlGAEgASgJEhEKBHRlcm0YAiABKAFIAIgBARIUCgdwcmltYXJ5GAMgASgJSAGIAQESEwoGYmFja3VwGAQgASgJSAKIAQESGQoMaXNfcmVkdW5kYW50GAUgASgISAOIAQESFwoKaXNfc3RhbGxlZBgGIAEoCEgEiAEBEhgKC2NvdW50c19mcm9tGAcgASgJSAWIAQESIQoUZGlzY29ubmVjdGVkX3NlY29uZHMYCCABKAFIBogBAUIHCgVfdGVybUIKCghfcHJpbWFyeUIJCgdfYmFja3VwQg8KDV9pc19yZWR1bmRhbnRCDQoLX2lzX3N0YWxsZWRCDgoMX2NvdW50c19mcm9tQhcKFV9kaXNjb25uZWN0ZWRfc2Vjb25kcyInCgtMaW1pdGVkSm9icxIMCgRqb2JzGAEgASgNEgoKAmJ5GAIgAygJIrcBCg5TY2hlZHVsZVJlcG9ydBIMCgRuYW1lGAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEg0KBWFkZGVkGAQgASgBEg8KB3NraXBwZWQYBSABKAESEwoGam9iX2lkGAYgASgJSACIAQESEQoEbGFzdBgHIAEoCUgBiAEBEhEKBG5leHQYCCABKAlIAogBAUIJCgdfam9iX2lkQgcKBV9sYXN0QgcKBV9uZXh0ImwKDlJlY2VudEFjdGl2aXR5EhcKD2RvbmVfcGVyX3NlY29uZBgBIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgCIAEoARINCgV0cmVuZBgDIAMoDRIXCg9sYXN0X3N0ZXBfYXRfbXMYBCABKAEizwIKEENhcGFiaWxpdHlSZXBvcnQSDAoEbmFtZRgBIAEoCRIPCgdyZXF1ZXN0GAIgASgJEhAKCHJlc3BvbnNlGAMgASgJEg8KB3J1bm5pbmcYBCABKA0SDQoFc2xvdHMYBSABKA0SGQoMZnJlZV9zZWNvbmRzGAYgASgBSACIAQESMgoHZGVtYW5kcxgHIAMoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFubmVsUmVwb3J0EhsKDm5vdF9kZWxpdmVyaW5nGAggASgJSAGIAQESGAoLbG9zdF9sZWFzZXMYCSABKAlIAogBARIcCg9yZWZ1c2VkX3Jlc3VsdHMYCiABKAlIA4gBAUIPCg1fZnJlZV9zZWNvbmRzQhEKD19ub3RfZGVsaXZlcmluZ0IOCgxfbG9zdF9sZWFzZXNCEgoQX3JlZnVzZWRfcmVzdWx0cyLOAQoNQ2hhbm5lbFJlcG9ydBIOCgZkZW1hbmQYASABKAkSDAoEbm9kZRgCIAEoCRINCgVzdGF0ZRgDIAEoCRISCgVzY29yZRgEIAEoAUgAiAEBEhMKBnJ0dF9tcxgFIAEoAUgBiAEBEh0KEGxhc3Rfam9iX3NlY29uZHMYBiABKAFIAogBARITCgZyZWFzb24YByABKAlIA4gBAUIICgZfc2NvcmVCCQoHX3J0dF9tc0ITChFfbGFzdF9qb2Jfc2Vjb25kc0IJCgdfcmVhc29uYgZwcm90bzM", [file_spillway_app_v1_work]);
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEijAkKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKgoGY291bnRzGAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIcChRvbGRlc3RfcmVhZHlfc2Vjb25kcxgFIAEoARIZChFkZXNpcmVkX3Byb3ZpZGVycxgGIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAcgASgNEg8KB2RlZmljaXQYCCABKA0SMQoHd29ya2VycxgJIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Xb3JrZXJSZXBvcnQSNAoIcHJvZ3Jlc3MYCiABKAsyIi5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3NSZXBvcnQSGgoNZnVsbF9yZWZ1c2FscxgLIAEoCUgAiAEBEi8KCWxhc3RfZGVhZBgMIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5MYXN0RGVhZBIZCgxkZWFkX2Ryb3BwZWQYDSABKAlIAYgBARIfChJkcm9wcGVkX2luX3NlY29uZHMYDiABKAFIAogBARI6CgtyZXBsaWNhdGlvbhgPIAEoCzIlLnNwaWxsd2F5LnF1ZXVlcy52MS5SZXBsaWNhdGlvblJlcG9ydBIYCgtpc19zdG9wcGluZxgQIAEoCEgDiAEBEjAKB2xpbWl0ZWQYESABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuTGltaXRlZEpvYnMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydBIvCgZwYXVzZXMYGCADKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuUGF1c2VSZXBvcnQSLQoFa2luZHMYGSADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuS2luZFJlcG9ydBIVCg11bmtub3duX2tpbmRzGBogAygJEjkKD3N0YWxsZWRfYmF0Y2hlcxgbIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5TdGFsbGVkQmF0Y2gSHQoQcnVubmFibGVfc2Vjb25kcxgcIAEoAUgEiAEBEjEKCmxvc3RfcXVldWUYHSABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuTG9zdFF1ZXVlQhAKDl9mdWxsX3JlZnVzYWxzQg8KDV9kZWFkX2Ryb3BwZWRCFQoTX2Ryb3BwZWRfaW5fc2Vjb25kc0IOCgxfaXNfc3RvcHBpbmdCEwoRX3J1bm5hYmxlX3NlY29uZHMiOgoJTG9zdFF1ZXVlEgwKBGpvYnMYASABKA0SEQoJZGVhZF9qb2JzGAIgASgNEgwKBHRpbWUYAyABKAkiKAoLUGF1c2VSZXBvcnQSCgoCYnkYASABKAkSDQoFc2luY2UYAiABKAkicgoKS2luZFJlcG9ydBIMCgRuYW1lGAEgASgJEioKBmNvdW50cxgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSEQoJZG9uZV9qb2JzGAMgASgBEhcKD2ZhaWxlZF9hdHRlbXB0cxgEIAEoASI+CgxTdGFsbGVkQmF0Y2gSCgoCaWQYASABKAkSDAoEb3BlbhgCIAEoDRIUCgxpZGxlX3NlY29uZHMYAyABKAEi5AEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQESMAoFYXVkaXQYBSABKAsyIS5zcGlsbHdheS5xdWV1ZXMudjEuRGF0YWJhc2VBdWRpdEIKCghfcHJvYmxlbUILCglfc2xvd25lc3NCFQoTX2NvdW50c19hZ2Vfc2Vjb25kc0ILCglfcXVldWVfaWQiZgoNRGF0YWJhc2VBdWRpdBIXCg9wdWJsaWNfcm91dGluZXMYASABKA0SPAoQdW5zZXJ2ZWRfZGVtYW5kcxgCIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5VbnNlcnZlZERlbWFuZCJCCg5VbnNlcnZlZERlbWFuZBIMCgRuYW1lGAEgASgJEgwKBGpvYnMYAiABKA0SFAoMaWRsZV9zZWNvbmRzGAMgASgBIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0iWwoMV29ya2VyUmVwb3J0EgoKAmlkGAEgASgJEg8KB3J1bm5pbmcYAiABKA0SDgoGY3JlZGl0GAMgASgBEhMKBnJ0dF9tcxgEIAEoAUgAiAEBQgkKB19ydHRfbXMiXAoOUHJvZ3Jlc3NSZXBvcnQSDAoEdGV4dBgBIAEoCRITCgthZ2Vfc2Vjb25kcxgCIAEoARIOCgZqb2JfaWQYAyABKAkSFwoPcnVubmluZ19zZWNvbmRzGAQgASgBIj0KCExhc3REZWFkEg4KBmpvYl9pZBgBIAEoCRIMCgRjb2RlGAIgASgJEhMKC2FnZV9zZWNvbmRzGAMgASgBIrkCChFSZXBsaWNhdGlvblJlcG9ydBIMCgRyb2xlGAEgASgJEhEKBHRlcm0YAiABKAFIAIgBARIUCgdwcmltYXJ5GAMgASgJSAGIAQESEwoGYmFja3VwGAQgASgJSAKIAQESGQoMaXNfcmVkdW5kYW50GAUgASgISAOIAQESFwoKaXNfc3RhbGxlZBgGIAEoCEgEiAEBEhgKC2NvdW50c19mcm9tGAcgASgJSAWIAQESIQoUZGlzY29ubmVjdGVkX3NlY29uZHMYCCABKAFIBogBAUIHCgVfdGVybUIKCghfcHJpbWFyeUIJCgdfYmFja3VwQg8KDV9pc19yZWR1bmRhbnRCDQoLX2lzX3N0YWxsZWRCDgoMX2NvdW50c19mcm9tQhcKFV9kaXNjb25uZWN0ZWRfc2Vjb25kcyInCgtMaW1pdGVkSm9icxIMCgRqb2JzGAEgASgNEgoKAmJ5GAIgAygJIrcBCg5TY2hlZHVsZVJlcG9ydBIMCgRuYW1lGAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEg0KBWFkZGVkGAQgASgBEg8KB3NraXBwZWQYBSABKAESEwoGam9iX2lkGAYgASgJSACIAQESEQoEbGFzdBgHIAEoCUgBiAEBEhEKBG5leHQYCCABKAlIAogBAUIJCgdfam9iX2lkQgcKBV9sYXN0QgcKBV9uZXh0ImwKDlJlY2VudEFjdGl2aXR5EhcKD2RvbmVfcGVyX3NlY29uZBgBIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgCIAEoARINCgV0cmVuZBgDIAMoDRIXCg9sYXN0X3N0ZXBfYXRfbXMYBCABKAEizwIKEENhcGFiaWxpdHlSZXBvcnQSDAoEbmFtZRgBIAEoCRIPCgdyZXF1ZXN0GAIgASgJEhAKCHJlc3BvbnNlGAMgASgJEg8KB3J1bm5pbmcYBCABKA0SDQoFc2xvdHMYBSABKA0SGQoMZnJlZV9zZWNvbmRzGAYgASgBSACIAQESMgoHZGVtYW5kcxgHIAMoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFubmVsUmVwb3J0EhsKDm5vdF9kZWxpdmVyaW5nGAggASgJSAGIAQESGAoLbG9zdF9sZWFzZXMYCSABKAlIAogBARIcCg9yZWZ1c2VkX3Jlc3VsdHMYCiABKAlIA4gBAUIPCg1fZnJlZV9zZWNvbmRzQhEKD19ub3RfZGVsaXZlcmluZ0IOCgxfbG9zdF9sZWFzZXNCEgoQX3JlZnVzZWRfcmVzdWx0cyLOAQoNQ2hhbm5lbFJlcG9ydBIOCgZkZW1hbmQYASABKAkSDAoEbm9kZRgCIAEoCRINCgVzdGF0ZRgDIAEoCRISCgVzY29yZRgEIAEoAUgAiAEBEhMKBnJ0dF9tcxgFIAEoAUgBiAEBEh0KEGxhc3Rfam9iX3NlY29uZHMYBiABKAFIAogBARITCgZyZWFzb24YByABKAlIA4gBAUIICgZfc2NvcmVCCQoHX3J0dF9tc0ITChFfbGFzdF9qb2Jfc2Vjb25kc0IJCgdfcmVhc29uYgZwcm90bzM", [file_spillway_app_v1_work]);
 
 /**
  * A Demand at one pod. Only the primary has its numbers.
@@ -379,6 +379,13 @@ export type DatabaseReport = Message<"spillway.queues.v1.DatabaseReport"> & {
    * @generated from field: optional double queue_id = 4;
    */
   queueId?: number | undefined;
+
+  /**
+   * Only a primary has it.
+   *
+   * @generated from field: spillway.queues.v1.DatabaseAudit audit = 5;
+   */
+  audit?: DatabaseAudit | undefined;
 };
 
 /**
@@ -387,6 +394,67 @@ export type DatabaseReport = Message<"spillway.queues.v1.DatabaseReport"> & {
  */
 export const DatabaseReportSchema: GenMessage<DatabaseReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 5);
+
+/**
+ * Faults of a database that stop none of this pod's Demands.
+ *
+ * @generated from message spillway.queues.v1.DatabaseAudit
+ */
+export type DatabaseAudit = Message<"spillway.queues.v1.DatabaseAudit"> & {
+  /**
+   * How many routines of the schema every role may call.
+   *
+   * @generated from field: uint32 public_routines = 1;
+   */
+  publicRoutines: number;
+
+  /**
+   * At most 10 Demands of the same owner that have unfinished jobs, and for 15 s no primary.
+   *
+   * @generated from field: repeated spillway.queues.v1.UnservedDemand unserved_demands = 2;
+   */
+  unservedDemands: UnservedDemand[];
+};
+
+/**
+ * Describes the message spillway.queues.v1.DatabaseAudit.
+ * Use `create(DatabaseAuditSchema)` to create a new message.
+ */
+export const DatabaseAuditSchema: GenMessage<DatabaseAudit> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 6);
+
+/**
+ * A Demand whose rows no sidecar serves.
+ *
+ * @generated from message spillway.queues.v1.UnservedDemand
+ */
+export type UnservedDemand = Message<"spillway.queues.v1.UnservedDemand"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * It counts up to 1,000.
+   *
+   * @generated from field: uint32 jobs = 2;
+   */
+  jobs: number;
+
+  /**
+   * The time since it has had a primary.
+   *
+   * @generated from field: double idle_seconds = 3;
+   */
+  idleSeconds: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.UnservedDemand.
+ * Use `create(UnservedDemandSchema)` to create a new message.
+ */
+export const UnservedDemandSchema: GenMessage<UnservedDemand> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 7);
 
 /**
  * Attempts that fail and are retried: sidecar/work/jobs/retries.ts.
@@ -428,7 +496,7 @@ export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
  * Use `create(FailingWorkSchema)` to create a new message.
  */
 export const FailingWorkSchema: GenMessage<FailingWork> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 6);
+  messageDesc(file_spillway_queues_v1_report, 8);
 
 /**
  * A connected worker.
@@ -466,7 +534,7 @@ export type WorkerReport = Message<"spillway.queues.v1.WorkerReport"> & {
  * Use `create(WorkerReportSchema)` to create a new message.
  */
 export const WorkerReportSchema: GenMessage<WorkerReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 7);
+  messageDesc(file_spillway_queues_v1_report, 9);
 
 /**
  * The progress that an application has reported for a job.
@@ -504,7 +572,7 @@ export type ProgressReport = Message<"spillway.queues.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 8);
+  messageDesc(file_spillway_queues_v1_report, 10);
 
 /**
  * The most recent dead job.
@@ -537,7 +605,7 @@ export type LastDead = Message<"spillway.queues.v1.LastDead"> & {
  * Use `create(LastDeadSchema)` to create a new message.
  */
 export const LastDeadSchema: GenMessage<LastDead> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 9);
+  messageDesc(file_spillway_queues_v1_report, 11);
 
 /**
  * A pod's part in a replicated queue, as far as that pod knows.
@@ -605,7 +673,7 @@ export type ReplicationReport = Message<"spillway.queues.v1.ReplicationReport"> 
  * Use `create(ReplicationReportSchema)` to create a new message.
  */
 export const ReplicationReportSchema: GenMessage<ReplicationReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 10);
+  messageDesc(file_spillway_queues_v1_report, 12);
 
 /**
  * The ready jobs that limits or held keys stop now.
@@ -631,7 +699,7 @@ export type LimitedJobs = Message<"spillway.queues.v1.LimitedJobs"> & {
  * Use `create(LimitedJobsSchema)` to create a new message.
  */
 export const LimitedJobsSchema: GenMessage<LimitedJobs> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 11);
+  messageDesc(file_spillway_queues_v1_report, 13);
 
 /**
  * A schedule. Its counts survive a change of the primary.
@@ -695,7 +763,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
  * Use `create(ScheduleReportSchema)` to create a new message.
  */
 export const ScheduleReportSchema: GenMessage<ScheduleReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 12);
+  messageDesc(file_spillway_queues_v1_report, 14);
 
 /**
  * The part of a queue's history that an overview of many queues needs.
@@ -735,7 +803,7 @@ export type RecentActivity = Message<"spillway.queues.v1.RecentActivity"> & {
  * Use `create(RecentActivitySchema)` to create a new message.
  */
 export const RecentActivitySchema: GenMessage<RecentActivity> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 13);
+  messageDesc(file_spillway_queues_v1_report, 15);
 
 /**
  * A Capability at one pod.
@@ -809,7 +877,7 @@ export type CapabilityReport = Message<"spillway.queues.v1.CapabilityReport"> & 
  * Use `create(CapabilityReportSchema)` to create a new message.
  */
 export const CapabilityReportSchema: GenMessage<CapabilityReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 14);
+  messageDesc(file_spillway_queues_v1_report, 16);
 
 /**
  * The channel between a Capability and one Demand.
@@ -866,5 +934,5 @@ export type ChannelReport = Message<"spillway.queues.v1.ChannelReport"> & {
  * Use `create(ChannelReportSchema)` to create a new message.
  */
 export const ChannelReportSchema: GenMessage<ChannelReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 15);
+  messageDesc(file_spillway_queues_v1_report, 17);
 

@@ -4,7 +4,8 @@ import { queueOptions } from "../../../../support/engine-options.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 function newUpkeep(time: FakeTime, shared: object, grantCount: () => number | undefined) {
-  const demand = { registration: () => Promise.resolve({ id: 1 }), database: { shared } };
+  const database = { shared: { audit: { call: () => Promise.resolve() }, ...shared } };
+  const demand = { registration: () => Promise.resolve({ id: 1 }), database };
   return new Upkeep(demand as never, {
     clock: time,
     timers: time,

@@ -23,7 +23,7 @@ create table spillway.terms (
   node text,
   incarnation bigint,
   expires_at timestamptz not null default 'epoch',
-  server_start timestamptz
+  server text -- the spillway.server() that has granted it
 ) with (fillfactor = 10);
 
 -- Holds, pauses and schedules. `job` is the last one that a schedule has added.
@@ -57,7 +57,8 @@ create table spillway.batches (
 ) with (fillfactor = 50);
 
 -- The condition is always true. It keeps a lookup by id from using this index.
-create index by_move on spillway.batches (demand, is_saved, moved_at) where moved_at is not null;
+create index if not exists by_move on spillway.batches (demand, is_saved, moved_at)
+  where moved_at is not null;
 
 -- There is no foreign key, because each add would lock its Demand's row.
 create table spillway.jobs (
@@ -66,6 +67,7 @@ create table spillway.jobs (
   -- unique key, which is null once it is superseded.
   position bigint,
   merged_into bigint, -- the job of a merged add, which is never merged itself
+  newest_add bigint, -- the add that was last merged into this job
   sequence bigint, -- the primary's number for it, at the last change
   ready_at timestamptz not null,
   state_at timestamptz, -- delayed: when it is due. dropped: when it is deleted. Else its last change
@@ -106,29 +108,32 @@ create table spillway.jobs (
 -- Tools that repair sequences after logical replication find them by their columns.
 alter sequence spillway.row_ids owned by spillway.jobs.row_id;
 
-create index by_lane on spillway.jobs (demand, priority, fairness_key, ready_at, row_id)
+create index if not exists by_lane on spillway.jobs (demand, priority, fairness_key, ready_at, row_id)
   where state = 'ready';
-create index by_due on spillway.jobs (demand, coalesce(unserved_kind, ''), priority, state_at)
+create index if not exists by_due on spillway.jobs (demand, coalesce(unserved_kind, ''), priority, state_at)
   where state = 'delayed';
-create index by_state on spillway.jobs (demand, state, state_at)
+create index if not exists by_state on spillway.jobs (demand, state, state_at)
   where state not in ('ready', 'delayed');
-create index by_order on spillway.jobs (demand, ordering_key, position)
+create index if not exists by_unmerged on spillway.jobs (demand, priority, ready_at)
+  where state = 'unmerged';
+create index if not exists by_order on spillway.jobs (demand, ordering_key, position)
   where ordering_key is not null and state < 'done';
-create index by_ended_order on spillway.jobs (demand, ordering_key, position)
+create index if not exists by_ended_order on spillway.jobs (demand, ordering_key, position)
   where ordering_key is not null and state >= 'done';
-create index by_unique_key on spillway.jobs (demand, unique_key, state, position)
+create index if not exists by_unique_key on spillway.jobs (demand, unique_key, state, position)
   where unique_key is not null;
-create index by_deadline on spillway.jobs (demand, deadline_at)
+create index if not exists by_deadline on spillway.jobs (demand, deadline_at)
   where deadline_at is not null and state < 'running';
-create index by_kind on spillway.jobs (demand, kind, state)
+create index if not exists by_kind on spillway.jobs (demand, kind, state)
   where kind is not null and state between 'ready' and 'expired';
 -- With a plain `row_id`, the planner could take the order from the primary key, and scan all rows. With
 -- a plain `demand`, it could use this index for any statement.
-create index by_demand on spillway.jobs ((demand + 0), (row_id + 0));
-create index by_open_batch on spillway.jobs (demand, batch, (row_id + 0))
+create index if not exists by_demand on spillway.jobs ((demand + 0), (row_id + 0));
+create index if not exists by_open_batch on spillway.jobs (demand, batch, (row_id + 0))
   where batch is not null and state < 'done';
-create index by_ended_batch on spillway.jobs (demand, batch, (row_id + 0))
+create index if not exists by_ended_batch on spillway.jobs (demand, batch, (row_id + 0))
   where batch is not null and state >= 'done';
-create unique index by_key on spillway.jobs (demand, idempotency_key, coalesce(kind, ''))
+create unique index if not exists by_key on spillway.jobs (demand, idempotency_key, coalesce(kind, ''))
   where idempotency_key is not null;
-create unique index by_receipt on spillway.jobs (demand, receipt) where receipt is not null;
+create unique index if not exists by_receipt on spillway.jobs (demand, receipt)
+  where receipt is not null;
