@@ -145,7 +145,9 @@ describe.each(["the webhook", "a policy"])("without usable injection settings, %
 
 test("without the webhook, the policies refuse the same pods with the same reasons", async () => {
   await injecting.removeWebhook();
-  await refusals("labelled", [...markRefusals, ...shapeRefusals, ...settingRefusals], false);
+  // A pod that also lacks its sidecar is refused by two policies, in no fixed order.
+  await refusals("plain", markRefusals);
+  await refusals("labelled", [...shapeRefusals, ...settingRefusals], false);
   await injecting.applyAdmission();
 });
 

@@ -271,9 +271,9 @@ describe("a status", () => {
     await cluster.admin.api.merge(`${demandsPath}/shown/status`, { status });
     const [head, row] = await tableOf("dmd", "shown");
     expect(head).toEqual(
-      "NAME READY REASON JOBS-READY JOBS-RUNNING JOBS-DEAD WORKERS AGE".split(" "),
+      "NAME READY REASON STORE JOBS-READY JOBS-RUNNING JOBS-DEAD WORKERS AGE".split(" "),
     );
-    expect(row?.slice(0, -1)).toEqual("shown True Serving 7 3 1 4".split(" "));
+    expect(row?.slice(0, -1)).toEqual("shown True Serving Memory 7 3 1 4".split(" "));
     const [wide] = await tableOf("dmd", "shown", "-o", "wide");
     expect(wide).toContain("OLDEST");
     expect(wide).toContain("REQUEST");

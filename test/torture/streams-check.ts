@@ -23,7 +23,7 @@ export interface AddedEntry {
 export type LogEntry =
   | AddedEntry
   | { type: "outcome"; payload: string; id: string | undefined; end: string }
-  | { type: "delivered"; payload: string; id: string }
+  | { type: "delivered"; payload: string; id: string; program?: string }
   | { type: "stepped"; payload: string; id: string; result: string }
   | { type: "finished"; program: string; socketPath: string };
 

@@ -66,7 +66,7 @@ async function sleeper(payload: string, job: WorkContext): Promise<string> {
 
 function work(name: string): Capability<string, string> {
   return new Capability<string, string>({ name, json: name }, async (payload, job) => {
-    log({ type: "delivered", payload, id: job.id });
+    log({ type: "delivered", payload, id: job.id, program });
     if (payload === `${name}/sleeper`) return sleeper(payload, job);
     await delay(Math.random() * 40);
     // Each attempt has another result, so a second outcome would differ from the first.

@@ -99,7 +99,8 @@ async function restartSidecar(running: StreamsFolder, nodeId: string): Promise<v
 }
 
 /**
- * Waits until each pair is redundant, and new jobs of each Demand and producer have been done.
+ * Waits until each pair is redundant, new jobs of each Demand and producer have been done, and each
+ * worker has had one.
  */
 async function awaitHealth(running: StreamsFolder, demands: readonly DemandName[]): Promise<void> {
   const sockets = running.producerSockets();
@@ -114,12 +115,18 @@ async function awaitHealth(running: StreamsFolder, demands: readonly DemandName[
   const hasProgress = (): boolean => {
     const entries = running.entries();
     const done = new Set(entries.flatMap((it) => (it.type === "outcome" ? it.payload : [])));
-    const sources = entries.flatMap((it) =>
-      it.type === "added" && it.sentAtMs > sinceMs && done.has(it.payload)
-        ? `${it.demand} ${it.program}`
-        : [],
+    const added = entries.flatMap((it) =>
+      it.type === "added" && it.sentAtMs > sinceMs && done.has(it.payload) ? it : [],
     );
-    return new Set(sources).size === sockets.length * demands.length;
+    const sources = new Set(added.map((it) => `${it.demand} ${it.program}`));
+    const payloads = new Set(added.map(({ payload }) => payload));
+    const workers = new Set(
+      entries.flatMap((it) =>
+        it.type === "delivered" && payloads.has(it.payload) ? it.program : [],
+      ),
+    );
+    const workerCount = running.replicas().length - sockets.length;
+    return sources.size === sockets.length * demands.length && workers.size === workerCount;
   };
   await eventually(hasProgress, { what: "outcomes of new jobs", intervalMs: 500 });
 }
