@@ -17,7 +17,7 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
   const components = {
     database: () => ({
       register: () => Promise.resolve({ id: 1 }),
-      shared: { countWaiting: { call } },
+      shared: { countWaiting: { call }, audit: { call: () => Promise.resolve([]) } },
     }),
     self: { nodeId: "web-0", incarnation: 7 },
     clock: time,
