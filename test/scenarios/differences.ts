@@ -55,8 +55,14 @@ export const differences = {
       text:
         "They stay in their rows for their `maxAge`, however many there are. After that, or " +
         "after a discard, a wait for their result gets `UNKNOWN_JOB` instead of " +
-        "`OUTCOME_DROPPED`. `cancel` returns false for them, and also for an add whose " +
-        "transaction has not committed yet. That job still runs.",
+        "`OUTCOME_DROPPED`.",
+    },
+    {
+      subject: "`cancel` with an unknown id",
+      lacks: "refused cancels",
+      text:
+        "It returns false, as for an old job. So it does for an add whose transaction has not " +
+        "committed yet, and that job still runs.",
     },
     {
       subject: "size",

@@ -94,9 +94,8 @@ outcomes.scenario("an id is of no use without its secret", async (queue) => {
   for (const id of [await queue.add({}, { delayMs: hourMs }), await queue.addEnded()].map(forged)) {
     expect(await queue.lookup(id)).toBeUndefined();
     expect(await queue.result(id)).toEqual({ system: "UNKNOWN_JOB" });
-    // A database cannot tell such an id from that of a row which it has deleted.
-    if (queue.has("sql")) expect(await queue.cancel(id)).toBe(false);
-    else expect(await refusalOf(queue.cancel(id))).toBe("UNKNOWN_JOB");
+    if (queue.has("refused cancels")) expect(await refusalOf(queue.cancel(id))).toBe("UNKNOWN_JOB");
+    else expect(await queue.cancel(id)).toBe(false);
     expect(await queue.cancelMany({ ids: [id] })).toEqual({ changed: 0 });
   }
   expect(await queue.counts()).toEqual({ delayed: 1, done: 1 });

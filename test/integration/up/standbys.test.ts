@@ -115,7 +115,8 @@ test("a new selector moves the queue from the former producer to the new one", a
   const { socketPath } = sidecarOf("worker");
   await eventually(async () => {
     const { replication } = await call(socketPath, demandPath);
-    return replication?.role === "primary" && replication.backup === undefined;
+    // The former producer stays the backup, because no other pod could be that.
+    return replication?.role === "primary" && replication.backup?.startsWith("web") === true;
   });
   expect((await call(socketPath, demandPath)).counts).toEqual(counts);
   expect(await call(former.socketPath, `${demandPath}/jobs`, {})).toHaveProperty(

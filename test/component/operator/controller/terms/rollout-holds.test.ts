@@ -179,8 +179,9 @@ describe("on PostgreSQL", () => {
   ])("a pod with %s is held, and the warning has the whole command", async (_name, report) => {
     await serve(postgres);
     await start("web-new-1", report);
-    expect(await stateAfter(61_000, "web-new-1")).toBe("renewed");
+    // A jump of the clock would time out the request that writes the event.
     expect(await eventOfType("Warning")).toMatch(/Secret.*kubectl.*=proceed$/);
+    expect(await stateAfter(61_000, "web-new-1")).toBe("renewed");
   });
 
   test("no pod waits for a database that nobody reaches", async () => {
