@@ -18,6 +18,7 @@ import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/sta
 import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state/state-folder.ts";
 import { storePathOf } from "../../../sidecar/sessions/relief/store-path.ts";
+import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
@@ -316,6 +317,8 @@ async function estrange(name: string): Promise<void> {
 beforeAll(async () => {
   database = await PostgresServer.start();
   atEnd(() => database.remove());
+  // Only the bundled command has the SQL files, and this test runs its modules.
+  await database.run("postgres", schemaSql());
   places = prepareUp(await brokenFolder(), atEnd);
   appendFileSync(join(places.folder, "apps.yaml"), "postgres: { uriFile: db.uri }\n");
   up = new UpProcess({ ...places, sidecar, atEnd });
