@@ -146,7 +146,7 @@ function flagProblem(action: Action, flags: ChangeFlags, isJobId: boolean): stri
 const onlyRetries = "Of these, a redrive runs only those that wait for a retry.";
 
 const stepsStayDone =
-  "If a failed step has ended a job, that step runs again, but later steps stay done.";
+  "If a failed step has ended a job, it runs again, unless another step has followed it.";
 
 type BulkCall<T> = (endpoints: readonly SidecarEndpoint[], onProgress: OnProgress) => Promise<T>;
 

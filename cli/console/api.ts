@@ -300,8 +300,8 @@ export type StepView = { readonly name: string; readonly failure?: StepFailure }
 export interface StepFailure {
   readonly code: string;
   readonly message: string;
-  /** It has made the job dead, so a redrive forgets it. */
-  readonly hasEndedJob: boolean;
+  /** Another step has begun after it, so no redrive forgets it. */
+  readonly isFollowed: boolean;
 }
 
 export interface BatchView {

@@ -106,7 +106,7 @@ export async function explainJob(
     checkpoint,
     unsavedStep: details.job && unsavedStepOf(details.job, checkpoint),
     waits,
-    redriveWarning: explained.state === "dead" ? redriveWarningOf(checkpoint) : undefined,
+    redriveWarning: details.job && redriveWarningOf(details.job, checkpoint),
   };
   const { job, withheld } = found;
   const body = {

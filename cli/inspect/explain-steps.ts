@@ -117,22 +117,22 @@ export function describeWaits(
     if (step.type === "sleep" && step.untilAtMs > nowMs) {
       return `at the step ${name} until ${new Date(step.untilAtMs).toISOString()}`;
     }
-    const isAwaited =
-      step.type === "batch" && step.isAwaited && (step.failure?.hasEndedJob ?? true);
+    const isAwaited = step.type === "batch" && step.isAwaited && step.failure === undefined;
     return isAwaited ? `until the batch ${name} has ended` : [];
   });
   return waits.length === 0 ? undefined : `it sleeps ${formatList(waits)}`;
 }
 
-/** @returns sentences about the redrive of a dead job, if a saved failure has ended it. */
-export function redriveWarningOf(progress: ExplainedProgress | undefined): string | undefined {
-  const names = (progress?.steps ?? []).flatMap((step) =>
-    step.type !== "sleep" && step.failure?.hasEndedJob ? JSON.stringify(step.name) : [],
-  );
-  if (names.length === 0) return undefined;
+/** @returns sentences for a dead job whose last failure a redrive would not forget. */
+export function redriveWarningOf(
+  { attempts, state }: ListedJob,
+  progress: ExplainedProgress | undefined,
+): string | undefined {
+  const saved = progress?.steps?.find(({ name }) => name === attempts.at(-1)?.step);
+  if (state !== "dead" || saved?.type === "sleep" || !saved?.failure?.isFollowed) return undefined;
   return (
-    `A redrive runs ${formatList(names)} again, but later steps stay done, ` +
-    "even those that have undone earlier work. Only a restart repeats all steps."
+    `A redrive does not repeat ${JSON.stringify(saved.name)}, because the steps after it may ` +
+    "have undone earlier work. Only a restart repeats all steps."
   );
 }
 
@@ -151,7 +151,8 @@ export function unsavedStepOf(
   const isRunning = end === "running";
   if (name === undefined || !(isRunning || waitsForRetry || state === "dead")) return undefined;
   const saved = progress?.steps?.find((it) => it.name === name);
-  const isForgotten = state !== "dead" && saved?.type === "step" && saved.failure?.hasEndedJob;
+  const isForgotten =
+    state !== "dead" && saved?.type === "step" && saved.failure?.isFollowed === false;
   return saved === undefined || isForgotten ? { name, isRunning } : undefined;
 }
 

@@ -30,8 +30,8 @@ export type SavedStep = { readonly name: string } & (
 export interface SavedFailure {
   readonly code: string;
   readonly message: string;
-  /** It has made the job dead, so a redrive forgets it. */
-  readonly hasEndedJob: boolean;
+  /** Another step has begun after it, so no redrive forgets it. */
+  readonly isFollowed: boolean;
 }
 
 export interface SavedProgress {
@@ -51,8 +51,7 @@ const absent = z.never().optional();
 const durationMs = z.number().optional();
 
 const failure = z
-  .object({ code: z.string(), message: z.string(), endedRun: count.optional() })
-  .transform(({ endedRun, ...it }) => ({ ...it, hasEndedJob: endedRun !== undefined }))
+  .object({ code: z.string(), message: z.string(), isFollowed: z.boolean().default(false) })
   .optional();
 
 const finalCounts = z.object({

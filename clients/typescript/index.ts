@@ -45,6 +45,7 @@ export type {
   BatchPage,
   BatchSource,
   JobOptions,
+  StepOptions,
 } from "./work/job-options.ts";
 export type { SqlClient } from "./work/sql-clients.ts";
 export type { DemandOptions, DemandSettingsOptions, Optional } from "./work/demand-options.ts";

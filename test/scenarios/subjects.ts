@@ -23,6 +23,7 @@ import { statements } from "./statements.ts";
 import { steps } from "./steps.ts";
 import { times } from "./times.ts";
 import { uniqueKeys } from "./unique-keys.ts";
+import { waking } from "./waking.ts";
 import { window } from "./window.ts";
 
 export const subjects = [
@@ -36,6 +37,7 @@ export const subjects = [
   keyScopes,
   changes,
   steps,
+  waking,
   batches,
   retention,
   failover,

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import type { Task } from "./rig/driver.ts";
 import type { Queue } from "./rig/queue.ts";
-import { hourMs, Subject } from "./rig/scenario.ts";
+import { hourMs, reject, Subject } from "./rig/scenario.ts";
 
 export const window = new Subject("window", ["sql", "clock"]);
 
@@ -164,3 +164,23 @@ window.scenario("a bulk call covers more rows than one slice has", async (queue)
   expect(await queue.cancelMany({ all: true }, { limit: 1_005 })).toEqual({ changed: 1_005 });
   expect(await queue.counts()).toEqual({ cancelled: 1_005, delayed: 5 });
 });
+
+for (const [what, task, state] of [
+  ["a woken job", { snoozeMs: hourMs }, "delayed"],
+  ["a redriven retry", { failures: 1, retryMs: hourMs }, "delayed"],
+  ["a redriven dead job", { reject }, "dead"],
+] as const) {
+  window.scenario(`later jobs do not pass ${what}`, { spec: small }, async (queue) => {
+    const id = await queue.add({ ...task, name: "early" });
+    await queue.reaches(id, state);
+    await queue.pause();
+    const starts = queue.started.length;
+    await addRows(queue, 8, large);
+    await queue.wait(500);
+    await ("snoozeMs" in task ? queue.wake(id) : queue.redriveMany({ state }));
+    await queue.wait(500);
+    await addRows(queue, 8, { ...large, name: "later" });
+    await queue.resume();
+    expect((await queue.firstStarted(starts + 1)).at(-1)).toBe("early");
+  });
+}

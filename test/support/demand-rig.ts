@@ -161,6 +161,10 @@ export class DemandRig {
     return this.call({ type: "cancel", sequence });
   }
 
+  wake(sequence: number): DemandReply | undefined {
+    return this.call({ type: "wake", sequence });
+  }
+
   redrive(sequence: number, restart?: boolean): DemandReply | undefined {
     return this.call({ type: "redrive", sequence, restart });
   }

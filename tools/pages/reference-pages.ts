@@ -179,12 +179,11 @@ ${table(
       "`INVALID_STEP`",
       "A step, sleep or batch was used wrongly, for example with a name that the attempt had already used. The message says how. The job is dead.",
     ],
-    ["`PAYLOAD_TOO_LARGE`", "The checkpoint exceeds 64 KiB, or a page of a batch can never fit."],
+    ["`PAYLOAD_TOO_LARGE`", "The checkpoint exceeds 256 KiB, or a page of a batch can never fit."],
     [
       "`BATCH_LOST`",
       "The children's queue has lost the batch. The parent is dead, unless it catches this error.",
     ],
-    ["`CRASHED`", "A test has asked for the attempt to end after a step."],
   ],
 )}
 

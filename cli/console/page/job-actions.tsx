@@ -18,7 +18,7 @@ const wording = {
     question: (jobs: string) => `Try ${jobs} again?`,
     consequence:
       "Each keeps its id and its saved steps, and gets all its attempts again. If a failed " +
-      "step has ended one, that step runs again, but later steps stay done.",
+      "step has ended one, it runs again, unless another step has followed it.",
     past: "Queued again:",
   },
   restart: {

@@ -156,8 +156,8 @@ function Step(props: {
   if (step.type === "step") {
     const after = step.durationMs === undefined ? "" : ` after ${formatDuration(step.durationMs)}`;
     if (failure === undefined) return entry(false, title(`done${after}`));
-    const sequel = failure.hasEndedJob ? "which made the job dead" : "and the job went on";
-    return entry(false, title(`failed${after}, ${sequel}`));
+    const sequel = failure.isFollowed ? ", and the job went on" : "";
+    return entry(false, title(`failed${after}${sequel}`));
   }
   if (step.type === "sleep") {
     const isOpen = step.untilAtMs > nowMs;

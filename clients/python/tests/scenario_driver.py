@@ -10,6 +10,8 @@ import json
 import re
 import sys
 import threading
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Any
@@ -62,8 +64,8 @@ def fields_of(fields: dict[str, Any]) -> Any:
     }
 
 
-def fail_as_told(task: Any, attempt: spillway.Attempt) -> None:
-    if attempt.attempt <= task.get("failures", 0):
+def fail_as_told(task: Any, attempt: int) -> None:
+    if attempt <= task.get("failures", 0):
         seconds = task["retryMs"] / 1000 if "retryMs" in task else None
         raise spillway.RetryableError("NOT_YET", "Try again.", delay_seconds=seconds)
     if "holdKeyMs" in task:
@@ -83,6 +85,7 @@ class Driver:
     def __init__(self, setup: Any) -> None:
         self.name = name = setup["name"]
         self.finished: set[str] = set()
+        self.step_runs: Counter[tuple[str, str]] = Counter()
         self.children = spillway.Demand(name, socket=producer_socket or None)
         handler = self.on_outcome if setup["hasHandler"] else None
         self.demand = self.demand_class(name, socket=producer_socket or None, on_outcome=handler)
@@ -126,33 +129,51 @@ class Driver:
         names = ("holds", "kind", "batch_id", "scheduled_at", "traceparent")
         seen = {it: getattr(attempt, it) for it in names} | {"name": task.get("name")}
         self.report("started", attempt.id, attempt=attempt.attempt, **seen)
+        results = self.run_calls(attempt, task)
+        if "snoozeMs" in task:
+            attempt.snooze(task["snoozeMs"] / 1000)
+        fail_as_told(task, attempt.attempt)
+        return task.get("result", results)
+
+    def run_calls(self, attempt: spillway.Attempt, task: Any) -> Any:
         while "hang" in task and attempt.id not in self.finished:
             if attempt.cancelled.wait(0.02):
                 self.report("cancelled", attempt.id)
                 raise InterruptedError
         self.finished.discard(attempt.id)
-        results = [self.run_step(attempt, it) for it in task["steps"]] if "steps" in task else None
-        fail_as_told(task, attempt)
-        return task.get("result", results)
+        return [self.run_call(attempt, it) for it in task["steps"]] if "steps" in task else None
 
-    def run_step(self, attempt: spillway.Attempt, it: Any) -> Any:
+    def run_call(self, attempt: spillway.Attempt, it: Any) -> Any:
         def function(key: str) -> Any:
+            self.step_runs[attempt.id, it["step"]] += 1
             self.report("step", attempt.id, name=it["step"])
-            fail_as_told(it, attempt)
+            self.run_calls(attempt, it)
+            runs = self.step_runs[attempt.id, it["step"]]
+            fail_as_told({"holdKeyMs": 1} if runs <= it.get("holds", 0) else it, runs)
             return {"key": key, "attempt": attempt.attempt}
 
+        def run_block(steps: Any) -> Any:
+            return self.run_calls(attempt, {"steps": steps})
+
+        if "step" in it:
+            return attempt.step(it["step"], function, max_attempts=it.get("maxAttempts"))
         if "sleep" in it:
             attempt.sleep(it["sleep"], it["durationMs"] / 1000)
             return None
         if "batch" in it:
             options = options_of(it.get("options", {}))
             return json_of(attempt.batch(it["batch"], self.children, it["tasks"], **options))
+        if "all" in it:
+            with ThreadPoolExecutor() as pool:
+                futures = [pool.submit(run_block, branch) for branch in it["all"]]
+            return [future.result() for future in futures]
         try:
-            return attempt.step(it["step"], function)
-        except spillway.StepError as error:
-            if "isCaught" in it:
-                return {"caught": error.code}
-            raise
+            return run_block(it["try"])
+        except (spillway.StepError, spillway.RetryableError) as error:
+            run_block(it["catch"])
+            if "rethrows" in it:
+                raise
+            return {"caught": error.code}
 
 
 class TestModeDriver(Driver):

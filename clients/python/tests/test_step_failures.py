@@ -1,23 +1,29 @@
-"""Tests how a job saves the failure of a step, and when the step is retried."""
+"""Tests the failures of steps in threads, tasks and middleware.
+
+test/scenarios/steps.ts has the rules that both clients share.
+"""
 
 import asyncio
 import json
 import pickle
+import re
 import threading
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-from rig import WAIT_SECONDS, Rig, eventually
+from rig import eventually
 
 from spillway import (
     Attempt,
     Demand,
+    Interrupted,
     RejectError,
     RetryableError,
+    SpillwayError,
     StepError,
     Worker,
     current_attempt,
@@ -42,6 +48,10 @@ class Story:
         self.passes(key)
         raise ConnectionError("It is down.")
 
+    def rejects(self, key: str) -> None:
+        self.passes(key)
+        raise RejectError("NO", "Never.")
+
     def fails_once(self, key: str) -> None:
         (self.passes if key.split(".")[-1] in self.ran else self.fails)(key)
 
@@ -53,7 +63,7 @@ class Story:
 
     def go_on(self) -> AddedJob:
         for _ in range(10):
-            with suppress(ConnectionError, StepError, ExceptionGroup):
+            with suppress(ConnectionError, RetryableError, StepError, ExceptionGroup):
                 self.environment.advance(60)
         return self.environment.added(jobs)[0]
 
@@ -90,183 +100,125 @@ def test_every_attempt_catches_the_same_error_of_a_step_that_ran_once(story: Sto
     assert saved_by(added)["steps"][0] == {"name": "charge", "durationMs": 0, "failure": failure}
 
 
-def test_a_middleware_gets_the_original_error_and_its_step_forfeits_no_retry(story: Story) -> None:
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("reaction", ["return", "reject", "step", "snooze"])
+def test_a_retried_failure_reaches_the_middleware_whatever_the_function_does(
+    story: Story, reaction: str, is_async: bool
+) -> None:
+    seen: list[object] = []
+
     @contextmanager
-    def notifying(_: None, job: Attempt) -> Iterator[None]:
+    def swallowing(_: None, job: Attempt) -> Iterator[None]:
         try:
             yield
         except ConnectionError as error:
-            assert error.__context__ is None
-            job.step("notify", story.passes)
-            raise
-
-    def work(_: None) -> None:
-        current_attempt().step("outer", lambda _: current_attempt().step("bad", story.fails))
-
-    story.run(work, notifying)
-    assert story.ran == ["bad", "notify", "bad", "bad"]
-
-
-def test_a_saved_failure_kills_the_job_and_a_redrive_forgets_only_that(
-    story: Story, caplog: pytest.LogCaptureFixture
-) -> None:
-    def inside(_: str) -> None:
-        try:
-            current_attempt().step("bad", story.fails)
-        finally:
-            current_attempt().step("clean", story.passes)
+            seen.append((error.__context__, job.is_last_attempt))
 
     def work(_: None) -> None:
         job = current_attempt()
-        with suppress(StepError):
-            job.step("handled", story.fails)
         try:
-            job.step("outer", inside)
-        except StepError as error:
-            job.step("notify", story.passes)
-            raise ConnectionError from error
+            job.step("bad", story.fails_once)
+        except ConnectionError:
+            if reaction == "reject":
+                raise RejectError("NO", "Never.") from None
+            if reaction != "return":
+                with pytest.raises(Interrupted):
+                    job.step("undo", story.passes) if reaction == "step" else job.snooze(3_600)
 
-    added = story.run(work)
-    assert (added.state, added.attempts) == ("dead", 1)
-    assert "is_last_attempt" in str(added.outcome) and "in fails" in caplog.text
-    jobs.redrive_many(all=True)
-    story.go_on()
-    assert story.ran == ["handled", "bad", "clean", "notify", "bad"]
+    async def work_async(_: None) -> None:
+        await asyncio.to_thread(work, None)
 
-
-def test_a_last_attempt_that_has_saved_a_failure_stays_the_last(story: Story) -> None:
-    def work(_: None) -> None:
-        job = current_attempt()
-        try:
-            job.step("bad", story.fails)
-        except StepError:
-            if job.is_last_attempt:
-                job.sleep("rest", 1)
-                job.step("notify", story.fails)
-            raise
-
-    assert story.run(work).state == "dead"
-    assert story.ran == ["bad", "bad", "bad", "notify"]
+    added = story.run(work_async if is_async else work, swallowing)
+    assert (added.state, story.ran, seen) == ("done", ["bad", "bad"], [(None, False)])
 
 
-def test_a_snooze_tries_a_failed_step_again_without_an_attempt(story: Story) -> None:
+@pytest.mark.parametrize("how", ["gather", "TaskGroup", "to_thread"])
+@pytest.mark.parametrize("is_final", [False, True])
+def test_a_step_that_runs_beside_a_failure_is_saved(story: Story, how: str, is_final: bool) -> None:
+    async def slow(key: str) -> None:
+        story.passes(key)
+        await asyncio.to_thread(eventually, lambda: "bad" in story.ran)
+        for _ in range(50):
+            await asyncio.sleep(0)
+
     async def work(_: None) -> None:
-        job = current_attempt()
-        try:
-            await job.step_async("bad", story.fails if len(story.ran) < 5 else story.passes)
-        except StepError:
-            await job.snooze_async(1)
+        job, own = current_attempt(), 1 if is_final else None
+        if how == "to_thread" and not is_final:
+            failing = asyncio.to_thread(job.step, "bad", story.fails_once)
+        else:
+            failing = job.step_async("bad", story.fails_once, max_attempts=own)
+        if how != "TaskGroup":
+            await asyncio.gather(job.step_async("slow", slow), failing)
+            return
+        async with asyncio.TaskGroup() as group:
+            group.create_task(job.step_async("slow", slow))
+            group.create_task(failing)
 
-    assert (story.run(work).state, len(story.ran)) == ("done", 6)
+    assert story.run(work).state == ("dead" if is_final else "done")
+    jobs.redrive_many(all=True)
+    assert (story.go_on().state, story.ran) == ("done", ["slow", "bad", "bad"])
 
 
-@pytest.mark.parametrize("how", ["gather", "nested", "TaskGroup", "async with", "middleware"])
-def test_a_failure_is_retried_although_another_task_has_further_steps(
-    story: Story, how: str
-) -> None:
-    tasks: list[asyncio.Task[None]] = []
+def test_a_step_that_fails_in_a_thread_of_another_step_does_not_wait_for_that(story: Story) -> None:
+    def work(_: None) -> None:
+        step = current_attempt().step
+        with ThreadPoolExecutor() as pool:
+            step("outer", lambda _: pool.submit(step, "bad", story.fails_once).result())
 
-    async def branch(name: str) -> None:
-        await current_attempt().step_async(f"{name} 1", lambda _: asyncio.sleep(0))
-        await current_attempt().step_async(name, story.fails if name == "bad" else story.passes)
+    assert (story.run(work).state, story.ran) == ("done", ["bad", "bad"])
 
-    async def nested(depth: int) -> None:
-        await asyncio.gather(nested(depth - 1) if depth else branch("bad"))
 
-    @asynccontextmanager
-    async def slow_cleanup(*_: object) -> AsyncIterator[None]:
+@pytest.mark.parametrize("how", ["with", "pool", "task"])
+def test_no_redrive_repeats_a_failure_that_was_acted_on(story: Story, how: str) -> None:
+    @contextmanager
+    def refunding() -> Iterator[None]:
         try:
             yield
-        finally:
-            await asyncio.wait(tasks)
+        except StepError as error:
+            job = current_attempt()
+            with ThreadPoolExecutor() as pool:
+                if how == "pool":
+                    pool.submit(job.step, "refund", story.passes).result()
+                else:
+                    job.step("refund", story.passes)
+            raise ConnectionError from error
 
-    async def work(_: None) -> None:
-        if how == "nested":
-            await asyncio.gather(nested(4), many_steps())
-        if how == "TaskGroup":
-            async with asyncio.TaskGroup() as group:
-                tasks[:] = map(group.create_task, map(branch, ("bad", "good")))
-        tasks[:] = map(asyncio.create_task, map(branch, ("bad", "good")))
-        if how == "async with":
-            async with slow_cleanup():
-                await asyncio.gather(*tasks)
-        await asyncio.gather(*tasks)
+    def work(_: None) -> None:
+        with refunding():
+            current_attempt().step("ship", story.rejects)
 
-    async def many_steps() -> None:
-        for number in range(20):
-            await asyncio.sleep(0)
-            await current_attempt().step_async(str(number), str)
-
-    assert story.run(work, slow_cleanup if how == "middleware" else None).state == "dead"
-    assert (story.ran.count("bad"), "good" in story.ran) == (3, how == "async with")
-
-
-@pytest.mark.parametrize("in_task", [False, True])
-def test_a_step_after_collected_exceptions_makes_them_final(story: Story, in_task: bool) -> None:
-    async def work(_: None) -> None:
+    async def overtaking(_: None) -> None:
         step = current_attempt().step_async
-        errors: Any = await asyncio.gather(step("bad", story.fails), return_exceptions=True)
-        undo = step("undo", story.passes)
-        await (asyncio.create_task(undo) if in_task else undo)
-        raise errors[0]
+        try:
+            await asyncio.gather(step("ship", story.rejects), step("pack", story.rejects))
+        finally:
+            await step("refund", story.passes)
 
-    assert (story.run(work).state, story.ran) == ("dead", ["bad", "undo"])
-
-
-@pytest.mark.demand(retry={"maxAttempts": 3, "backoff": {"initial": "100ms"}})
-@pytest.mark.parametrize(
-    ("threads", "names"), [(2, ["bad", "good"]), (2, ["good", "bad"]), (1, ["bad", "good"])]
-)
-def test_a_failure_is_retried_although_its_pool_runs_further_steps(
-    rig: Rig, threads: int, names: list[str]
-) -> None:
-    story = Story(Environment())
-
-    def work(_: None) -> None:
-        job = current_attempt()
-
-        def branch(name: str) -> None:
-            if name == "good":
-                eventually(lambda: job._steps and job._steps._pending)
-            job.step(name, story.fails if name == "bad" else story.passes)
-            job.step("further", story.passes)
-
-        with ThreadPoolExecutor(threads) as pool:
-            for future in [pool.submit(branch, it) for it in names]:
-                future.result()
-
-    rig.work(work)
-    error = rig.demand().add(None).outcome(WAIT_SECONDS).error
-    assert error and (error.code, error.message) == ("ConnectionError", "It is down.")
-    assert story.ran == ["bad", "good", "further", "bad", "bad"]
+    added = story.run(overtaking if how == "task" else work)
+    ran = list(story.ran)
+    assert (added.attempts, ran[0], ran[-1]) == (1, "ship", "refund")
+    jobs.redrive_many(all=True)
+    assert (story.go_on().state, story.ran) == ("dead", ran)
+    assert "--restart" in str(added.outcome)
 
 
-@pytest.mark.parametrize("how", ["except", "exception()", "in the branch"])
-def test_a_reaction_to_a_failure_in_a_pool_makes_it_final(story: Story, how: str) -> None:
-    def work(_: None) -> None:
-        job = current_attempt()
+def test_a_final_failure_renews_no_other_and_one_redrive_repeats_them_all(story: Story) -> None:
+    async def bad(key: str) -> None:
+        story.passes(key)
+        for _ in range(1 + 9 * "abc".index(key[-1])):
+            await asyncio.sleep(0)
+        if len(story.ran) <= 9:
+            raise ConnectionError
 
-        def branch() -> None:
-            try:
-                job.step("bad", story.fails)
-            finally:
-                if how == "in the branch":
-                    job.step("undo", story.passes)
+    async def work(_: None) -> None:
+        await asyncio.gather(*(current_attempt().step_async(it, bad) for it in "abc"))
 
-        with ThreadPoolExecutor(1) as pool:
-            if (future := pool.submit(branch)).exception() and how == "exception()":
-                job.step("undo", story.passes)
-            try:
-                future.result()
-            except StepError:
-                if how == "except":
-                    pool.submit(lambda: job.step("undo", story.passes)).result()
-                raise
-
-    assert (story.run(work).state, story.ran) == ("dead", ["bad", "undo"])
+    assert (story.run(work).state, story.ran) == ("dead", [*"abcabcabc"])
+    jobs.redrive_many(all=True)
+    assert (story.go_on().state, len(story.ran)) == ("done", 12)
 
 
-def test_a_redrive_lets_a_failed_batch_go_on_from_its_page(story: Story) -> None:
+def test_a_batch_is_retried_like_a_step_and_a_redrive_goes_on_from_its_page(story: Story) -> None:
     children, is_repaired = Demand("children"), threading.Event()
 
     def page(after: int | None) -> tuple[list[int], int | None]:
@@ -274,202 +226,50 @@ def test_a_redrive_lets_a_failed_batch_go_on_from_its_page(story: Story) -> None
             story.fails("source")
         return ([2], None) if after else ([1], 1)
 
-    def work(_: None) -> None:
-        try:
-            current_attempt().batch("all", children, page)
-        except StepError:
-            current_attempt().sleep("rest", 1)
-            raise
-
-    assert (story.run(work).state, story.ran) == ("dead", ["source"])
+    added = story.run(lambda _: current_attempt().batch("all", children, page))
+    assert (added.state, story.ran) == ("dead", ["source"] * 3)
     is_repaired.set()
     jobs.redrive_many(all=True)
     story.environment.run()
     assert [it.request for it in story.environment.added(children)] == [1, 2]
 
 
-async def fail_beside_sleep(function: Any) -> None:
-    """Raises the error of a step only after a sleep that began before it has ended."""
-    job = current_attempt()
-    calls = job.sleep_async("rest", 1), job.step_async("bad", function)
-    for result in await asyncio.gather(*calls, return_exceptions=True):
-        if result is not None:
-            raise result
-
-
-@pytest.mark.parametrize(
-    ("reaction", "state", "ran"),
-    [
-        ("raise", "done", ["bad", "bad"]),
-        ("another error", "done", ["bad", "bad"]),
-        ("snooze", "done", ["bad", "bad"]),
-        ("step", "dead", ["bad", "undo"]),
-        ("save", "dead", ["bad"]),
-    ],
-)
-def test_a_failure_beside_a_sleep_is_retried_unless_a_new_call_follows(
-    story: Story, reaction: str, state: str, ran: list[str]
-) -> None:
-    async def work(_: None) -> None:
-        job = current_attempt()
-        try:
-            await fail_beside_sleep(story.fails_once)
-        except StepError:
-            match reaction:
-                case "another error":
-                    raise ConnectionError from None
-                case "snooze":
-                    await job.snooze_async(1)
-                case "step":
-                    await job.step_async("undo", story.passes)
-                case "save":
-                    await job.save_async(1)
-            raise
-
-    added = story.run(work)
-    assert (added.state, story.ran) == (state, ran)
-    assert "isProvisional" not in str(saved_by(added))
-
-
-@pytest.mark.parametrize("is_rejection", [True, False])
-def test_a_sleep_gives_no_retry_to_a_rejection_or_a_last_attempt(
-    story: Story, is_rejection: bool
-) -> None:
-    def bad(key: str) -> None:
-        story.passes(key)
-        raise RejectError("NO", "Never.") if is_rejection else ConnectionError()
-
-    async def work(_: None) -> None:
-        if not is_rejection and current_attempt().attempt < 3:
-            raise ConnectionError
-        await fail_beside_sleep(bad)
-
-    assert (story.run(work).state, story.ran) == ("dead", ["bad"])
-
-
-def test_a_step_that_a_closing_worker_has_put_off_forfeits_no_retry(story: Story) -> None:
-    seen = []
-
-    async def bad(key: str) -> None:
-        if not story.ran:
-            current_attempt()._stream._stopping.set()  # type: ignore[attr-defined]
-        await asyncio.sleep(0)
-        story.fails_once(key)
-
-    async def work(_: None) -> None:
-        if story.ran:
-            seen.append(saved_by(story.environment.added(jobs)[0]))
-        step = current_attempt().step_async
-        calls = step("bad", bad), step("good", story.passes)
-        results: Any = await asyncio.gather(*calls, return_exceptions=True)
-        if error := results[1] or results[0]:
-            raise error
-
-    assert (story.run(work).state, story.ran) == ("done", ["bad", "good", "bad"])
-    assert [it.get("putOff") for it in seen] == [["good"], None]
-    assert seen[0]["steps"][0]["failure"]["isProvisional"] is True
-
-
-def test_one_redrive_runs_all_failed_branches_again(
-    story: Story, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_hold_is_not_hidden_by_a_failure_beside_it(story: Story) -> None:
     async def bad(key: str) -> None:
         await asyncio.sleep(0)
-        story.fails_once(key)
+        if key.endswith("b"):
+            raise RetryableError("BUSY", "Later.", hold_key_seconds=1)
+        raise ConnectionError
 
     async def work(_: None) -> None:
-        step = current_attempt().step_async
-        results = await asyncio.gather(*(step(it, bad) for it in "abcde"), return_exceptions=True)
-        for error in filter(None, results):
-            await step("notify", story.passes)
-            raise error
+        await asyncio.gather(*(current_attempt().step_async(it, bad) for it in "ab"))
 
     added = story.run(work)
-    caplog.clear()
-    jobs.redrive_many(all=True)
-    for _ in range(5):
-        story.environment.run()
-    assert (added.state, story.ran, caplog.text) == ("done", [*"abcde", "notify", *"abcde"], "")
+    assert (added.state, added.attempts) == ("ready", 10)
 
 
-def test_a_failure_that_is_saved_after_a_redrive_kills_the_job_again(story: Story) -> None:
+def test_a_step_fails_without_running_after_a_crash_in_the_last_attempt(story: Story) -> None:
     def work(_: None) -> None:
-        try:
-            current_attempt().step("bad", story.fails)
-        finally:
-            current_attempt().sleep(f"rest {len(story.ran)}", 1)
-
-    story.run(work)
-    jobs.redrive_many(all=True)
-    assert (story.go_on().state, story.ran) == ("dead", ["bad", "bad"])
-
-
-@pytest.mark.parametrize("how", ["pool", "to_thread"])
-def test_another_error_never_takes_back_a_failure_that_was_acted_on(story: Story, how: str) -> None:
-    def in_pool(_: None) -> None:
         step = current_attempt().step
-        with ThreadPoolExecutor() as pool:
-            if pool.submit(step, "card", story.fails_once).exception():
-                pool.submit(step, "invoice", story.passes).result()
-            pool.submit(step, "ship", story.fails_once).result()
-
-    async def in_threads(_: None) -> None:
-        job = current_attempt()
-        card = job.step_async("card", story.fails_once)
-        if any(await asyncio.gather(card, return_exceptions=True)):
-            await asyncio.to_thread(job.step, "invoice", story.passes)
-        await asyncio.to_thread(job.step, "ship", story.fails_once)
-
-    assert story.run(in_pool if how == "pool" else in_threads).state == "done"
-    assert story.ran == ["card", "invoice", "ship", "ship"]
-
-
-@pytest.mark.parametrize("snoozes", [False, True])
-def test_each_failed_branch_of_a_pool_runs_again(story: Story, snoozes: bool) -> None:
-    def work(_: None) -> None:
-        job = current_attempt()
-        with ThreadPoolExecutor(1) as pool:
-            futures = [pool.submit(job.step, it, story.fails_once) for it in "ab"]
-            pool.submit(job.step, "c", story.passes)
+        step("pay", story.passes)
         try:
-            for future in futures:
-                future.result()
-        except StepError:
-            if snoozes:
-                job.snooze(1)
-            raise
+            step("ship", story.passes)
+        except StepError as error:
+            step(error.code, story.passes)
 
-    assert (story.run(work).state, story.ran) == ("done", [*"abcab"])
-
-
-REJECTION = RejectError("NO", "Never.")
-HOLD = RetryableError("BUSY", "Later.", hold_key_seconds=1)
+    story.environment.max_attempts = 1
+    story.environment.crash_after_step("pay")
+    assert (story.run(work).state, story.ran) == ("done", ["pay", "ATTEMPTS_EXHAUSTED"])
 
 
-@pytest.mark.parametrize(
-    ("errors", "state", "attempts"),
-    [
-        ([REJECTION], "dead", 1),
-        ([REJECTION, REJECTION], "dead", 1),
-        ([REJECTION, ConnectionError()], "dead", 3),
-        ([HOLD], "ready", 10),
-        ([RetryableError("DOWN", "Later."), HOLD], "ready", 10),
-    ],
-)
-def test_the_original_errors_in_a_task_group_decide(
-    story: Story, errors: list[Exception], state: str, attempts: int
-) -> None:
-    async def bad(key: str) -> None:
-        await asyncio.sleep(0)
-        raise errors[int(key[-1])].with_traceback(None)
+def test_a_checkpoint_that_outgrows_256_kib_names_its_largest_steps(story: Story) -> None:
+    def work(_: None) -> None:
+        for name, kib in {"tiny": 1, "large": 120, "small": 30, "middle": 100, "last": 5}.items():
+            current_attempt().step(name, lambda _: "x" * kib * 1024)  # noqa: B023
 
-    async def work(_: None) -> None:
-        async with asyncio.TaskGroup() as group:
-            for index in range(len(errors)):
-                group.create_task(current_attempt().step_async(str(index), bad))
-
-    added = story.run(work)
-    assert (added.state, added.attempts) == (state, attempts)
+    with pytest.raises(SpillwayError) as raised:
+        story.run(work)
+    assert re.findall(r'"(\w+)"', raised.value.message) == ["last", "large", "middle", "small"]
 
 
 @pytest.mark.parametrize(

@@ -252,15 +252,23 @@ def test_a_sleep_does_not_hide_a_step_that_fails_beside_it(deliver: Deliver, tog
 def test_a_failure_in_a_pool_counts_although_the_sleep_beside_it_ends_first(
     deliver: Deliver,
 ) -> None:
-    wire = deliver(in_threads(("step", "bad", int), ("sleep", "rest", 60)))
-    eventually(lambda: steps_of(wire)._pending)
+    may_fail = threading.Event()
+
+    def bad(_: str) -> None:
+        may_fail.wait(WAIT_SECONDS)
+        raise ValueError
+
+    wire = deliver(in_threads(("step", "bad", bad), ("sleep", "rest", 60)))
+    wire.next_command()
+    wire.emit(saved={"delivery": 1})
+    may_fail.set()
     assert (wire.settlement().fail.error.code, wire.names()) == ("ValueError", {"rest"})
 
 
 def test_a_sleep_follows_a_failure_that_was_caught(deliver: Deliver) -> None:
     async def work(_: None) -> None:
         with suppress(StepError):
-            await current_attempt().step_async("bad", int)
+            await current_attempt().step_async("bad", int, max_attempts=1)
         await in_task_group(("sleep", "rest", 60))(None)
 
     assert deliver(work).settlement() == sleep_of(60_000)
@@ -324,7 +332,7 @@ def test_no_step_starts_after_a_refused_save_or_a_cancellation(
         (lambda it: it.cursor, {"steps": [{"name": "a", "failure": 1}]}, "INVALID_STEP"),
         (lambda it: it.sleep("a", 367 * 86_400), None, "INVALID_STEP"),
         (lambda it: it.cursor, {"steps": [{"name": "a", "batch": 1}]}, "INVALID_STEP"),
-        (lambda it: it.save("x" * 65_536), None, "PAYLOAD_TOO_LARGE"),
+        (lambda it: it.save("x" * 262_144), None, "PAYLOAD_TOO_LARGE"),
     ],
 )
 def test_a_mistake_makes_the_job_dead_whatever_is_caught(
@@ -378,7 +386,8 @@ def test_the_queue_learns_the_running_step_and_the_original_failure(deliver: Del
     may_end.set()
     fail = wire.settlement().fail
     assert (fail.error.step, fail.error.retryable, fail.delay_ms) == ("charge", True, 5_000)
-    assert (wire._heartbeats, wire.saves) == ({1: {"step": ""}}, [])
+    assert wire._heartbeats == {1: {"step": ""}}
+    assert wire.saves == [{"retried": ["charge"], "steps": []}]
 
 
 def test_a_step_begins_only_when_the_queue_has_the_failure_before_it(deliver: Deliver) -> None:
@@ -386,7 +395,7 @@ def test_a_step_begins_only_when_the_queue_has_the_failure_before_it(deliver: De
 
     async def work(_: None) -> None:
         with suppress(StepError):
-            await current_attempt().step_async("bad", int)
+            await current_attempt().step_async("bad", int, max_attempts=1)
         await asyncio.gather(*(current_attempt().step_async(it, ran.append) for it in "ab"))
 
     wire = deliver(work)

@@ -90,7 +90,7 @@ export class TestEnvironment {
 
   /**
    * Ends the next attempt that saves the result of this step or batch, as if its worker had crashed
-   * just after the save. The attempt fails with the code `CRASHED`, so `advance` runs its retry.
+   * just after the save. The attempt fails with `APPLICATION_GONE`, so `advance` runs its retry.
    */
   crashAfterStep(name: string): PlannedCrash {
     const crash = { step: name, hasHappened: false };

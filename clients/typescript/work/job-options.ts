@@ -155,3 +155,15 @@ function validateUint32(
   const fits = value === undefined || (Number.isInteger(value) && value >= 0 && value <= maxUint32);
   return fits ? undefined : `${name} is ${value}. It must be ${allowed}.`;
 }
+
+/**
+ * The options of one step.
+ * @example
+ * new Capability("welcome", async (mail: Mail, job) => {
+ *   await job.step("send", () => send(mail), { maxAttempts: 3 });
+ * });
+ */
+export interface StepOptions {
+  /** The step's failure is final after so many attempts. It can only lower the job's number. */
+  readonly maxAttempts?: number;
+}

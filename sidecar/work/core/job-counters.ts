@@ -13,3 +13,6 @@ export function clampCount(count: number): number {
 export function wrapNumber(number: number): number {
   return number > maxCount ? ((number - 1) % maxCount) + 1 : number;
 }
+
+/** A job is dead after this many failures in one run, whatever progress it has made. */
+export const maxFailures = 1_000;

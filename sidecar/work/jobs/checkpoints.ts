@@ -9,7 +9,8 @@
  *
  * **Progress is not failure.** A new checkpoint restarts `maxRuntime`. An attempt that has changed
  * the checkpoint resets the failure count, so its own failure counts as the first. `maxFailures`
- * ends a job that always saves something and then fails.
+ * ends a job that always saves something and then fails. A job whose last attempt has crashed is
+ * delivered once more if it has a checkpoint, because it may have to undo what it has done.
  *
  * **Memory.** Checkpoints do not count towards `queue.maxBytes`, but they do towards the pod's
  * memory limit. Adds may fill the whole limit of a pod, so checkpoints need its reserve
@@ -23,9 +24,6 @@ import { wrapNumber } from "../core/job-counters.ts";
 
 /** Up to this total, no checkpoint lacks memory. So one full queue does not stop the others. */
 const exemptBytes = 1_048_576;
-
-/** A job is dead after this many failures in one run, whatever progress it has made. */
-export const maxFailures = 1_000;
 
 const maxOverdrawnJobs = 16;
 

@@ -49,6 +49,11 @@ function producerMethods(demand: string, socket: string) {
       const hasEnded = ["ALREADY_ENDED", "OUTCOME_DROPPED"].includes(job.code);
       return !hasEnded && unlessRefused(job).state === "cancelled";
     },
+    async wake(id: string) {
+      const job = await call(socket, { method: "POST", path: `/v1/jobs/${id}/wake` });
+      const isUnknown = ["UNKNOWN_JOB", "OUTCOME_DROPPED"].includes(job.code);
+      return !isUnknown && ["ready", "delayed", "running"].includes(unlessRefused(job).state);
+    },
     async list(...fields: object[]) {
       const { jobs, next } = await get(`${demand}/jobs`, ...fields);
       return { jobs: jobs.map(statusOf), next };
@@ -115,6 +120,7 @@ type Settlement = readonly [verb: string, body: unknown];
 
 function settlementOf(task: Task, attempt: number): Settlement {
   const { failures = 0, retryMs: delayMs, holdKeyMs, throws, reject, result = null } = task;
+  if (task.snoozeMs) return ["release", renamed({ sleepMs: task.snoozeMs })];
   if (attempt <= failures) return ["fail", renamed({ error: { code: "NOT_YET" }, delayMs })];
   if (holdKeyMs) return ["fail", renamed({ holdKeyMs })];
   if (throws) return ["fail", { error: { code: "Error", message: throws } }];

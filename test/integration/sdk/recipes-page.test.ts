@@ -23,7 +23,7 @@ test("the recipes in TypeScript compile, and do what the page says", async () =>
     folder,
     `node ${tsc} --noEmit --strict --skipLibCheck --module nodenext --types node *.ts`,
   );
-  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 5\b/);
+  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 11\b/);
 });
 
 skipUnless(hasPostgres(), needsPostgres)("PostgreSQL", () => {
@@ -49,6 +49,6 @@ skipUnless(hasPython(), needsPython)("Python", () => {
   test("the recipes do what the page says", async () => {
     expect(
       await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin checks.py`),
-    ).toContain("5 passed");
+    ).toContain("9 passed");
   });
 });

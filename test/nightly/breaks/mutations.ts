@@ -136,16 +136,16 @@ export const mutations: readonly Mutation[] = [
   {
     name: "failures-of-steps-are-not-saved",
     checker: replayTest,
-    file: execution,
-    from: "failure.save(false)",
-    to: "failure",
+    file: "clients/typescript/work/steps/steps.ts",
+    from: "await this.put({ ...entry, failure:",
+    to: "void ({ ...entry, failure:",
   },
   {
-    name: "suspension-forgets-a-pending-failure",
+    name: "first-failure-of-a-step-renews-nothing",
     checker: replayTest,
-    file: execution,
-    from: "failures.length === 0 || this.isSnoozed",
-    to: "true",
+    file: "clients/typescript/work/steps/steps.ts",
+    from: "(isFirst || hasProgress, maxAttempts)",
+    to: "(hasProgress, maxAttempts)",
   },
   {
     name: "proposed-backup-need-not-confirm",

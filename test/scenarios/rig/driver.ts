@@ -14,6 +14,8 @@ export interface Task {
   readonly hang?: true;
   /** The worker does these in order. The list of their results is the default of `result`. */
   readonly steps?: readonly TaskStep[];
+  /** The worker snoozes for this long. */
+  readonly snoozeMs?: number;
   /** The attempts up to this number fail with `NOT_YET`. @default 0 */
   readonly failures?: number;
   /** The delay after each such failure. @default the Demand's backoff */
@@ -34,6 +36,9 @@ export interface Task {
  */
 export type TaskStep =
   | FunctionStep
+  | TryStep
+  /** The branches run concurrently. When all have ended, the first error among them is thrown. */
+  | { readonly all: readonly (readonly TaskStep[])[] }
   | { readonly sleep: string; readonly durationMs: number }
   | {
       readonly batch: string;
@@ -41,11 +46,23 @@ export type TaskStep =
       readonly options?: BatchJobOptions;
     };
 
-/** Its function fails as a task does, or else returns `{ key, attempt }`. */
-export interface FunctionStep extends Pick<Task, "failures" | "retryMs" | "reject"> {
+/**
+ * Its function does what a task does, but `failures` counts its own runs. It returns
+ * `{ key, attempt }`.
+ */
+export interface FunctionStep
+  extends Pick<Task, "hang" | "steps" | "failures" | "retryMs" | "reject"> {
   readonly step: string;
-  /** The worker catches the step's error, and goes on with the result `{ caught: CODE }`. */
-  readonly isCaught?: true;
+  readonly maxAttempts?: number;
+  /** So many of its runs hold the fairness key for a moment. */
+  readonly holds?: number;
+}
+
+/** Its `catch` takes every error, and then has the result `{ caught: CODE }` unless it rethrows. */
+export interface TryStep {
+  readonly try: readonly TaskStep[];
+  readonly catch: readonly TaskStep[];
+  readonly rethrows?: true;
 }
 
 /** A result, the worker's error, or the code of any other error. */

@@ -41,6 +41,7 @@ export class Queue {
   readonly lookup = this.#method("lookup");
   readonly list = this.#method("list");
   readonly cancel = this.#method("cancel");
+  readonly wake = this.#method("wake");
   readonly cancelMany = this.#method("cancelMany");
   readonly redriveMany = this.#method("redriveMany");
   readonly discardMany = this.#method("discardMany");

@@ -5,12 +5,14 @@ import {
   JobError,
   RejectError,
   RetryableError,
-  StepError,
   type WorkContext,
   WorkerError,
 } from "../../../clients/typescript/index.ts";
 import type { Program } from "../../../clients/typescript/program.ts";
-import type { Driver, DriverSetup, Ending, FunctionStep, Task } from "./driver.ts";
+import type { Driver, DriverSetup, Ending, FunctionStep, Task, TaskStep } from "./driver.ts";
+
+/** It counts by Demand, job and step, and outlives the restart of a driver. */
+const stepRuns = new Map<string, number>();
 
 export class SdkDriver implements Driver {
   readonly #report: DriverSetup["report"];
@@ -54,12 +56,8 @@ export class SdkDriver implements Driver {
     const seen = { id, name: task.name, attempt, holds, kind, batchId, traceparent };
     this.#report({ type: "started", ...seen, scheduledAt: job.scheduledAt?.toISOString() });
     if (task.hang) await this.#hang(job);
-    const results = [];
-    for (const it of task.steps ?? []) {
-      if ("step" in it) results.push(await this.#step(it, job));
-      else if ("sleep" in it) results.push(await job.sleep(it.sleep, it.durationMs));
-      else results.push(await job.batch(it.batch, this.#demand, it.tasks, it.options));
-    }
+    const results = await this.#calls(task.steps ?? [], job);
+    if (task.snoozeMs) await job.snooze(task.snoozeMs);
     failAsTold(task, attempt);
     return task.result ?? (task.steps ? results : null);
   }
@@ -74,17 +72,43 @@ export class SdkDriver implements Driver {
     signal.throwIfAborted();
   }
 
-  async #step(step: FunctionStep, job: WorkContext): Promise<unknown> {
-    try {
-      return await job.step(step.step, (key) => {
-        this.#report({ type: "step", id: job.id, name: step.step });
-        failAsTold(step, job.attempt);
-        return { key, attempt: job.attempt };
-      });
-    } catch (error) {
-      if (step.isCaught && error instanceof StepError) return { caught: error.code };
-      throw error;
+  async #calls(calls: readonly TaskStep[], job: WorkContext): Promise<unknown[]> {
+    const results = [];
+    for (const it of calls) results.push(await this.#call(it, job));
+    return results;
+  }
+
+  async #call(it: TaskStep, job: WorkContext): Promise<unknown> {
+    if ("step" in it) return this.#step(it, job);
+    if ("sleep" in it) return job.sleep(it.sleep, it.durationMs);
+    if ("batch" in it) return job.batch(it.batch, this.#demand, it.tasks, it.options);
+    if ("all" in it) {
+      const branches = it.all.map((branch) => this.#calls(branch, job));
+      await Promise.allSettled(branches);
+      return Promise.all(branches);
     }
+    try {
+      return await this.#calls(it.try, job);
+    } catch (error) {
+      await this.#calls(it.catch, job);
+      if (it.rethrows) throw error;
+      return { caught: (error as { code: string }).code };
+    }
+  }
+
+  #step(step: FunctionStep, job: WorkContext): Promise<unknown> {
+    const { step: name, maxAttempts } = step;
+    const work = async (key: string) => {
+      const counter = [this.#demand.name, job.id, name].join();
+      const runs = (stepRuns.get(counter) ?? 0) + 1;
+      stepRuns.set(counter, runs);
+      this.#report({ type: "step", id: job.id, name });
+      if (step.hang) await this.#hang(job);
+      await this.#calls(step.steps ?? [], job);
+      failAsTold(runs <= (step.holds ?? 0) ? { holdKeyMs: 1 } : step, runs);
+      return { key, attempt: job.attempt };
+    };
+    return job.step(name, work, { maxAttempts });
   }
 }
 

@@ -263,6 +263,11 @@ class _Demand(Generic[Request, Result]):
         response = yield from self._call(pb.Call(cancel=_safe_id(id)))
         return _job_of(response, "ALREADY_ENDED", "OUTCOME_DROPPED") is not None
 
+    def _wake(self, id: str) -> Flow[bool]:
+        response = yield from self._call(pb.Call(wake=_safe_id(id)))
+        job = _job_of(response, "UNKNOWN_JOB", "OUTCOME_DROPPED")
+        return job is not None and not job.HasField("outcome")
+
     @contextmanager
     def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
         """Sends an add. The block waits for its response."""
@@ -476,6 +481,20 @@ class Demand(_Demand[Request, Result]):
         """
         return run(self._cancel(id))
 
+    def wake(self, id: str) -> bool:
+        """Ends a job's snooze, so that it looks again. Commit what it waits for first.
+
+        If the job is running, a snooze of that attempt is over at once. No other wait ends, so the
+        call is safe in every state.
+
+        Returns:
+            False if the job has ended, or is unknown.
+
+        Raises:
+            SpillwayError: What `lookup` raises.
+        """
+        return run(self._wake(id))
+
     def lookup(self, id: str) -> JobStatus[Request, Result] | None:
         """Reads a job of this Demand, whichever process or pod has added it, without waiting.
 
@@ -646,6 +665,10 @@ class AsyncDemand(_Demand[Request, Result]):
     async def cancel(self, id: str) -> bool:
         """Cancels a job like `Demand.cancel`."""
         return await run_async(self._cancel(id))
+
+    async def wake(self, id: str) -> bool:
+        """Ends a job's snooze like `Demand.wake`."""
+        return await run_async(self._wake(id))
 
     async def lookup(self, id: str) -> JobStatus[Request, Result] | None:
         """Reads a job like `Demand.lookup`."""

@@ -164,11 +164,10 @@ class RetryableError(_CodedError):
 
 
 class StepError(_CodedError):
-    """A step or a batch has failed. The error is the same in every attempt, so it has no cause.
+    """A step or a batch has failed for good: it has raised `RejectError`, or used up its attempts.
 
-    If the function goes on to a further step, sleep, save or batch, the failure is saved, and the
-    step never runs again. If the error simply ends the function, the original exception takes its
-    place, and decides about the retry.
+    The error is the same in every replay, so it has no cause. If it ends the function, the job is
+    dead.
 
     ```python
     @worker.capability("welcome")

@@ -58,11 +58,19 @@ class AddedJob:
         self._generation = self._wake_epoch_ms = 0
         # Progress restarts the first count, but not the second.
         self._failed_attempts = self._all_failures = 0
-        self._is_discarded = self._is_retry = False
+        self._is_discarded = self._is_retry = self._is_sleep = self._is_woken = False
 
-    def _wait(self, now_epoch_ms: int, delay_ms: int, *, is_retry: bool = False) -> None:
+    def _wait(
+        self, now_epoch_ms: int, delay_ms: int, *, is_retry: bool = False, is_sleep: bool = False
+    ) -> None:
         self.state = "delayed" if delay_ms > 0 else "ready"
         self._wake_epoch_ms, self._is_retry = now_epoch_ms + delay_ms, is_retry
+        self._is_sleep, self._is_woken = is_sleep, False
+
+    def _wake(self, now_epoch_ms: int) -> None:
+        if self.state == "delayed" and self._is_sleep:
+            self._wait(now_epoch_ms, 0)
+        self._is_woken = self.state == "running"
 
     def _end(self, state: str, now_epoch_ms: int, **kind: Any) -> object:
         """Calls `on_outcome`. Returns an awaitable if that has not finished."""
@@ -164,10 +172,12 @@ class Queues:
                 has_changed = (name in self.paused) != sent.set_paused
                 (self.paused.add if sent.set_paused else self.paused.discard)(name)
                 return pb.Called(has_changed=has_changed)
-        if (job := self.find(name, sent.lookup or sent.cancel)) is None:
+        if (job := self.find(name, sent.lookup or sent.cancel or sent.wake)) is None:
             if any(it.id == sent.cancel and it._demand.name == name for it in self.jobs):
                 raise SpillwayError("OUTCOME_DROPPED", "The job was discarded.")
             raise unknown_error()
+        if sent.wake:
+            job._wake(self.now_epoch_ms)
         if sent.cancel and job.outcome is None:
             self._cancel(job)
         if sent.cancel and job.state != "cancelled":

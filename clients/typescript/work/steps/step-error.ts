@@ -4,9 +4,10 @@ import { codeOfChain, errorChain, fieldOf, formatStacks, truncate } from "../../
 const limits = { nameLength: 64, codeLength: 64, messageBytes: 256 } as const;
 
 /**
- * A step or a batch has failed. The error is the same in the first run and in every replay, so it
- * has only the `name`, the `code` and the first 256 bytes of the `message` of the original. To
- * read more of that, catch it inside the step.
+ * A step or a batch has failed for good: it has thrown a `RejectError`, or used up its attempts.
+ * The error is the same in every replay, so it has only the `name`, the `code` and the first 256
+ * bytes of the `message` of the original. To read more of that, catch it inside the step. If it
+ * ends the function, the job is dead.
  * @example
  * new Capability("welcome", async (mail: Mail, job) => {
  *   try {

@@ -113,7 +113,7 @@ export function checkpointRoutes(app: FastifyInstance, { node }: WorkContext): v
     schema: {
       ...tag,
       operationId: "saveCheckpoint",
-      summary: "Replaces the job's checkpoint with the body, which has 1 byte to 64 KiB.",
+      summary: "Replaces the job's checkpoint with the body, which has 1 byte to 256 KiB.",
       description:
         "It responds once the queue has stored it, and every later delivery has it. Wait for " +
         "that before you save again or settle. The call also counts as a heartbeat, and a new " +

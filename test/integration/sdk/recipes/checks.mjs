@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { beforeEach, test } from "node:test";
-import { RetryableError } from "spillway";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Demand, RejectError, RetryableError } from "spillway";
 import { useTestEnvironment } from "spillway/testing";
 
 const spillway = useTestEnvironment();
@@ -86,4 +87,60 @@ test("a user gets one digest a week until they unsubscribe", async () => {
   await spillway.advance(30 * dayMs);
   assert.equal(sent.length, 3);
   assert.ok((await spillway.added("digests")).every(({ outcome }) => outcome !== undefined));
+});
+
+test("a digest that is 20 weeks late is sent once", async () => {
+  const { schedule, sent, subscribers } = await recipe("digests");
+  subscribers.add("late");
+  await schedule("late", new Date(Date.now() - 20.5 * 7 * 86_400_000));
+  await spillway.advance(86_400_000);
+  assert.equal(sent.filter((it) => it === "late").length, 1);
+});
+
+test("the retry of a digest does not undo a new time", async () => {
+  const { schedule, sent, subscribers } = await recipe("digests");
+  subscribers.add("moved");
+  sent.push = () => {
+    delete sent.push;
+    throw new RetryableError("DOWN", "It is down.", { delayMs: 1_000 });
+  };
+  await schedule("moved", spillway.now);
+  await spillway.runDue();
+  await schedule("moved", new Date(spillway.now.getTime() + 60_000));
+  await spillway.advance(120_000);
+  assert.equal(sent.filter((it) => it === "moved").length, 2);
+});
+
+for (const [faults, expected] of [
+  [{ ship: ["away"] }, "charge reserve pack ship"],
+  [{ reserve: ["refused"], refund: ["away", "away"] }, "charge pack refund"],
+  [{ reserve: ["refused"], pack: ["away"] }, "charge pack refund"],
+]) {
+  test(`a saga with the faults ${JSON.stringify(faults)} does: ${expected}`, async () => {
+    const { shop } = await recipe("saga");
+    const done = [];
+    shop.call = async (action) => {
+      if (action === "pack") for (let turn = 0; turn < 20; turn++) await nextTurn();
+      const fault = faults[action]?.shift();
+      if (fault) throw new (fault === "away" ? RetryableError : RejectError)("NO", "No.");
+      done.push(action);
+    };
+    const orders = new Demand("orders");
+    await orders.add({});
+    await spillway.advance(600_000);
+    await orders.redriveMany({ all: true });
+    await spillway.advance(600_000);
+    assert.equal(done.join(" "), expected);
+  });
+}
+
+test("an approval wakes its expense at once", async () => {
+  const { decide, paid, submit } = await recipe("approvals");
+  for (const id of ["train", "yacht"]) await submit(id);
+  await spillway.advance(60_000);
+  await decide("train", true);
+  await decide("yacht", false);
+  await spillway.runDue();
+  assert.deepEqual(paid, ["train"]);
+  assert.ok((await spillway.added("expenses")).every(({ outcome }) => outcome !== undefined));
 });

@@ -1,6 +1,8 @@
 """Runs beside the files of docs/jobs/recipes.md. The environment only records keys."""
 
+import asyncio
 import json
+from contextlib import suppress
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from threading import Thread
@@ -83,6 +85,60 @@ def test_a_digest_adds_the_next(spillway_environment):
     [_, following] = spillway_environment.added(digests.digests)
     assert abs(following.options["run_at"] - run_at - timedelta(weeks=1)) < timedelta(seconds=1)
     assert digests.sent == ["ann"]
+
+
+def test_a_late_digest_skips_the_missed_runs(spillway_environment):
+    import digests
+
+    digests.subscribers.add("late")
+    digests.schedule("late", spillway_environment.now - timedelta(weeks=20.5))
+    spillway_environment.workers.append(digests.worker)
+    spillway_environment.advance(86_400)
+    assert digests.sent.count("late") == 1
+
+
+@pytest.mark.parametrize(
+    ("faults", "expected"),
+    [
+        ({"ship": [ConnectionError()]}, "charge reserve pack ship"),
+        (
+            {"reserve": [spillway.RejectError("NO", "No.")], "refund": [ConnectionError()]},
+            "charge pack refund",
+        ),
+    ],
+)
+def test_a_saga_refunds_only_after_a_final_failure(
+    spillway_environment, monkeypatch, faults, expected
+):
+    import saga
+
+    async def call_shop(action, key):
+        for _ in range(20 if action == "pack" else 1):
+            await asyncio.sleep(0)
+        if faults.get(action):
+            raise faults[action].pop()
+        done.append(action)
+
+    done, orders = [], spillway.Demand("orders")
+    monkeypatch.setattr(saga, "call_shop", call_shop)
+    spillway_environment.workers.append(saga.worker)
+    orders.add({})
+    for _ in range(4):
+        with suppress(ConnectionError):
+            spillway_environment.run()
+        orders.redrive_many(all=True)
+    assert " ".join(done) == expected
+
+
+def test_an_approval_wakes_its_expense_at_once(spillway_environment):
+    import approvals
+
+    spillway_environment.workers.append(approvals.worker)
+    approvals.submit("train")
+    spillway_environment.advance(60)
+    approvals.decide("train", True)
+    spillway_environment.run()
+    assert approvals.paid == ["train"]
 
 
 def test_only_a_commit_adds_the_mail(spillway_environment):

@@ -186,7 +186,7 @@ describe("a job with steps", () => {
   test.for([
     [{ name: "other" }, true],
     [{ name: "ship" }, undefined],
-    [{ name: "ship", failure: { ...failure, endedRun: 1 } }, true],
+    [{ name: "ship", failure }, true],
   ] as const)("has a running step only until that is saved (%#)", async ([saved, isRunning]) => {
     const attempts = [{ ...attempt, end: "running", step: "ship" }];
     const { found } = await explain([saved], { state: "running", attempts });
@@ -203,12 +203,15 @@ describe("a job with steps", () => {
     expect(new Set(text.match(/2200-01-\d+/g))).toEqual(new Set([shown]));
   });
 
-  test("warns of a redrive only for the failure that has ended it", async () => {
+  test.for([
+    ["refunded", ['"refunded"']],
+    ["last", undefined],
+  ] as const)("warns if a redrive would not repeat its failed step (%#)", async ([step, named]) => {
     const steps = [
-      { name: "handled", failure },
-      { name: "charge", failure: { ...failure, endedRun: 1 } },
+      { name: "refunded", failure: { ...failure, isFollowed: true } },
+      { name: "last", failure },
     ];
-    const { found } = await explain(steps, { state: "dead" });
-    expect(found?.redriveWarning?.match(/"\w+"/g)).toEqual(['"charge"']);
+    const { found } = await explain(steps, { state: "dead", attempts: [{ ...attempt, step }] });
+    expect(found?.redriveWarning?.match(/"\w+"/g)).toEqual(named);
   });
 });

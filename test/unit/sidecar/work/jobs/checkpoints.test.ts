@@ -201,6 +201,22 @@ describe("progress", () => {
     expect(queue.rig.job(1).state).toBe("dead");
   });
 
+  test.each([
+    ["a checkpoint", 3],
+    ["nothing", 2],
+  ])("of %s gives a job that always crashes %i deliveries for two attempts", (saved, expected) => {
+    const queue = running({ retry: { ...atOnce, maxAttempts: 2 } });
+    if (saved !== "nothing") queue.worker.save("a");
+    let deliveries = 1;
+    for (; deliveries < 9; deliveries++) {
+      queue.rig.elapse(15_000);
+      const delivery = queue.take();
+      if (delivery === undefined) break;
+      expect(delivery).toMatchObject({ failures: deliveries, maxAttempts: 2, isLastAttempt: true });
+    }
+    expect([deliveries, queue.rig.job(1).state]).toEqual([expected, "dead"]);
+  });
+
   test("does not save a job from its 1,000th failure, and a redrive counts anew", () => {
     const queue = running({ retry: { maxAttempts: 2, ...atOnce } });
     failuresAfter(
@@ -235,6 +251,19 @@ describe("a sleep", () => {
     queue.take();
     queue.worker.fail();
     expect(reasons()).toMatchObject([{ code: "DELAYED" }]);
+  });
+
+  test("is over at once if its attempt was woken, which is replicated", () => {
+    const queue = running();
+    queue.rig.queue.trackChanges(true);
+    queue.rig.wake(1);
+    expect([...queue.rig.queue.takeChanges()]).toEqual([1]);
+    queue.failOver();
+    const value = { lease: rigLease(1, 1), delayMs: 1_000, cause: ReleaseCause.SLEEP };
+    queue.worker.send({ case: "release", value });
+    expect(queue.rig.job(1).state).toBe("ready");
+    queue.take();
+    expect(queue.worker.sleep(1_000).state).toBe("delayed");
   });
 
   test("frees the slot, and counts neither as an attempt nor as failing work", () => {

@@ -382,11 +382,11 @@ describe("a checkpoint", () => {
 
   test.each([
     [0, "INVALID_ARGUMENT"],
-    [65_537, "PAYLOAD_TOO_LARGE"],
+    [262_145, "PAYLOAD_TOO_LARGE"],
   ])("of %d bytes is refused without a message", (value, code) => {
     const { rig, demand, lease } = working();
     const call = rig.leaseAction(lease, { kind: "save", checkpoint: new Uint8Array(value) });
-    expect(rig.reply(call)).toMatchObject({ refusal: { code, value, bound: 65_536 } });
+    expect(rig.reply(call)).toMatchObject({ refusal: { code, value, bound: 262_144 } });
     expect(demand.received("save")).toEqual([]);
   });
 });

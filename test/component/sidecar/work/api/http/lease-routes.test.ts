@@ -199,9 +199,9 @@ describe("a checkpoint", () => {
   test("may have 64 KiB, and no more", async () => {
     const fixture = await apiFixture();
     const lease = await leased(fixture);
-    expect((await save(fixture, lease, Buffer.alloc(65_536))).statusCode).toBe(200);
-    const refused = (await save(fixture, lease, Buffer.alloc(65_537))).json();
-    expect(refused).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound: 65_536 });
+    expect((await save(fixture, lease, Buffer.alloc(262_144))).statusCode).toBe(200);
+    const refused = (await save(fixture, lease, Buffer.alloc(262_145))).json();
+    expect(refused).toMatchObject({ code: "PAYLOAD_TOO_LARGE", bound: 262_144 });
   });
 });
 

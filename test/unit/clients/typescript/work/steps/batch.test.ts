@@ -213,25 +213,23 @@ describe("a parent", () => {
     expect(await after(minuteMs)).toMatchObject({ done: 3 });
   });
 
-  test("remembers a failure that it has handled, and a redrive goes on at that page", async () => {
+  test("retries its source like a step, and a redrive goes on at that page", async () => {
     const { environment, demand, worker } = await testApp({ allowErrors: true });
     const parents = demand("parents");
     const mails = demand("mails");
     const pages = [] as number[];
     const source = (page = 0) => {
-      if (pages.push(page) === 2) throw new Error("The database is away.");
+      if (pages.push(page) <= 4 && page === 1) throw new Error("The database is away.");
       return { requests: [page], next: page === 0 ? 1 : undefined };
     };
     worker("mails", () => null);
-    worker("parents", (_request, job) =>
-      job.batch("send", mails, source).finally(() => job.sleep("rest", 1)),
-    );
-    const { id } = await parents.add(null);
+    worker("parents", (_request, job) => job.batch("send", mails, source));
+    const { id } = await parents.add(null, { maxAttempts: 3 });
     await environment.advance(minuteMs);
-    expect([pages, await parents.lookup(id)]).toMatchObject([[0, 1], { state: "dead" }]);
+    expect([pages, await parents.lookup(id)]).toMatchObject([[0, 1, 1, 1], { state: "dead" }]);
     await parents.redriveMany({ all: true });
     await environment.advance(minuteMs);
-    expect([pages, await parents.lookup(id)]).toMatchObject([[0, 1, 1], { state: "done" }]);
+    expect([pages, await parents.lookup(id)]).toMatchObject([[0, 1, 1, 1, 1], { state: "done" }]);
   });
 
   test("saves the final counts, and fans out again only after a restart", async () => {

@@ -11,6 +11,7 @@ import { testApp } from "../../../../../support/test-app.ts";
 
 const hourMs = 3_600_000;
 const fail = () => Promise.reject(later());
+const refuse = () => Promise.reject(new RejectError("NO", "No."));
 const never = () => new Promise<never>(() => undefined);
 
 type Delivered = Awaited<ReturnType<typeof deliver>>;
@@ -161,22 +162,6 @@ describe("a suspension", () => {
     ]);
   });
 
-  test.each([
-    ["final at a new step", ["card", "invoice"]],
-    ["forgotten at a snooze", ["card", "card", "card"]],
-  ])("leaves a failure that is %s", async (what, expected) => {
-    const ran: string[] = [];
-    const { environment, status } = await start(async ({ step, sleep, snooze, attempt }) => {
-      const card = step("card", () => (ran.push("card"), fail()));
-      await Promise.allSettled([card, sleep("wait", 1)]);
-      if (what.includes("step")) await step("invoice", () => ran.push("invoice"));
-      else if (ran.length === 1) await snooze(100);
-      if (attempt === 1) throw later();
-    });
-    await environment.advance(2_000);
-    expect([ran, (await status())?.state]).toEqual([expected, "done"]);
-  });
-
   test("throws once inside a step, whose result is then ignored", async () => {
     const log: unknown[] = [];
     const { confirm, link } = await deliver(({ step, save }) =>
@@ -207,106 +192,80 @@ describe("one call throws, and the next frees the slot, after", () => {
   });
 });
 
-describe("a failure that the function goes on from", () => {
-  test.each<[string, Job]>([
-    ["a step", ({ step }) => step("b", () => 1)],
-    ["a sleep", ({ sleep }) => sleep("b", 1)],
-    ["a save", ({ save }) => save(1)],
-  ])("is saved before %s begins", async (_what, next) => {
-    const { saves } = await deliver((job) => job.step("a", fail).catch(() => next(job)));
-    const failure = { name: "RetryableError", code: "NOT_YET", message: "Try again." };
-    expect(saves()).toEqual([{ steps: [{ name: "a", failure }] }]);
-  });
-
-  test("is saved if the function returns, and its middleware goes on", async () => {
-    const { saves } = await deliver(({ step }) => step("a", fail).catch(() => 0), undefined, {
-      middleware: (_job, job, next) => next().then(job.save),
+describe("a failure that will be retried", () => {
+  test("throws its own error, then one call rejects, and the next never settles", async () => {
+    const [original, log] = [later(), [] as unknown[]];
+    const { confirm, link, saves } = await deliver(async (job) => {
+      const failing = job.step("a", () => Promise.reject(original));
+      await failing.catch((it) => log.push(it, job.isLastAttempt));
+      await loop(log)(job);
     });
-    expect(saves()).toMatchObject([{ steps: [{ failure: { code: "NOT_YET" } }] }]);
-  });
-
-  test("holds back every branch until the queue has it", async () => {
-    const ran: string[] = [];
-    const { confirm } = await deliver(async ({ step }) => {
-      await step("a", fail).catch(() => undefined);
-      const run = (name: string) => step(name, () => ran.push(name));
-      await Promise.all([run("b"), turns(2).then(() => run("c"))]);
-    });
-    expect(ran).toEqual([]);
     await confirm();
-    expect(ran).toEqual(["b", "c"]);
+    expect(log).toEqual([original, false, expect.any(InterruptedError)]);
+    expect([saves(), link.settled]).toMatchObject([
+      [{ retried: ["a"], steps: [] }],
+      [{ case: "fail", value: { delayMs: 1_000, error: { code: "NOT_YET", step: "a" } } }],
+    ]);
   });
 
-  test("is the same StepError in every run, also after a redrive", async () => {
-    const caught: unknown[] = [];
-    let calls = 0;
-    const original = new TypeError("€".repeat(100), { cause: { code: "ECONNRESET" } });
-    const { environment, jobs } = await start(async ({ step, sleep }) => {
-      await step("card", () => ((calls += 1), Promise.reject(original))).catch((it) =>
-        caught.push([it instanceof StepError, it.name, it.code, it.message, it.step, it.cause]),
-      );
-      await sleep("wait", 1);
-      throw new RejectError("NO", "No.");
-    });
-    await environment.advance(1);
-    await jobs.redriveMany({ all: true });
-    await environment.runDue();
-    const fields = [true, "TypeError", "ECONNRESET", "€".repeat(85), "card", undefined];
-    expect([calls, caught]).toEqual([1, [fields, fields, fields]]);
-  });
-
-  test("has the class and the numeric code of an error without a name", async () => {
-    class CardError extends Error {
-      code = 11_000;
-    }
-    const { status } = await start(({ step }) =>
-      step("a", () => Promise.reject(new CardError())).catch((it) => [it.name, it.code]),
-    );
-    expect((await status())?.outcome).toMatchObject({ result: ["CardError", "11000"] });
-  });
-
-  test("does not stop a call from a callback that its step has left behind", async () => {
-    const { status } = await start(async ({ step }) => {
-      let left: Promise<number> | undefined;
-      await step("a", () => ((left = turns(2).then(() => step("b", () => 7))), fail())).catch(
-        () => 0,
-      );
-      return left;
-    });
-    expect((await status())?.outcome).toMatchObject({ result: 7 });
-  });
-
-  test("needs only one redrive if others were saved with it", async () => {
-    const uploaded: string[] = [];
-    let isAway = true;
-    const { environment, jobs, status } = await start(({ step }) => {
-      const upload = (name: string) => step(name, () => (isAway ? fail() : uploaded.push(name)));
-      return Promise.all(["a", "b", "c"].map(upload)).finally(() => step("notify", () => 1));
-    });
-    for (const state of ["dead", "done"]) {
-      isAway = state === "dead";
-      await jobs.redriveMany({ all: true });
-      await environment.runDue();
-      expect((await status())?.state).toBe(state);
-    }
-    expect(uploaded).toEqual(["a", "b", "c"]);
-  });
-
-  test.each<[string, true | undefined, Job]>([
-    [
-      "a hold in a last attempt",
-      true,
-      () => Promise.reject(new RetryableError("BUSY", "", { holdKeyMs: 1 })),
-    ],
-    [
-      "an unsaved failure beside it",
+  test.each<[string, Job]>([
+    ["returns", () => "fine"],
+    ["rejects the job", refuse],
+    ["snoozes", ({ snooze }) => snooze(hourMs)],
+    ["saves", ({ save }) => save(1)],
+  ])("reaches the middleware and the queue, although the catch %s", async (_what, reaction) => {
+    const seen: unknown[] = [];
+    const { confirm, link, saves } = await deliver(
+      (job) => job.step("a", fail).catch(() => reaction(job)),
       undefined,
-      ({ step }) => Promise.any([step("a", fail), step("b", fail)]),
-    ],
-  ])("does not prevent the retry of %s", async (_what, wasLastAttempt, work) => {
-    const failure = { name: "Error", code: "NO", message: "", wasLastAttempt };
-    const { link } = await deliver(work, JSON.stringify({ steps: [{ name: "a", failure }] }));
-    expect(link.settled).toMatchObject([{ case: "fail" }]);
+      { middleware: (_request, _job, next) => next().catch((it) => seen.push(it.code)) },
+    );
+    await confirm();
+    expect([seen, saves()]).toEqual([["NOT_YET"], [{ retried: ["a"], steps: [] }]]);
+    expect(link.settled).toMatchObject([{ case: "fail", value: { error: { code: "NOT_YET" } } }]);
+  });
+
+  test("repeats no step of another branch, whenever it comes", async () => {
+    for (let delay = 0; delay < 20; delay++) {
+      const ran: string[] = [];
+      const { environment, status } = await start(({ step, attempt }) => {
+        const branch = async () => {
+          for (const name of ["b1", "b2", "b3"])
+            await step(name, () => step(`in ${name}`, () => (ran.push(name), turns(2))));
+        };
+        const failing = step("a", () => turns(delay).then(() => attempt > 1 || fail()));
+        return Promise.all([failing, branch()]);
+      });
+      await environment.advance(1_000);
+      expect([ran, await status()]).toMatchObject([
+        ["b1", "b2", "b3"],
+        { state: "done", attempts: 2 },
+      ]);
+    }
+  });
+
+  test("does not hide a hold beside it", async () => {
+    const hold = new RetryableError("BUSY", "", { holdKeyMs: 7 });
+    const { link, confirm } = await deliver(({ step }) =>
+      Promise.all([step("a", fail), step("b", () => turns(1).then(() => Promise.reject(hold)))]),
+    );
+    await confirm();
+    expect(link.settled).toMatchObject([{ value: { holdKeyMs: 7, error: { step: "b" } } }]);
+  });
+
+  test("gets all attempts, even if errors outside of steps have used them", async () => {
+    let runs = 0;
+    const { environment, status } = await start(({ step, attempt }) =>
+      attempt < 3 ? fail() : step("a", () => ((runs += 1), fail())),
+    );
+    await environment.advance(10_000);
+    expect([runs, (await status())?.state]).toEqual([3, "dead"]);
+  });
+
+  test("counts no attempt if the queue has no room for its renewal", async () => {
+    const { link, confirm } = await deliver(({ step }) => step("a", fail));
+    await confirm({ code: "QUEUE_FULL" });
+    expect(link.settled).toMatchObject([{ case: "sleep" }]);
   });
 
   test("is neither seen nor saved after an abort", async () => {
@@ -320,142 +279,150 @@ describe("a failure that the function goes on from", () => {
     await endLease(delivered, false);
     expect([caught, delivered.link]).toMatchObject([[], { saves: [], credit: 1 }]);
   });
+});
 
-  test.each<[string, (error: unknown) => unknown]>([
+describe("a final failure", () => {
+  test("is the same StepError in every run, also after a redrive", async () => {
+    const caught: unknown[] = [];
+    let calls = 0;
+    const original = new TypeError("€".repeat(100), { cause: { code: "ECONNRESET" } });
+    const { environment, jobs } = await start(async (job) => {
+      const work = () => ((calls += 1), Promise.reject(original));
+      await job.step("card", work, { maxAttempts: 1 }).catch((it) => {
+        const isFinal = it instanceof StepError && job.isLastAttempt;
+        caught.push([isFinal, it.name, it.code, it.message, it.step, it.cause]);
+      });
+      await job.sleep("wait", 1);
+      await job.step("invoice", refuse);
+    });
+    await environment.advance(1);
+    await jobs.redriveMany({ all: true });
+    await environment.runDue();
+    const fields = [true, "TypeError", "ECONNRESET", "€".repeat(85), "card", undefined];
+    expect([calls, caught]).toEqual([1, [fields, fields, fields]]);
+  });
+
+  test("has the class and the numeric code of an error without a name", async () => {
+    class CardError extends Error {
+      code = 11_000;
+    }
+    const work: Job = ({ step }) =>
+      step("a", () => Promise.reject(new CardError())).catch((it) => [it.name, it.code]);
+    const { status } = await start(work, {}, 1);
+    expect((await status())?.outcome).toMatchObject({ result: ["CardError", "11000"] });
+  });
+
+  test("is saved as followed before any branch begins a step", async () => {
+    const ran: string[] = [];
+    const { confirm, saves } = await deliver(async ({ step }) => {
+      await step("a", refuse).catch(() => undefined);
+      const run = (name: string) => step(name, () => ran.push(name));
+      await Promise.all([run("b"), turns(2).then(() => run("c"))]);
+    });
+    await confirm();
+    expect([ran, saves()[1]]).toMatchObject([[], { steps: [{ failure: { isFollowed: true } }] }]);
+    await confirm();
+    expect(ran).toEqual(["b", "c"]);
+  });
+
+  test("does not stop a call from a callback that its step has left behind", async () => {
+    const { status } = await start(async ({ step }) => {
+      let left: Promise<number> | undefined;
+      const work = () => ((left = turns(2).then(() => step("b", () => 7))), refuse());
+      await step("a", work).catch(() => 0);
+      return left;
+    });
+    expect((await status())?.outcome).toMatchObject({ result: 7 });
+  });
+
+  test("renews no step that fails beside it, and one redrive repeats them all", async () => {
+    const ran: string[] = [];
+    let isAway = true;
+    const { environment, jobs, status } = await start(({ step }) => {
+      const upload = async (name: string, at: number) => {
+        await step(name, () => (ran.push(name), turns(9 * at).then(() => isAway && fail())));
+        await step(`after ${name}`, () => 1);
+      };
+      return Promise.all(["a", "b", "c"].map(upload));
+    });
+    await environment.advance(60_000);
+    expect([ran.join(""), (await status())?.state]).toEqual(["abcabcabc", "dead"]);
+    isAway = false;
+    await jobs.redriveMany({ all: true });
+    await environment.runDue();
+    expect([ran.length, (await status())?.state]).toEqual([12, "done"]);
+  });
+
+  test.each([0, 20])("that a refund overtakes by %i turns is never repeated", async (delay) => {
+    const ran: string[] = [];
+    const { environment, jobs, status } = await start(async ({ step }) => {
+      try {
+        const ship = step("ship", () => (ran.push("ship"), turns(delay).then(refuse)));
+        await Promise.all([step("reserve", refuse), ship]);
+      } finally {
+        await step("refund", () => ran.push("refund"));
+      }
+    });
+    await jobs.redriveMany({ all: true });
+    await environment.runDue();
+    expect([ran, (await status())?.state]).toEqual([["ship", "refund"], "dead"]);
+  });
+
+  test.each<[string, (error: Error) => Error]>([
     ["itself", (error) => error],
     ["as a cause", (cause) => new Error("The order has failed.", { cause })],
     ["among others", (error) => new AggregateError([error])],
-  ])("is final if it ends the function %s, and a redrive forgets only it", async (_how, wrap) => {
-    const ran: string[] = [];
-    const { environment, jobs, status } = await start(async ({ step }) => {
-      await step("handled", () => (ran.push("handled"), fail())).catch(() => undefined);
-      try {
-        await step("card", () => (ran.push("card") === 2 ? fail() : undefined));
-      } catch (error) {
-        throw wrap(error);
-      } finally {
-        await step("notify", () => ran.push("notify"));
-      }
-    });
+  ])("makes the job dead if it ends the function %s", async (_how, wrap) => {
+    const { status } = await start(({ step }) =>
+      step("card", fail, { maxAttempts: 1 }).catch((it) => Promise.reject(wrap(it))),
+    );
     expect(await status()).toMatchObject({
       state: "dead",
       outcome: { error: { code: "NOT_YET" } },
     });
-    await jobs.redriveMany({ all: true });
-    await environment.runDue();
-    expect([ran, (await status())?.state]).toEqual([["handled", "card", "notify", "card"], "done"]);
   });
 
-  test("stays saved if the worker crashes just before the job is dead", async () => {
-    const failure = { name: "Error", code: "NO", message: "", endedRun: 1 };
+  test("does not prevent the retry of another error", async () => {
+    const failure = { name: "Error", code: "NO", message: "" };
     const checkpoint = JSON.stringify({ steps: [{ name: "a", failure }] });
-    const { link, confirm } = await deliver(({ step }) => step("a", () => 1), checkpoint);
-    await confirm();
-    expect(link.settled).toMatchObject([{ case: "reject", value: { code: "NO", step: "a" } }]);
+    const { link } = await deliver(({ step }) => step("a", () => 1).catch(fail), checkpoint);
+    expect(link.settled).toMatchObject([{ case: "fail" }]);
   });
 
-  test("leaves a last attempt the last, also across a sleep and a redrive", async () => {
-    const ran: string[] = [];
-    const { environment, jobs, status } = await start(async ({ step, sleep, isLastAttempt }) => {
-      try {
-        await step("card", () => (ran.push("card"), fail()));
-      } catch (error) {
-        if (!isLastAttempt) throw error;
-        await step("invoice", () => ran.push("invoice"));
-      }
-      await sleep("wait", 1);
-      await step("parcel", () => (ran.push("parcel") === 5 ? fail() : undefined));
-    });
-    await environment.advance(10_000);
-    expect([ran, (await status())?.state]).toEqual([
-      ["card", "card", "card", "invoice", "parcel"],
-      "dead",
-    ]);
-    await jobs.redriveMany({ all: true });
-    await environment.runDue();
-    expect([ran.slice(5), (await status())?.state]).toEqual([["parcel"], "done"]);
-  });
-});
-
-test.each([
-  ["late", "complete"],
-  ["never", "fail"],
-])("a failed step that is awaited %s ends no process, and is not lost", async (when, end) => {
-  const { link } = await deliver(async ({ step }) => {
-    const call = step("a", fail);
-    await turns(1);
-    if (when === "late") await call.catch(() => undefined);
-  });
-  expect(link.settled).toMatchObject([{ case: end }]);
-});
-
-describe("a failure that ends the function", () => {
-  test.each([
-    [
-      new RejectError("NO", "No.", { details: [1] }),
-      { case: "reject", value: { details: "[1]", step: "a" } },
-    ],
-    [
-      new RetryableError("BUSY", "", { holdKeyMs: 7 }),
-      { case: "fail", value: { holdKeyMs: 7, error: { step: "a" } } },
-    ],
-  ])("is the original %s again, for the middleware and the queue", async (original, settlement) => {
-    const seen: unknown[] = [];
-    const { link } = await deliver(
-      ({ step }) => step("a", () => step("inner", () => Promise.reject(original))),
-      undefined,
-      {
-        middleware: (_request, _job, next) =>
-          next().catch((it: Error) => (seen.push(it), Promise.reject(it))),
-      },
+  test("gives the queue the original error, also from a step inside", async () => {
+    const original = new RejectError("NO", "No.", { details: [1] });
+    const { link, confirm, saves } = await deliver(({ step }) =>
+      step("a", () => step("inner", () => Promise.reject(original))),
     );
-    expect(seen[0]).toBe(original);
-    expect([link.saves, link.settled]).toMatchObject([[], [settlement]]);
-  });
-
-  test("is retried whenever it comes among the steps of another branch", async () => {
-    for (let delay = 0; delay < 20; delay++) {
-      const ran: string[] = [];
-      const work: Job = ({ step, attempt }) => {
-        const branch = async () => {
-          for (const name of ["b1", "b2", "b3"])
-            await step(name, () => step(`in ${name}`, () => ran.push(name)));
-        };
-        return Promise.all([
-          step("a", () => turns(delay).then(() => attempt > 1 || fail())),
-          branch(),
-        ]);
-      };
-      const { environment, status } = await start(work, {
-        middleware: (_job, job, next) => next().finally(() => job.step("audit", () => turns(9))),
-      });
-      await environment.advance(1_000);
-      expect([ran, await status()]).toMatchObject([
-        ["b1", "b2", "b3"],
-        { state: "done", attempts: 2 },
-      ]);
-    }
-  });
-
-  test("lets no call begin that is made in the same turn", async () => {
-    const { link } = await deliver(({ step }) => {
-      const failed = step("a", fail);
-      return Promise.all([failed.catch(() => step("b", () => 1)), failed]);
-    });
-    expect([link.saves, link.settled]).toMatchObject([[], [{ case: "fail" }]]);
+    await confirm();
+    expect([saves(), link.settled]).toMatchObject([
+      [{ steps: [{ name: "a" }] }],
+      [{ case: "reject", value: { details: "[1]", step: "a" } }],
+    ]);
   });
 
   test.each([
-    ["is retried if no branch goes on", ["b1"], "delayed"],
-    ["is final if a branch has gone on", ["b1", "b2"], "dead"],
-  ])("after allSettled %s", async (_what, names, state) => {
-    const { status } = await start(async ({ step }) => {
-      const branch = async () => {
-        for (const name of names) await step(name, () => turns(2));
-      };
-      const [first] = await Promise.allSettled([step("a", fail), branch()]);
-      if (first.status === "rejected") throw first.reason;
+    ["late", "complete"],
+    ["never", "reject"],
+  ])("that is awaited %s ends no process, and is not lost", async (when, end) => {
+    const { link, confirm, quiet } = await deliver(async ({ step }) => {
+      const call = step("a", refuse);
+      await turns(12);
+      if (when === "late") await call.catch(() => undefined);
     });
-    expect(await status()).toMatchObject({ state, failedAttempts: 1 });
+    await confirm().then(quiet);
+    expect(link.settled).toMatchObject([{ case: end }]);
+  });
+
+  test("follows a crash in the last attempt, without a run of the step", async () => {
+    const { environment, demand, worker } = await testApp();
+    environment.crashAfterStep("pay");
+    worker("jobs", async (_request, { step }) => {
+      await step("pay", () => 1);
+      return step("ship", () => "shipped").catch((it) => step("refund", () => it.code));
+    });
+    const job = await demand("jobs").add(null, { maxAttempts: 1 });
+    await environment.advance(60_000);
+    expect(await job.result()).toBe("ATTEMPTS_EXHAUSTED");
   });
 });

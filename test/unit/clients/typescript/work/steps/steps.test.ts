@@ -175,7 +175,8 @@ describe("a mistake makes the job dead at once, although the program catches it"
     ["an invalid date", ({ sleep }) => sleep("a", new Date("soon"))],
     ["a sleep of NaN", ({ sleep }) => sleep("a", NaN)],
     ["a sleep of 367 days", ({ sleep }) => sleep("a", 367 * dayMs)],
-    ["a large result", ({ step }) => step("a", () => "é".repeat(32_768)), "PAYLOAD_TOO_LARGE"],
+    ["no attempts for a step", ({ step }) => step("a", one, { maxAttempts: 0 })],
+    ["a large result", ({ step }) => step("a", () => "é".repeat(131_072)), "PAYLOAD_TOO_LARGE"],
   ])("%s", async (_what, work, code = "INVALID_STEP") => {
     const { status, warnings } = await start(async (job) => {
       await Promise.allSettled([work(job)]);
@@ -183,6 +184,17 @@ describe("a mistake makes the job dead at once, although the program catches it"
     });
     expect(await status()).toMatchObject({ state: "dead", outcome: { error: { code } } });
     expect(warnings).toEqual(["ATTEMPT_FAILED"]);
+  });
+
+  test("and a checkpoint that outgrows 256 KiB names its largest steps", async () => {
+    const { jobs, id } = await start(async ({ step }) => {
+      const sizesKib = { tiny: 1, large: 120, small: 30, middle: 100, last: 5 };
+      for (const [name, kib] of Object.entries(sizesKib)) {
+        await step(name, () => "x".repeat(kib * 1_024));
+      }
+    });
+    const { message } = await jobs.result(id).then(undefined, (error) => error);
+    expect(message.match(/"\w+"/g)).toEqual(['"last"', '"large"', '"middle"', '"small"']);
   });
 
   test("and it fails a test", async () => {
@@ -309,10 +321,8 @@ describe("a snooze", () => {
     expect(await status()).toMatchObject({ state: "done", attempts: 1 });
   });
 
-  test("saves nothing, not even a failure that was caught, and uses its token", async () => {
-    const { link } = await deliver(({ step, snooze }) =>
-      step("a", () => Promise.reject(later())).catch(() => snooze(-1)),
-    );
+  test("saves nothing, and uses its token", async () => {
+    const { link } = await deliver(({ snooze }) => snooze(-1));
     const value = { delayMs: 0, hasOnlyLooked: false };
     expect([link.saves, link.settled]).toMatchObject([[], [{ case: "sleep", value }]]);
   });
@@ -362,8 +372,8 @@ describe("saves", () => {
     expect(link.settled).toEqual([]);
     slow.resolve(1);
     await quiet();
-    await confirm();
-    expect(saves()).toEqual([{ steps: [rest, { name: "slow", result: 1 }] }]);
+    await confirm().then(() => confirm());
+    expect(saves()[0]).toEqual({ retried: ["fail"], steps: [rest, { name: "slow", result: 1 }] });
     expect(link.settled).toMatchObject([{ case: "fail" }]);
   });
 });
