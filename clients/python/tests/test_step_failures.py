@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from rig import eventually
@@ -29,6 +30,9 @@ from spillway import (
     current_attempt,
 )
 from spillway._errors import step_error_of
+from spillway._flows import run_async
+from spillway._steps import Steps
+from spillway.app.v1 import work_pb2 as pb
 from spillway.testing import AddedJob, Environment
 
 jobs = Demand("jobs")
@@ -159,6 +163,92 @@ def test_a_step_that_runs_beside_a_failure_is_saved(story: Story, how: str, is_f
     assert (story.go_on().state, story.ran) == ("done", ["slow", "bad", "bad"])
 
 
+@pytest.mark.parametrize("then", ["step", "sleep"])
+def test_a_step_that_runs_beside_an_error_outside_of_steps_is_saved(
+    story: Story, then: str
+) -> None:
+    has_begun = asyncio.Event()
+
+    async def slow(key: str) -> None:
+        story.passes(key)
+        has_begun.set()
+        for _ in range(50):
+            await asyncio.sleep(0)
+
+    async def branch(job: Attempt) -> None:
+        await job.step_async("slow", slow)
+        await job.step_async("next", story.passes)
+
+    async def plain() -> None:
+        await has_begun.wait()
+        story.fails_once("plain")
+
+    async def work(_: None) -> None:
+        job = current_attempt()
+        sleeps = [job.sleep_async("rest", 120)] if then == "sleep" else []
+        await asyncio.gather(branch(job), plain(), *sleeps)
+
+    added = story.run(work)
+    assert (added.state, added.attempts) == ("done", 3 if then == "sleep" else 2)
+    assert story.ran[:2] == ["slow", "plain"]
+    assert [story.ran.count(it) for it in ("slow", "next")] == [1, 1]
+
+
+@pytest.mark.parametrize(
+    ("error", "ran"),
+    [
+        (RejectError("NO", "Never."), ["ship", "refund"]),
+        (RetryableError("BUSY", "Later.", hold_key_seconds=1), ["ship", "ship"]),
+    ],
+)
+def test_a_task_group_in_a_step_hides_no_rejection_and_no_hold(
+    story: Story, error: Exception, ran: list[str]
+) -> None:
+    async def call() -> None:
+        if len(story.ran) == 1:
+            raise error
+
+    async def ship(key: str) -> None:
+        story.passes(key)
+        async with asyncio.TaskGroup() as group:
+            group.create_task(call())
+
+    async def work(_: None) -> None:
+        step = current_attempt().step_async
+        try:
+            await step("ship", ship, max_attempts=1 if isinstance(error, RetryableError) else None)
+        except StepError:
+            await step("refund", story.passes)
+
+    assert (story.run(work).state, story.ran) == ("done", ran)
+
+
+def test_no_step_begins_until_the_failure_before_it_is_saved_as_followed(story: Story) -> None:
+    host = Mock(lock=threading.Lock(), now_epoch_ms=lambda: 0, is_inherited=bool, is_closing=bool)
+    failed = {"name": "ship", "failure": {"name": "Error", "code": "NO", "message": ""}}
+    steps = Steps(host, pb.Job(checkpoint=json.dumps({"steps": [failed]}).encode()))
+
+    async def saga() -> None:
+        with suppress(StepError):
+            await run_async(steps.call(steps.step("ship", story.passes, None)))
+        await run_async(steps.call(steps.step("refund", story.passes, None)))
+
+    async def turns() -> list[str]:
+        for _ in range(50):
+            await asyncio.sleep(0)
+        return story.ran
+
+    async def check() -> None:
+        task = asyncio.create_task(saga())
+        assert await turns() == []
+        assert b"isFollowed" in host.save.call_args.args[1]
+        steps.take_saved(pb.Saved())
+        assert await turns() == ["refund"]
+        task.cancel()
+
+    asyncio.run(check())
+
+
 def test_a_step_that_fails_in_a_thread_of_another_step_does_not_wait_for_that(story: Story) -> None:
     def work(_: None) -> None:
         step = current_attempt().step
@@ -168,7 +258,7 @@ def test_a_step_that_fails_in_a_thread_of_another_step_does_not_wait_for_that(st
     assert (story.run(work).state, story.ran) == ("done", ["bad", "bad"])
 
 
-@pytest.mark.parametrize("how", ["with", "pool", "task"])
+@pytest.mark.parametrize("how", ["with", "pool", "task", "cursor"])
 def test_no_redrive_repeats_a_failure_that_was_acted_on(story: Story, how: str) -> None:
     @contextmanager
     def refunding() -> Iterator[None]:
@@ -179,8 +269,11 @@ def test_no_redrive_repeats_a_failure_that_was_acted_on(story: Story, how: str) 
             with ThreadPoolExecutor() as pool:
                 if how == "pool":
                     pool.submit(job.step, "refund", story.passes).result()
-                else:
+                elif how == "with":
                     job.step("refund", story.passes)
+                elif job.cursor is None:
+                    story.passes("refund")
+                    job.save("refunded")
             raise ConnectionError from error
 
     def work(_: None) -> None:

@@ -18,7 +18,7 @@ export interface Task {
   readonly snoozeMs?: number;
   /** The attempts up to this number fail with `NOT_YET`. @default 0 */
   readonly failures?: number;
-  /** The delay after each such failure. @default the Demand's backoff */
+  /** The delay after each such failure, and after a hold. @default the Demand's backoff */
   readonly retryMs?: number;
   /** The attempt fails with `TOO_FAST`, and holds the fairness key for this long. */
   readonly holdKeyMs?: number;

@@ -115,7 +115,7 @@ export class SdkDriver implements Driver {
 function failAsTold(task: Task, attempt: number): void {
   const { failures = 0, retryMs: delayMs, holdKeyMs, throws, reject } = task;
   if (attempt <= failures) throw new RetryableError("NOT_YET", "Try again.", { delayMs });
-  if (holdKeyMs) throw new RetryableError("TOO_FAST", "Wait.", { holdKeyMs });
+  if (holdKeyMs) throw new RetryableError("TOO_FAST", "Wait.", { holdKeyMs, delayMs });
   if (throws) throw new Error(throws);
   if (reject) throw new RejectError(reject.code, reject.message, { details: reject.details });
 }

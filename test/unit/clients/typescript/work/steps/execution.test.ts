@@ -225,6 +225,15 @@ describe("a failure that will be retried", () => {
     expect(link.settled).toMatchObject([{ case: "fail", value: { error: { code: "NOT_YET" } } }]);
   });
 
+  test("ends the attempt although a middleware calls the function again", async () => {
+    const { environment, status } = await start(
+      ({ step, attempt }) => step("a", () => attempt > 1 || fail()).finally(() => step("b", Date)),
+      { middleware: (_request, _job, next) => next().catch(() => next()) },
+    );
+    await environment.advance(1_000);
+    expect(await status()).toMatchObject({ state: "done", attempts: 2 });
+  });
+
   test("repeats no step of another branch, whenever it comes", async () => {
     for (let delay = 0; delay < 20; delay++) {
       const ran: string[] = [];
@@ -323,6 +332,15 @@ describe("a final failure", () => {
     expect([ran, saves()[1]]).toMatchObject([[], { steps: [{ failure: { isFollowed: true } }] }]);
     await confirm();
     expect(ran).toEqual(["b", "c"]);
+  });
+
+  test("is saved as followed by a cursor, whose loop may have undone work", async () => {
+    const { confirm, saves } = await deliver(({ step, save }) =>
+      step("ship", refuse).catch(() => save("refunded")),
+    );
+    await confirm();
+    await confirm();
+    expect(saves().at(-1)).toMatchObject({ steps: [{ failure: { isFollowed: true } }] });
   });
 
   test("does not stop a call from a callback that its step has left behind", async () => {
