@@ -65,7 +65,7 @@ const logLevels: readonly LogLevel[] = ["trace", "debug", "info", "warn", "error
 /** Source: Kubernetes, "Object Names and IDs": an RFC 1123 label. */
 const namespacePattern = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
-/** Each namespace needs five watches, and the client has 160 connections. */
+/** Each namespace needs five watches, and each watch has its own connection. */
 export const maxWatchNamespaces = 24;
 
 const options = {

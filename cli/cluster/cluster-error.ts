@@ -1,4 +1,4 @@
-import { ApiError } from "../../operator/kubernetes/index.ts";
+import { ApiError, type Credentials } from "../../operator/kubernetes/index.ts";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 
 export type ClusterErrorCode =
@@ -124,8 +124,11 @@ function permissionIn(serverMessage: string): Permission | undefined {
   return { user, verb, resource, group, namespace };
 }
 
+/** The way to the API server. */
+type Route = Pick<Credentials, "server"> & { readonly proxyHost?: string | undefined };
+
 /** Converts an error of the API client. Any other error is rethrown. */
-export function toClusterError(error: unknown, server: string): ClusterError {
+export function toClusterError(error: unknown, route: Route): ClusterError {
   if (error instanceof ClusterError) return error;
   if (!(error instanceof ApiError)) throw error;
   const { message } = error;
@@ -139,14 +142,7 @@ export function toClusterError(error: unknown, server: string): ClusterError {
       );
     case "UNREACHABLE":
     case "TIMEOUT":
-      return new ClusterError(
-        "UNREACHABLE",
-        {
-          text: `the API server ${server} does not answer: ${message}`,
-          remedy: "Check that the cluster runs, and that the kubeconfig has its address.",
-        },
-        cause,
-      );
+      return unreachable(route, message, cause);
     case "UNAUTHORIZED":
       return unauthorized(cause);
     case "FORBIDDEN":
@@ -161,6 +157,21 @@ export function toClusterError(error: unknown, server: string): ClusterError {
         cause,
       );
   }
+}
+
+/** An error for an API server that does not respond. With a proxy, either can be the cause. */
+export function unreachable(
+  { server, proxyHost }: Route,
+  reason: string,
+  options?: ErrorOptions,
+): ClusterError {
+  const through = proxyHost === undefined ? "" : ` through the proxy ${proxyHost}`;
+  const text = `the API server ${server} does not answer${through}: ${reason}`;
+  const remedy =
+    proxyHost === undefined
+      ? "Check that the cluster runs, and that the kubeconfig has its address."
+      : "Check proxy-url in the kubeconfig, and that the proxy can reach the cluster.";
+  return new ClusterError("UNREACHABLE", { text, remedy }, options);
 }
 
 export function unauthorized(options?: ErrorOptions): ClusterError {

@@ -22,7 +22,7 @@ operator:
   resources:
     requests:
       cpu: 150m
-      memory: 128Mi
+      memory: 144Mi
     limits:
       memory: 512Mi
   # Share of the operator's memory limit that the objects of one namespace may use. Beyond it, the

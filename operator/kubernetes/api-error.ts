@@ -113,10 +113,9 @@ const causes = new Map<string, { readonly code: ApiErrorCode; readonly unsent: b
   ["UND_ERR_CONNECT_TIMEOUT", { code: "UNREACHABLE", unsent: true }],
   ["UND_ERR_HEADERS_TIMEOUT", { code: "TIMEOUT", unsent: false }],
   ["UND_ERR_BODY_TIMEOUT", { code: "TIMEOUT", unsent: false }],
-  ["UND_ERR_DESTROYED", { code: "ABORTED", unsent: true }],
-  ["UND_ERR_CLOSED", { code: "ABORTED", unsent: true }],
-  ["UND_ERR_ABORTED", { code: "ABORTED", unsent: false }],
-  ["ABORT_ERR", { code: "ABORTED", unsent: false }],
+  // The pool was replaced, because the credentials were read again.
+  ["UND_ERR_DESTROYED", { code: "UNREACHABLE", unsent: true }],
+  ["UND_ERR_CLOSED", { code: "UNREACHABLE", unsent: true }],
 ]);
 
 /** The `code` of an error or of its causes, as Node and undici set it. */
@@ -127,6 +126,12 @@ function codeIn(error: unknown): string | undefined {
     if (at instanceof AggregateError) return codeIn(at.errors[0]);
   }
   return undefined;
+}
+
+/** `fetch` wraps each error of a connection in one or two that say nothing. */
+export function rootCause(error: unknown): unknown {
+  const isWrapper = error instanceof TypeError || error instanceof DOMException;
+  return isWrapper && error.cause !== undefined ? rootCause(error.cause) : error;
 }
 
 /**

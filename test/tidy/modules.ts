@@ -384,6 +384,7 @@ export const modules: readonly Module[] = [
     [
       "@bufbuild/buf",
       "@bufbuild/protobuf",
+      "@kubernetes/client-node",
       "commander",
       "fastify",
       "lru-cache",

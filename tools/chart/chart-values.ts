@@ -35,7 +35,7 @@ const operator = group("The operator.", {
   }),
   logLevel: choice(logLevels, { description: "Log level.", default: "info" }),
   resources: kubernetesRecord("Requests and limits of the container.", {
-    requests: { cpu: "150m", memory: "128Mi" },
+    requests: { cpu: "150m", memory: "144Mi" },
     limits: { memory: "512Mi" },
   }),
   namespaceQuotaPercent: z

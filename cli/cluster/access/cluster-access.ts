@@ -46,7 +46,7 @@ export class ClusterAccess {
       const components = { dependencies: realDependencies(), metrics: new RuntimeMetrics() };
       return new ClusterAccess(credentials, ApiClient.connect(credentials, components));
     } catch (error) {
-      throw toClusterError(error, "");
+      throw toClusterError(error, { server: "" });
     }
   }
 
@@ -113,7 +113,7 @@ export class ClusterAccess {
   }
 
   #toClusterError(error: unknown): ClusterError {
-    return toClusterError(error, this.credentials.server);
+    return toClusterError(error, this.credentials);
   }
 }
 

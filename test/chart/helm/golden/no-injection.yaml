@@ -250,7 +250,7 @@ spec:
               memory: 512Mi
             requests:
               cpu: 150m
-              memory: 128Mi
+              memory: 144Mi
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

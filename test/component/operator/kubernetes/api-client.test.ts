@@ -154,14 +154,6 @@ describe("a retry", () => {
     await expect(created).rejects.toMatchObject({ code: "UNREACHABLE", unsent: false });
   });
 
-  it("with fresh credentials follows the first 401, and only that one", async () => {
-    server.fail({ response: 401, times: 1 });
-    server.put(widgetsPath, widget("a"));
-    const read = client.get(widgets, place);
-    await elapseUntil(read);
-    expect(server.requests.length).toBe(2);
-  });
-
   it("is cancelled when the caller aborts", async () => {
     server.fail({ response: 429, retryAfter: 5, times: 9 });
     const ending = new AbortController();

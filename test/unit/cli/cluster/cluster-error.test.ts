@@ -37,14 +37,14 @@ describe("toClusterError", () => {
     ["SERVER_ERROR", "API_FAILED", false],
     ["MALFORMED_ANSWER", "API_FAILED", false],
   ])("maps %s to %s", (from, to, isGeneral) => {
-    const error = toClusterError(new ApiError(from, "it said so"), "https://api");
+    const error = toClusterError(new ApiError(from, "it said so"), { server: "https://api" });
     expect(error).toMatchObject({ code: to, appliesToAllPods: isGeneral });
     expect(error.message).toBe(`${error.text}. ${error.remedy}`);
   });
 
   test("returns a ClusterError unchanged, and rethrows a programming error", () => {
     const own = new ClusterError("POD_GONE", { text: "a", remedy: "B." });
-    expect(toClusterError(own, "")).toBe(own);
-    expect(() => toClusterError(new TypeError("bug"), "")).toThrow(TypeError);
+    expect(toClusterError(own, { server: "" })).toBe(own);
+    expect(() => toClusterError(new TypeError("bug"), { server: "" })).toThrow(TypeError);
   });
 });

@@ -21,7 +21,7 @@ describe("an API error", () => {
     ["UND_ERR_CONNECT_TIMEOUT", "UNREACHABLE", true],
     ["UND_ERR_SOCKET", "UNREACHABLE", false],
     ["ECONNRESET", "UNREACHABLE", false],
-    ["UND_ERR_ABORTED", "ABORTED", false],
+    ["UND_ERR_CLOSED", "UNREACHABLE", true],
   ])("for the connection error %s is %s, unsent: %s", (code, expected, unsent) => {
     const error = Object.assign(new Error("broke"), { code });
     const wrapped = new TypeError("fetch failed", { cause: error });
