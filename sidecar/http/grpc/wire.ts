@@ -1,6 +1,5 @@
 /**
- * gRPC's framing and statuses, directly on `node:http2`. Through Connect, a call and its response
- * cost more than twice as much CPU time.
+ * gRPC's framing and statuses, directly on `node:http2`. docs/decisions/libraries.md says why.
  * Source: grpc.io, "gRPC over HTTP2".
  */
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";

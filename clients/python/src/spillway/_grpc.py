@@ -1,9 +1,8 @@
 """One bidirectional gRPC call on its own HTTP/2 connection, without any I/O.
 
-The client does not use grpcio, whose C threads block gevent and do not survive a fork. Python's
-own sockets work with both. The library h2 is not used either: it refuses every frame after a
-GOAWAY, which may overtake the sidecar's last events. Only what a sidecar sends is understood,
-so there is no padding, no CONTINUATION and no compression.
+Only what a sidecar sends is understood, so there is no padding, no CONTINUATION and no compression.
+A GOAWAY may overtake the sidecar's last events. docs/decisions/libraries.md says why the client
+uses neither grpcio nor h2.
 
 Sources: RFC 9113, and https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
