@@ -37,9 +37,8 @@ updates:
     groups:
       python:
         patterns: ["*"]
-    # Its generated code sets the oldest protobuf that users can have.
-    ignore:
-      - dependency-name: grpcio-tools
+    # These lists are old on purpose.
+    exclude-paths: [requirements-generator.txt, requirements-oldest.txt]
   - package-ecosystem: github-actions
     directory: /
     schedule:

@@ -1,4 +1,7 @@
-"""Generates src/spillway/app from the .proto files. `npm run proto` runs it."""
+"""Generates spillway/app from the .proto files, below the folder that its argument names.
+
+`npm run proto` runs it, in the environment of requirements-generator.txt.
+"""
 
 import subprocess
 import sys
@@ -18,4 +21,4 @@ def generate(folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    generate(HERE / "src")
+    generate(Path(sys.argv[1]).resolve())

@@ -10,6 +10,7 @@ export const runSteps = [
   "actionlint",
   "npm run test:programs",
   "npm run test:python",
+  "npm run test:python:oldest",
   "npm run test:porcupine",
   "npm run sim -- sessions --seeds 300",
   getKubernetes,

@@ -1,6 +1,6 @@
 /**
  * A Python that can import the client in clients/python, its dependencies and the tools of its
- * tests. `node test/support/python.ts ARGUMENTS` runs it.
+ * tests. `node test/support/python.ts ENVIRONMENT ARGUMENTS` runs it.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -19,7 +19,27 @@ import { fileURLToPath } from "node:url";
 
 const repository = fileURLToPath(new URL("../..", import.meta.url));
 const client = join(repository, "clients/python");
-const requirements = join(client, "requirements-dev.txt");
+
+/** The exact versions in each virtual environment. The head of each list says what it is for. */
+const environments = {
+  newest: () => listed("dev"),
+  oldest: () => [...listed("oldest"), ...listed("generator"), ...lowerBounds()],
+  generator: () => listed("generator"),
+};
+
+type Environment = keyof typeof environments;
+
+function listed(name: string): string[] {
+  const text = readFileSync(join(client, `requirements-${name}.txt`), "utf8");
+  return text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
+}
+
+/** A dependency that is written in another way is not installed, so the tests fail to import it. */
+function lowerBounds(): string[] {
+  const project = readFileSync(join(client, "pyproject.toml"), "utf8");
+  const bounds = project.match(/(?<=")[\w-]+>=[\d.]+(?=[";])/g) ?? [];
+  return bounds.map((bound) => bound.replace(">=", "=="));
+}
 
 /** The reason for `skipUnless(hasPython(), needsPython)`. */
 export const needsPython = "needs Python 3.11 or later with venv (package python3-venv)";
@@ -42,24 +62,25 @@ function systemPython(): string | undefined {
  * needs a package index. Parallel callers each make one, and the first that is complete stays.
  * @returns the path of its interpreter. `import spillway` finds the sources of this checkout.
  */
-export function pythonPath(): string {
-  const folder = folderOf(systemPython(), requirements);
-  if (!existsSync(folder)) makeEnvironment(folder);
+export function pythonPath(environment: Environment = "newest"): string {
+  const list = environments[environment]();
+  const folder = folderOf(systemPython(), list);
+  if (!existsSync(folder)) makeEnvironment(folder, list);
   return join(folder, "bin/python");
 }
 
-function folderOf(python: string | undefined, list: string): string {
-  const inputs = [python, client, readFileSync(list, "utf8")].join("\n");
+function folderOf(python: string | undefined, list: readonly string[]): string {
+  const inputs = [python, client, ...list].join("\n");
   const digest = createHash("sha256").update(inputs).digest("hex").slice(0, 12);
   return join(repository, "tmp", `python-${digest}`);
 }
 
-function makeEnvironment(folder: string): void {
+function makeEnvironment(folder: string, list: readonly string[]): void {
   mkdirSync(join(repository, "tmp"), { recursive: true });
   const draft = mkdtempSync(`${folder}-`);
   try {
     execFileSync("python3", ["-m", "venv", draft]);
-    installPackages(draft, requirements, ["--no-compile"]);
+    installPackages(draft, list, ["--no-compile"]);
     renameSync(draft, folder);
   } catch (error) {
     if (!existsSync(folder)) throw error;
@@ -68,11 +89,15 @@ function makeEnvironment(folder: string): void {
   }
 }
 
-function installPackages(folder: string, list: string, ownFlags: readonly string[]): void {
+function installPackages(
+  folder: string,
+  list: readonly string[],
+  ownFlags: readonly string[],
+): void {
   const python = (...args: string[]): string =>
     execFileSync(join(folder, "bin/python"), args, { encoding: "utf8" });
   const flags = ["--quiet", "--disable-pip-version-check", "--no-deps", ...ownFlags];
-  python("-m", "pip", "install", ...flags, "--requirement", list);
+  python("-m", "pip", "install", ...flags, ...list);
   const packages = python("-c", "import sysconfig; print(sysconfig.get_path('purelib'))").trim();
   writeFileSync(join(packages, "spillway.pth"), join(client, "src"));
 }
@@ -88,7 +113,7 @@ export function hasDjangoPython(): boolean {
 /** Is like `pythonPath`, but has Django 6, for which Debian 12's Python is too old. */
 export function djangoPythonPath(): string {
   const python = "python=3.13.16";
-  const list = join(client, "requirements-django.txt");
+  const list = listed("django");
   const folder = folderOf(python, list);
   if (!existsSync(folder)) {
     mkdirSync(join(repository, "tmp"), { recursive: true });
@@ -110,6 +135,10 @@ export function djangoPythonPath(): string {
 }
 
 if (import.meta.main) {
-  const { status } = spawnSync(pythonPath(), process.argv.slice(2), { stdio: "inherit" });
+  const [name = "", ...args] = process.argv.slice(2);
+  if (!Object.hasOwn(environments, name)) {
+    throw new Error(`the first argument must be one of ${Object.keys(environments).join(", ")}`);
+  }
+  const { status } = spawnSync(pythonPath(name as Environment), args, { stdio: "inherit" });
   process.exitCode = status ?? 1;
 }

@@ -77,11 +77,12 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if (file := os.environ.get("SUITE_RECORD")) is None:
         return
     reports = terminalreporter.getreports
+    script = os.environ.get("npm_lifecycle_event", "test:python")  # noqa: SIM112
     failures = [
         {
             "title": f"clients/python/{report.nodeid}",
             "message": "\n".join(report.longreprtext.splitlines()[-16:]),
-            "command": f"npm run test:python -- -k '{report.nodeid.split('::')[-1]}'",
+            "command": f"npm run {script} -- -k '{report.nodeid.split('::')[-1]}'",
         }
         for report in [*reports("failed"), *reports("error")]
     ]

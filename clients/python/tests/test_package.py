@@ -1,6 +1,5 @@
 import importlib
 import json
-import runpy
 import subprocess
 import sys
 import tomllib
@@ -24,7 +23,8 @@ def test_the_generated_code_is_fresh(tmp_path: Path) -> None:
         files = [*folder.glob("spillway/app/**/*.py"), *folder.glob("spillway/app/**/*.pyi")]
         return {file.relative_to(folder): file.read_text() for file in files}
 
-    runpy.run_path(str(CLIENT / "generate.py"))["generate"](tmp_path)
+    python = [REPOSITORY / "node_modules/.bin/node", REPOSITORY / "test/support/python.ts"]
+    subprocess.run([*python, "generator", CLIENT / "generate.py", tmp_path], check=True)
     assert contents(CLIENT / "src") == contents(tmp_path), "run npm run proto"
 
 

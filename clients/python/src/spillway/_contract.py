@@ -1,6 +1,7 @@
 """Serializes requests and results."""
 
 import json
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -8,9 +9,14 @@ from typing import Any, Generic
 
 from google.protobuf import descriptor_pb2
 from google.protobuf.message import Message
-from typing_extensions import TypeVar
 
 from spillway.app.v1 import work_pb2 as pb
+
+# Python 3.13 has defaults itself, and the oldest typing-extensions that we allow fails there.
+if sys.version_info >= (3, 13):
+    from typing import TypeVar
+else:
+    from typing_extensions import TypeVar
 
 Request = TypeVar("Request", default=Any)
 Result = TypeVar("Result", default=Any)
