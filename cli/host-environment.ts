@@ -55,8 +55,11 @@ export function readHostEnvironment({ env, argv, cwd, isTerminal }: ProcessView)
 /** The compiled entry point, relative to the package's folder. */
 const ownScript = "dist/cli/main.js";
 
-/** Without `--no`, npx would download a stranger's package in a folder that lacks ours. */
-const throughNpx = "npx --no spillway";
+/**
+ * Without `--no`, npx would download a stranger's package in a folder that lacks ours. Without
+ * `--`, it would take `--help` and `--version` for its own.
+ */
+const throughNpx = "npx --no -- spillway";
 
 /**
  * An installed command is invoked by its name. In the package's own folder, or where the package is

@@ -8,7 +8,7 @@ export function requiredVariable(name: string): string {
   const value = process.env[name];
   if (value === undefined || value === "") {
     console.error(
-      `${name} is not set: start this program with "npx --no spillway up examples/thumbnails", or in a pod that has a sidecar`,
+      `${name} is not set: start this program with "npx --no -- spillway up examples/thumbnails", or in a pod that has a sidecar`,
     );
     process.exit(2);
   }

@@ -83,7 +83,7 @@ class Reader {
 
   /** Types commands. @param shown what the page says that they print. */
   async type(commands: string, shown: string | undefined): Promise<void> {
-    if (/^(\w+=\S+ )*npx --no spillway up /.test(commands)) {
+    if (/^(\w+=\S+ )*npx --no -- spillway up /.test(commands)) {
       await this.pressCtrlC();
       this.#startUp(commands);
       await this.see(shown ?? "ready");
@@ -97,7 +97,7 @@ class Reader {
     }
     const command = commands.replaceAll("JOB_ID", this.#id).replace(socketVariable, this.#socket);
     // Asking again harms nobody, and the workers may need another moment.
-    const isQuestion = /^(cat|tail|npx --no spillway (status|explain)) /.test(command);
+    const isQuestion = /^(cat|tail|npx --no -- spillway (status|explain)) /.test(command);
     const look = async (): Promise<true> => {
       const printed = await this.#print(command);
       if (shown !== undefined) expect(linesOf(printed), command).toEqual(linesOf(shown));

@@ -115,7 +115,7 @@ export class PostgresServer {
    */
   async shell(commands: string, variables: Readonly<Record<string, string>>): Promise<string> {
     const spillway = `spillway() { "${process.execPath}" "${repository}/dist/cli/main.js" "$@"; }`;
-    const script = `${spillway}; npx() { shift; "$@"; }; ${commands}`;
+    const script = `${spillway}; npx() { shift 2; "$@"; }; ${commands}`;
     const env = { ...process.env, ...variables, PATH: `${programs}:${process.env["PATH"]}` };
     const args = ["-e", "-o", "pipefail", "-c", script];
     return (await promisify(execFile)("bash", args, { cwd: this.folder, env })).stdout;

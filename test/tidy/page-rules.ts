@@ -140,7 +140,7 @@ export function commandFindings(page: SourceFile, known: Known): Finding[] {
     check(/\bnpm run (?:--\S+ )*([a-z][a-z0-9:-]*)/g, known.scripts, "npm script");
     check(/\bnpm (start|test)\b/g, known.scripts, "npm script");
     check(/--set ([\w.]+)=/g, known.chartValues, "value of the chart");
-    check(/\bnpx (?:--\S+ )*([a-z@][a-z0-9@/-]*)/g, known.programs, "program");
+    check(/\bnpx (?:--\S* )*([a-z@][a-z0-9@/-]*)/g, known.programs, "program");
     check(
       /(?:^|[\s(/])spillway ([a-z]+)(?=[\s`]|$)/gm,
       known.subcommands,
@@ -152,12 +152,12 @@ export function commandFindings(page: SourceFile, known: Known): Finding[] {
 
 /**
  * Without `--no`, npx downloads a missing program from the registry, where its name may be a
- * stranger's. With it, npx takes the options that stand directly after the program's name.
+ * stranger's. Without `--` after it, npx takes an option such as `--help` for its own.
  */
 export function npxFindings({ path, text }: SourceFile): Finding[] {
   const rules = [
-    [/\bnpx (?!--no(?!\S))[\w@-]\S*/g, "may download a package", "write npx --no"],
-    [/\bnpx --no [\w@]\S* -\S*/g, "gives its option to npm", "write a subcommand first"],
+    [/\bnpx (?!--no(?!\S))[\w@-]\S*/g, "may download a package", "write npx --no --"],
+    [/\bnpx --no (?!-- )\S+/g, "gives options to npm", "write npx --no --"],
   ] as const;
   return blocksAndSpans(text).flatMap(({ code, line }) =>
     rules.flatMap(([pattern, problem, remedy]) =>

@@ -160,13 +160,13 @@ describe("the checks of documentation pages", () => {
   test("detect a command that does not exist", () => {
     const wrong = (text: string): number => commandFindings(page(text), known).length;
     expect(
-      wrong("`npm run bench -- transport`, `npm test`, `npx --no vitest run`, `spillway up a`"),
+      wrong("`npm run bench -- transport`, `npm test`, `npx --no -- vitest run`, `spillway up a`"),
     ).toBe(0);
     expect(wrong("`npm run gone`")).toBe(1);
     expect(wrong("`helm upgrade a b --set operator.replicas=3`")).toBe(0);
     expect(wrong("`helm upgrade a b --set operator.gone=3`")).toBe(1);
     expect(wrong("```sh\nnpm ci && npm start\n```")).toBe(1);
-    expect(wrong("`npx gone`")).toBe(1);
+    expect(wrong("`npx --no -- gone`")).toBe(1);
     expect(wrong("```sh\nspillway gone folder\n```")).toBe(1);
     expect(wrong("```sh\nnode examples/draw.ts samples\n```")).toBe(1);
     expect(wrong("`npm ci && node --no-warnings draw.ts`")).toBe(1);
@@ -176,7 +176,7 @@ describe("the checks of documentation pages", () => {
 
   test("detect an npx that may download, or that takes the program's option", () => {
     const wrong = (text: string): number => npxFindings(page(text)).length;
-    expect(wrong("`npx --no spillway up --console`, and npx finds it, as `npx` does")).toBe(0);
+    expect(wrong("`npx --no -- spillway up --console`, and npx finds it, as `npx` does")).toBe(0);
     expect(wrong("`npx spillway up`")).toBe(1);
     expect(wrong("```sh\n(cd shop && npx --yes buf generate)\n```")).toBe(1);
     expect(wrong("`npx --no spillway --help`")).toBe(1);

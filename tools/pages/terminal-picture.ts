@@ -33,7 +33,7 @@ export function terminalPicture(): string {
     const at = blocks.findIndex(
       ({ language, text }, index) =>
         language === "sh" &&
-        text.startsWith(`npx --no spillway ${command} `) &&
+        text.startsWith(`npx --no -- spillway ${command} `) &&
         blocks[index + 1]?.language === "text",
     );
     const typed = blocks[at]?.text ?? "";

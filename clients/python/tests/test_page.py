@@ -22,8 +22,8 @@ def test_the_page_does_what_it_shows() -> None:
         Path(folder, ".venv").symlink_to(sys.prefix)
         command: list[str] = []
         for name, language, text in blocks:
-            if text.startswith("npx --no spillway "):
-                command = cli_command(*text.removeprefix("npx --no spillway ").split())
+            if text.startswith("npx --no -- spillway "):
+                command = cli_command(*text.removeprefix("npx --no -- spillway ").split())
             elif language == "sh":
                 subprocess.run(["sh", "-ec", text], cwd=folder, check=True)
             elif language == "text":

@@ -37,7 +37,7 @@ describe("stopping spillway up", () => {
     expect(isAlive(child)).toBe(false);
     expect(spillway(["status", up.folder], up.runtimeFolder)).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining(`npx --no spillway up ${up.folder}\n`),
+      stderr: expect.stringContaining(`npx --no -- spillway up ${up.folder}\n`),
     });
   });
 

@@ -146,7 +146,7 @@ skipUnless(canMakeNetworkNamespaces(), "needs root and `ip netns`: it makes netw
       for (const step of [1, 2, 3]) await hosts.follow(step);
       expect(await hosts.follow(4)).toContain('"cents": 1000');
       const relief = JSON.parse(
-        await hosts.run("b", "npx --no spillway status --json relief-2.yaml"),
+        await hosts.run("b", "npx --no -- spillway status --json relief-2.yaml"),
       );
       expect(relief.peers.filter(({ id }: { id: string }) => id.startsWith("web"))).toEqual([]);
 

@@ -25,7 +25,10 @@ test("the program in docs/sessions/ring.md prints the documented output and exit
   writeFileSync(join(cwd, "counter.mjs"), text);
   const script = (commands?.text ?? "")
     .replaceAll(/^node/gm, process.execPath)
-    .replace("npx --no spillway", `${process.execPath} node_modules/spillway-cli/dist/cli/main.js`);
+    .replace(
+      "npx --no -- spillway",
+      `${process.execPath} node_modules/spillway-cli/dist/cli/main.js`,
+    );
   const run = () =>
     execFileSync("bash", ["-ec", script], { cwd, encoding: "utf8", timeout: 80_000 });
   expect(run()).toBe(`${printed?.text}\n`);

@@ -21,14 +21,14 @@ const namespaces = ["shop", "shop-disks"] as const;
 const [inMemory, onDisks] = namespaces;
 const waiting = { timeoutMs: 240_000, intervalMs: 2_000 };
 const commands = commandsUnder("docs/operations/upgrade.md", "The certificate authority");
-const checkAt = commands.indexOf("npx --no spillway check");
+const checkAt = commands.indexOf("npx --no -- spillway check");
 const sessions = { from: 1_000, to: 1_050 };
 
 const tierIn = (namespace: string) => new SharedTier(namespace, "sessions");
 const webIn = (namespace: string) => new Producers(namespace).pod();
 
 function shell(command: string, mayFail = false): Promise<string> {
-  const npx = `npx() { shift 2; "${process.execPath}" "${top}/dist/cli/main.js" "$@"; }`;
+  const npx = `npx() { shift 3; "${process.execPath}" "${top}/dist/cli/main.js" "$@"; }`;
   const options = { env: shellEnvironment(), timeoutMs: 180_000, mayFail };
   return runAside("bash", ["-c", `${npx}; ${command}`], options);
 }

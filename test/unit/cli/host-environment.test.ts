@@ -15,13 +15,15 @@ test("colours are used only on a terminal, and not with NO_COLOR", () => {
 });
 
 test("suggested commands match the way in which the program was started", () => {
-  expect(readHostEnvironment(view).ownCommand).toBe("npx --no spillway");
+  expect(readHostEnvironment(view).ownCommand).toBe("npx --no -- spillway");
   expect(readHostEnvironment({ ...view, cwd: "/other" }).ownCommand).toBe(
     "node /w/dist/cli/main.js",
   );
   expect(readHostEnvironment({ ...view, cwd: "/w/dist" }).ownCommand).toBe("node cli/main.js");
   const dependency = ["node", "/app/node_modules/.bin/spillway"];
-  expect(readHostEnvironment({ ...view, argv: dependency }).ownCommand).toBe("npx --no spillway");
+  expect(readHostEnvironment({ ...view, argv: dependency }).ownCommand).toBe(
+    "npx --no -- spillway",
+  );
   const installed = ["node", "/usr/local/bin/spillway"];
   expect(readHostEnvironment({ ...view, argv: installed }).ownCommand).toBe("spillway");
 });

@@ -38,9 +38,9 @@ function runOf(uid = process.getuid?.() ?? 0, programs: RunRecord["programs"] = 
 test("a run is found by the record in its state folder", () => {
   const { folder, roots } = runOf();
   expect(findRun(folder, roots)?.runId).toBe("r");
-  expect(folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx --no spillway" })).toEqual(
-    [],
-  );
+  expect(
+    folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx --no -- spillway" }),
+  ).toEqual([]);
 });
 
 test("a run is still found after a name was written into its apps.yaml", () => {
@@ -79,8 +79,8 @@ test("a run record that another user owns is ignored, so nothing is sent to its 
   const { folder, roots } = runOf((process.getuid?.() ?? 0) + 1);
   expect(findRun(folder, roots)).toBeUndefined();
   expect(() =>
-    folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx --no spillway" }),
-  ).toThrow(facts(`npx --no spillway up ${folder}`));
+    folderEndpoints(folder, { stateRoots: roots, ownCommand: "npx --no -- spillway" }),
+  ).toThrow(facts(`npx --no -- spillway up ${folder}`));
 });
 
 test.each<[string, (state: string) => void]>([
