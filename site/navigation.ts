@@ -16,14 +16,24 @@ export function listedIn(page: string, text: string): { text: string; path: stri
   }));
 }
 
+/** The page that stands for the runbooks. Its tables link to each of them. */
+const troubleshootingPage = "docs/operations/what-can-break.md";
+
+/** @returns the pages below a page: those that a folder's README lists, or the runbooks. */
+export function pagesUnder(page: string, text: string): { text: string; path: string }[] {
+  if (page.startsWith("docs/") && basename(page) === "README.md") return listedIn(page, text);
+  if (page !== troubleshootingPage) return [];
+  const links = text.match(/\[Spillway\w+\]\(\.\.\/runbooks\/[^)#]+/g) ?? [];
+  return [...new Set(links)].toSorted().flatMap((link) => listedIn(page, `- ${link}`));
+}
+
 /** @param top the repository's folder. */
 export function sidebarOf(top: string): Entry[] {
   const read = (page: string): string => readFileSync(join(top, page), "utf8");
   const entryOf = ({ text, path }: { text: string; path: string }): Entry => {
     const link = sitePathOf(path).replace(/(index)?\.md$/, "");
-    // The README of a folder of docs/ stands for the pages that it lists.
-    if (!path.startsWith("docs/") || basename(path) !== "README.md") return { text, link };
-    return { text, link, items: listedIn(path, read(path)).map(entryOf), collapsed: true };
+    const items = pagesUnder(path, read(path)).map(entryOf);
+    return items.length === 0 ? { text, link } : { text, link, items, collapsed: true };
   };
   const sections = read(indexPage).split(/^## /m).slice(1);
   return sections.map((section) => ({

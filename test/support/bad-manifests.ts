@@ -1,7 +1,7 @@
 /**
  * Invalid manifests, each with the error messages of `spillway up` and of `kubectl apply`.
  * test/unit checks the first against the schema, and test/cluster checks the second against a real
- * API server. `npm run docs` generates a page from them.
+ * API server.
  */
 import type { DefinedKind } from "../../resources/index.ts";
 import { type Json, manifestOf } from "./manifests.ts";

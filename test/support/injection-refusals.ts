@@ -1,7 +1,6 @@
 /**
  * Pods that injection refuses, with the error messages. test/cluster sends each pod to a real API
- * server, and test/unit checks the webhook and the command. `npm run docs` generates a page from
- * them.
+ * server, and test/unit checks the webhook and the command.
  */
 import type { Json } from "../../operator/injection/index.ts";
 import { injectionSettings, plainPod } from "./injection-settings.ts";

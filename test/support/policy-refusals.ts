@@ -1,7 +1,6 @@
 /**
  * Requests that the admission policies refuse, with the API server's messages. test/cluster sends
- * each to a real API server, and test/unit checks them against the policies. `npm run docs`
- * generates a page from them.
+ * each to a real API server, and test/unit checks them against the policies.
  */
 import { capabilityManifest, type Json } from "./manifests.ts";
 

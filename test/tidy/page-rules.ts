@@ -1,7 +1,7 @@
 /** Everything that a Markdown page refers to must exist. Each rule returns its violations. */
 import { dirname, normalize } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { listedIn } from "../../site/navigation.ts";
+import { pagesUnder } from "../../site/navigation.ts";
 import { indexPage } from "../../site/pages.ts";
 import type { Finding, SourceFile } from "./tree.ts";
 
@@ -213,14 +213,14 @@ export function mapFindings(text: string, present: readonly string[]): Finding[]
 }
 
 /**
- * Every page of docs/ is in the site's navigation: in a list of docs/README.md, or in a README that
- * such a list names.
+ * Every page of docs/ is in the site's navigation: in a list of docs/README.md, or below a page
+ * that such a list names.
  */
 export function indexFindings(paths: readonly string[], textOf: Known["textOf"]): Finding[] {
   const listed = new Set([indexPage]);
   for (const page of listed) {
-    if (!page.endsWith("/README.md")) continue;
-    for (const { path } of listedIn(page, textOf(page) ?? "")) listed.add(path);
+    if (!page.endsWith(".md")) continue;
+    for (const { path } of pagesUnder(page, textOf(page) ?? "")) listed.add(path);
   }
   const remedy = "add a line `- [Title](path): purpose` to its section, or to its folder's README";
   return paths

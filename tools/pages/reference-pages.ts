@@ -17,11 +17,10 @@ import { pageWithDifferences } from "./difference-tables.ts";
 import { pageWithFigures } from "./figure-tables.ts";
 import { httpApiPage } from "./http-api-page.ts";
 import { table } from "./page-table.ts";
-import { performancePage, performancePicture } from "./performance-page.ts";
+import { performancePage } from "./performance-page.ts";
 import { terminalPicture } from "./terminal-picture.ts";
 import { commandHelp, publicTypes } from "./public-surface.ts";
-import { refusedManifestsPage, resourcesPage } from "./resources-page.ts";
-import { runbooksPage } from "./runbooks-page.ts";
+import { resourcesPage } from "./resources-page.ts";
 import { whatCanBreakPage } from "./what-can-break-page.ts";
 
 /** One word of a closed list, with the sentence above it. */
@@ -138,7 +137,7 @@ ${wordTable("sidecar/work/service/reason-code.ts", "reasonCodes")}
 ## Problems of a folder or a namespace
 
 \`spillway status --json\` has these codes in \`problemCodes\`, and the sentences in \`problems\`, in the same order.
-[what-can-break.md](../operations/what-can-break.md) says what to do.
+[Troubleshooting](../operations/what-can-break.md) says what to do.
 
 ${wordTable("cli/inspect/problem.ts", "problemCodes")}
 
@@ -281,14 +280,11 @@ export async function referencePages(): Promise<Record<string, string>> {
     "docs/start/compare.md": pageWithFigures("docs/start/compare.md"),
     "docs/reference/errors.md": errorsPage(),
     "docs/reference/http-api.md": await httpApiPage(made),
-    "docs/images/performance.svg": performancePicture(),
     "docs/images/terminal.svg": terminalPicture(),
     "docs/reference/metrics.md": await metricsPage(),
     "docs/background/performance.md": performancePage(made),
     "docs/reference/postgres.md": pageWithDifferences("docs/reference/postgres.md", "postgres"),
-    "docs/reference/refused-manifests.md": refusedManifestsPage(made),
     "docs/reference/resources.md": resourcesPage(made),
-    "docs/runbooks/README.md": runbooksPage(made),
     "docs/operations/sizing.md": pageWithFigures("docs/operations/sizing.md"),
     "docs/operations/what-can-break.md": whatCanBreakPage(made),
     // What users rely on: a review shows each change of it.

@@ -1,4 +1,4 @@
-/** docs/reference/resources.md and docs/reference/refused-manifests.md, made from resources. */
+/** docs/reference/resources.md, made from resources. */
 import {
   conditionReasons,
   conditionTypes,
@@ -8,31 +8,8 @@ import {
   schemas,
 } from "../../resources/index.ts";
 import type { PrintedColumn } from "../../resources/printed-columns.ts";
-import { type BadManifest, badManifests } from "../../test/support/bad-manifests.ts";
-import {
-  badSettings,
-  type InjectionRefusal,
-  markRefusals,
-  settingRefusals,
-  shapeRefusals,
-} from "../../test/support/injection-refusals.ts";
 import type { Json } from "../../test/support/manifests.ts";
 import { table } from "./page-table.ts";
-import {
-  configMapRefusals,
-  deletionRefusals,
-  evictionRefusal,
-  deploymentDeletionRefusal,
-  deputyRefusals,
-  networkRefusals,
-  podRefusals,
-  type PolicyRefusal,
-  refusingPolicies,
-  reliefRefusals,
-  scaleRefusal,
-  secretRefusals,
-  unscaledNamespaces,
-} from "../../test/support/policy-refusals.ts";
 
 /** Head of a table of `fieldRows`. */
 export const fieldHead = ["field", "type and bounds", "default", "meaning"] as const;
@@ -169,8 +146,8 @@ export function resourcesPage(made: string): string {
 # Resources
 
 These are the fields of a Demand, a Capability and a SessionTier. You can use the same manifests in a cluster and with
-\`spillway up\` on one machine. Both check them by the same rules: [refused-manifests.md](refused-manifests.md) has examples of
-errors. [The file of a node](#the-file-of-a-node) is at the end.
+\`spillway up\` on one machine. Both check them by the same rules.
+[The file of a node](#the-file-of-a-node) is at the end.
 
 The API group is \`spillway.dev/v1alpha1\`. \`kubectl get spillway\` lists all three kinds. The chart installs their definitions. You can
 also install them alone: \`kubectl apply --server-side -f crds/\`.
@@ -191,90 +168,4 @@ ${table(["reason", "meaning and what to do"], words(conditionReasons))}
 
 ${table(fieldHead, fieldRows(schemas.node.document, "", "").slice(1))}
 `;
-}
-
-/** @returns docs/reference/refused-manifests.md: bad manifests with what is said of them. */
-export function refusedManifestsPage(made: string): string {
-  const rows = (list: readonly BadManifest[]): string[][] =>
-    list.map(({ name, up, server }) => [name, `\`${up}\``, `\`${server}\``]);
-  const head = ["mistake", "`spillway up` says", "the API server says"];
-  return `${made}
-
-# Refused manifests
-
-Look up an error message here. \`spillway up\` and the API server refuse the same manifests. \`up\` also says the file, the line, the
-column and the value. \`kubectl apply\` begins its messages with \`The Demand "NAME" is invalid:\`.
-
-${definedKinds.map((kind) => `## ${kind}\n\n${table(head, rows(badManifests[kind]))}\n`).join("\n")}
-
-## Admission policies
-
-The chart installs policies that say who may do what. They exist only in a cluster. Their messages begin with
-\`ValidatingAdmissionPolicy 'NAME' with binding 'NAME' denied request:\`.
-
-If you write \`scale\` into a Capability, you must be allowed to scale its target (\`${refusingPolicies.deputy}\`):
-
-${policyTable(Object.values(deputyRefusals))}
-
-The operator may change only one annotation of a pod (\`${refusingPolicies.pods}\`):
-
-${policyTable(podRefusals)}
-
-In the ConfigMap of the sidecars' settings, it may change only the trust bundle and its own version (\`${refusingPolicies.configMaps}\`):
-
-${policyTable(configMapRefusals)}
-
-It may write only the Secret of its certificate authority (\`${refusingPolicies.secrets}\`):
-
-${policyTable(secretRefusals)}
-
-It may not scale parts of the cluster or itself (\`${refusingPolicies.scale}\`):
-
-${policyTable(unscaledNamespaces.map(scaleRefusal))}
-
-It may write StatefulSets only to store the sessions of a SessionTier (\`${refusingPolicies.reliefs}\`), and
-PodDisruptionBudgets only for their pods (\`${refusingPolicies.budgets}\`):
-
-${policyTable(reliefRefusals)}
-
-The same limits apply to the Deployments of relay pods (\`${refusingPolicies.relays}\`). It may write NetworkPolicies only
-for these pods (\`${refusingPolicies.network}\`):
-
-${policyTable(networkRefusals)}
-
-It may delete pods only to replace a relief pod on a dead node, and Deployments only to remove relay pods. It may evict
-only relief pods (\`${refusingPolicies.deletions}\`):
-
-${policyTable([...deletionRefusals, deploymentDeletionRefusal, evictionRefusal])}
-
-## Pods and templates of pods
-
-Some pods are refused because a sidecar could not work in them, or because of a spelling mistake. You see these messages
-from \`kubectl apply\` and from \`spillway inject\`. Workloads that existed before and break a rule can still be scaled and labelled.
-
-Labels and annotations of any pod:
-
-${injectionTable(markRefusals)}
-
-Pods that should get a sidecar:
-
-${injectionTable(shapeRefusals)}
-
-The same, but only when the pod itself is created:
-
-${injectionTable([...settingRefusals, ...badSettings])}
-
-If the ConfigMap \`spillway-injection\` is missing, all pods that should get a sidecar are refused, with the message
-\`has no valid image\` or \`no params found for policy binding\`. Install the chart again with \`helm upgrade\`.
-`;
-}
-
-function injectionTable(refusals: readonly Pick<InjectionRefusal, "name" | "says">[]): string {
-  const rows = refusals.map(({ name, says }) => [name, `\`${says}\``]);
-  return table(["a pod with", "message"], rows);
-}
-
-function policyTable(refusals: readonly PolicyRefusal[]): string {
-  const rows = refusals.map(({ name, says }) => [name, `\`${says}\``]);
-  return table(["request", "the API server says"], rows);
 }

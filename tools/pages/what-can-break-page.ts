@@ -24,7 +24,7 @@ export function whatCanBreakPage(made: string): string {
   });
   return `${made}
 
-# What can break
+# Troubleshooting: symptoms, alerts and runbooks
 
 This page lists each problem that Spillway can report, with its cause and its remedy. If jobs do not run or sessions fail, run these
 commands. Then search this page for the words that they print:
@@ -40,7 +40,8 @@ the pods and the next step. On one machine, use \`spillway status FOLDER\`.
 
 If only one job is stuck, \`spillway explain -n NAMESPACE JOB_ID\` says why.
 
-In the tables, the column "you see" has the condition, the words that a command prints, and the alert.
+In the tables, the column "you see" has the condition, the words that a command prints, and the
+[alert for Prometheus](../../helm/spillway/files/alerts.yaml). Each alert links to its runbook.
 [The glossary](../reference/glossary.md) defines their terms.
 
 You can ignore \`MulticastReachable=False\`, because [multicast is optional](install.md#multicast).
