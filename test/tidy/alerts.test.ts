@@ -47,13 +47,13 @@ describe("alerts", () => {
 
   test("each have a page in docs/runbooks, and every page there has an alert", () => {
     const pages = paths.filter((path) => path.startsWith(runbookFolder));
-    const expected = ["README.md", ...rules.map(({ alert }) => runbookOf(alert))];
+    const expected = rules.map(({ alert }) => runbookOf(alert));
     expect(pages).toEqual(expected.map((name) => runbookFolder + name).toSorted());
   });
 
   test("have runbooks with the same sections in the same order", () => {
-    const parts = ["Meaning", "Impact", "First look", "Causes and remedies", "When to escalate"];
-    const differing = readFiles(/^docs\/runbooks\/(?!README).+\.md$/).filter(({ text }) => {
+    const parts = ["Meaning", "Impact", "First look", "Causes and remedies"];
+    const differing = readFiles(/^docs\/runbooks\/.+\.md$/).filter(({ text }) => {
       const found = [...text.matchAll(/^## (.+)$/gm)].map((match) => match[1]);
       return found.join() !== parts.join();
     });
