@@ -128,7 +128,7 @@ export async function readJob(source: ConsoleSource, id: string): Promise<JobDet
   const queues = await queuesOfJobId(source, id);
   const { job, checkpoint, ...found } = (await explain(source, queues, id)).found;
   const coverage = { readAtMs: Date.now(), silent: queues.status.silent };
-  // The job's page gets the request only after a click.
+  // The job's page polls this, and reads the whole request once, with `readPayloads`.
   const shown = job && { ...job, preview: undefined };
   return {
     ...coverage,

@@ -237,7 +237,7 @@ test("send --wait prints the outcome once the application listens", async () => 
   expect(sent).toMatchObject({ code: 0, stderr: "" });
   expect(JSON.parse(sent.stdout)).toMatchObject({ state: "done", outcome: { result: "done" } });
   const explained = await spillway(ann, "explain", "-n", namespace, id);
-  expect(explained.stdout).toContain("ended as done: result");
+  expect(explained.stdout).toContain("succeeded after");
 });
 
 test("requests and port forwards go through the proxy that the kubeconfig names", async () => {

@@ -61,8 +61,6 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(dead.length));
       await use(link(rows(page, "Jobs"), /^…/));
       await expectText(page.locator(".timeline"), /at mailer-eu-0[^]*refused the password/);
-      expect(await page.content()).not.toContain("@example.com");
-      await use(button(page, "Show request and result"));
       await expectText(page.locator(".prose pre").first(), /"to": "customer-\d+@example.com"/);
 
       shop.setRepaired(true);
@@ -214,7 +212,6 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
         [done, 1],
       ] as const) {
         await page.goto(`${shop.origin}/jobs/${id}`);
-        await button(page, "Show request and result").click();
         await expectOnlyText(count);
       }
       await page.goto(`${shop.origin}/demands/${encodeURIComponent(markup)}`);

@@ -24,7 +24,7 @@ const charts: readonly ChartSpec[] = [
     title: "Jobs in the queue",
     quantity: counts,
     series: [
-      { label: "Waiting", field: "waiting", colour: "amber" },
+      { label: "Ready", field: "waiting", colour: "amber" },
       { label: "Delayed", field: "delayed", colour: "violet" },
       { label: "Running", field: "running", colour: "blue" },
     ],
@@ -108,7 +108,7 @@ function OtherProblems({ problems }: DemandDetail) {
 }
 
 function Unknown() {
-  return <Empty title="Unknown">The primary of this Demand has not answered.</Empty>;
+  return <Empty title="Unknown">The primary of this Demand has not responded.</Empty>;
 }
 
 function Failures(props: {
@@ -124,7 +124,7 @@ function Failures(props: {
   if (failures === null) return <Unknown />;
   if (failures.length === 0) {
     return (
-      <Empty title="No dead jobs">Rejected jobs, and those without attempts left, show here.</Empty>
+      <Empty title="No dead jobs">A job is dead when it is rejected or has no attempt left.</Empty>
     );
   }
   const most = Math.max(...failures.map(({ count }) => count));

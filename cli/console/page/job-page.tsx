@@ -1,4 +1,3 @@
-import { useState } from "preact/hooks";
 import type { JobDetail, JobFilter, ListedAttempt, ListedJob } from "../api.ts";
 import { LiftHolds } from "./actions.tsx";
 import { Link, parseBatchId, paths } from "./address.tsx";
@@ -85,12 +84,6 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
 }
 
 function Details({ job, checkpoint, unsavedStep, readAtMs: nowMs, onChange }: DetailProps) {
-  const [arePayloadsShown, setPayloadsShown] = useState(false);
-  const toggle = (
-    <button type="button" onClick={() => setPayloadsShown(!arePayloadsShown)}>
-      {arePayloadsShown ? "Hide" : "Show"} request and result
-    </button>
-  );
   return (
     <>
       <JobFacts job={job} nowMs={nowMs} />
@@ -100,19 +93,16 @@ function Details({ job, checkpoint, unsavedStep, readAtMs: nowMs, onChange }: De
       <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
         <Timeline {...job} />
       </Section>
-      <Section title="Request and result" aside={toggle}>
-        {arePayloadsShown ? (
-          <Payloads key={`${job.state} ${checkpoint?.steps?.length}`} id={job.id} />
-        ) : (
-          <p class="muted">They may contain personal data, so this page waits until you ask.</p>
-        )}
+      <Section title="Request and result">
+        <Payloads key={`${job.state} ${checkpoint?.steps?.length}`} id={job.id} />
       </Section>
     </>
   );
 }
 
 const attemptsNote =
-  "The last 10, also from before it was tried again. Not those that were released, or ended in a sleep.";
+  "The last 10 failed, successful or running attempts are listed. The queue measures their times " +
+  "when the worker's messages arrive, so load can distort them.";
 
 const endWords = { running: "Running for", done: "Done after", failed: "Failed after" } as const;
 
@@ -177,8 +167,12 @@ function Payloads({ id }: { readonly id: string }) {
   );
   return (
     <div class="charts">
-      {block("Request", value.request, "It was empty, or the queue has needed its memory.")}
-      {block("Result", value.result, "It has no result.")}
+      {block(
+        "Request",
+        value.request,
+        "The request was empty, or the queue has dropped it to free memory.",
+      )}
+      {block("Result", value.result, "The job has no result.")}
       {value.steps?.map(({ name, result }) => block(`Result of the step “${name}”`, result))}
       {value.cursor !== undefined && block("Cursor", value.cursor)}
     </div>

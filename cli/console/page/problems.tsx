@@ -7,7 +7,8 @@ const shownAtFirst = 5;
 
 /** For problems whose text has no next step, or one that is meant for a terminal. */
 const nextSteps: Readonly<Record<string, string>> = {
-  ATTEMPTS_FAILING: "Correct the cause. The jobs then run at their next retry, or when you say so.",
+  ATTEMPTS_FAILING:
+    "Correct the cause. The jobs then run at their next retry, or you can run them now.",
   JOBS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
   NO_WORKER: "Start a worker that a Capability with the same contract selects.",
   WORKERS_MISSING: "Start more workers, or lower desiredProviders.",

@@ -22,7 +22,7 @@ const urgentTitles: readonly ComponentChildren[] = [
   "Dead",
   "Failed",
   "Share failed",
-  "Waiting",
+  "Ready",
   "Next",
 ];
 

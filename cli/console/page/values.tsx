@@ -2,9 +2,9 @@
 import type { JobState } from "../api.ts";
 import { formatNumber, formatRelative } from "./format.ts";
 
-/** The API's names of states are for programs. These are for people. */
+/** The states have the same names as in the API and in the command's output. */
 export const stateWords: Readonly<Record<JobState, string>> = {
-  ready: "Waiting",
+  ready: "Ready",
   delayed: "Delayed",
   running: "Running",
   done: "Done",

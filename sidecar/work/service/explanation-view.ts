@@ -154,6 +154,7 @@ function messageOf(
     case "ENDED": {
       const { state, word, attempts } = reason;
       const after = attempts === 0 ? "" : ` after ${formatCount(attempts, "attempt")}`;
+      if (state === "done") return `succeeded${after}`;
       const detail = oneLine(reason.detail, maxDetailLength);
       return `ended as ${state}: ${word}${after}${detail === "" ? "" : `: ${detail}`}`;
     }

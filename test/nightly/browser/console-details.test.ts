@@ -11,7 +11,7 @@ import { repository } from "../../support/running-folder.ts";
 import { RunningShop } from "../../support/running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 
-/** CONTRIBUTING.md has the command that renews the screenshots of the docs. */
+/** test/README.md has the command that renews the screenshots of the docs. */
 const isSavingScreenshots = process.env["SAVE_SCREENSHOT"] === "1";
 
 const appearances = [
@@ -39,9 +39,9 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
   test("three clicks show why a job waits", async () => {
     await shop.add("invoices", { order: 1 });
     const page = await shop.open();
-    await link(page, /waiting in invoices/).click();
+    await link(page, /ready in invoices/).click();
     await link(rows(page, "Jobs"), /^…/).click();
-    await expectText(page.locator(".explanation"), /^Waiting[^]*worker/);
+    await expectText(page.locator(".explanation"), /^Ready[^]*worker/);
   });
 
   test("the search box finds a job id, a key and an error code", async () => {
@@ -181,7 +181,6 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
 
   async function show(page: Page, path: string): Promise<void> {
     await page.goto(shop.origin + path);
-    if (path.startsWith("/jobs/")) await button(page, "Show request and result").click();
     await page.locator(".age").waitFor();
     await page.locator(".loading").waitFor({ state: "detached" });
     expect(await page.getByRole("alert").allInnerTexts()).toEqual([]);

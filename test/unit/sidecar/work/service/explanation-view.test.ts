@@ -251,11 +251,19 @@ describe("the explanation of a finished job", () => {
   }
 
   it.each([
-    ["result", 2, "", "ended as dead: result after 2 attempts"],
+    ["BAD", 2, "", "ended as dead: BAD after 2 attempts"],
     ["CANCELLED", 0, "by you", "ended as dead: CANCELLED: by you"],
     ["BAD", 1, "a\nb\u001b[31mc\u202e", "ended as dead: BAD after 1 attempt: a b [31mc"],
   ])("is one line for any message: %s, %i, %j", (word, attempts, detail, message) => {
     expect(messageOf(word, attempts, detail)).toBe(message);
+  });
+
+  it("says that a done job has succeeded", () => {
+    const reasons = [
+      { code: "ENDED", state: "done", word: "result", attempts: 1, detail: "" },
+    ] as const;
+    const view = explanationViewOf({ state: "done", reasons }, 0);
+    expect(view.reasons[0]?.message).toBe("succeeded after 1 attempt");
   });
 
   it("truncates a long message", () => {
