@@ -1,5 +1,5 @@
 /**
- * Follows the quick start of docs/operations/install.md exactly: `helm install`, a namespace label,
+ * Follows the installation in examples/kind/up.sh exactly: `helm install`, a namespace label,
  * `kubectl apply`, a port forward and an upload. It checks the output of kubectl and `spillway` at
  * each step. Then workers are killed, a user signs in, and the chart is uninstalled. The tests
  * depend on each other, and run in order.
@@ -14,7 +14,7 @@ import { removeResources, uninstallChart } from "../installed.ts";
 import { problemsIn } from "../observed-symptoms.ts";
 import { kubectl, openedRig, read, spillway, systemNamespace } from "../pod-cluster.ts";
 import { PortForward } from "../port-forward.ts";
-import { forwardCommand, quickStartCommands, runCommand } from "../quick-start.ts";
+import { quickStartCommands, runCommand } from "../quick-start.ts";
 import { Uploads } from "../uploads.ts";
 
 const namespace = "thumbnails";
@@ -91,9 +91,10 @@ function webUrl(): string {
 }
 
 test("an upload through a port forward comes back as a thumbnail", async () => {
+  next("kubectl wait");
   const shown = next("kubectl get -n thumbnails demands,capabilities");
   tell(shown);
-  expect(commands, "what is left").toEqual([forwardCommand]);
+  expect(commands, "what is left").toEqual([]);
   forward = await PortForward.open(namespace, "service/web", 80);
   const image = await drawPlain(forest);
   const answer = await fetch(`${webUrl()}/thumbnails?width=128`, {
