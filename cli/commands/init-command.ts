@@ -78,7 +78,7 @@ function nextSteps(folder: string, { language, ownCommand }: Starter): string {
     ...(missing === undefined
       ? []
       : [`They need ${missing}. The tutorial says how to install it.`]),
-    `Start them: ${ownCommand} up ${folder}`,
+    `Start them: ${ownCommand} up --watch ${folder}`,
     "",
   ].join("\n");
 }

@@ -97,7 +97,7 @@ describe("init", () => {
   test("writes a folder that `spillway up` can run, and prints the command", async () => {
     const folder = join(temporaryFolder(), "shop");
     const { code, stdout } = await run("init", folder);
-    expect([code, stdout]).toEqual([0, expect.stringContaining(`spillway up ${folder}\n`)]);
+    expect([code, stdout]).toEqual([0, expect.stringContaining(`spillway up --watch ${folder}\n`)]);
     // The package cannot be found from there.
     expect(stdout).toMatch(facts("library spillway", "install"));
     expect(JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))).toMatchObject({
