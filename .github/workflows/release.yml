@@ -1,4 +1,4 @@
-# Publishes the commit that `npm version` has tagged. CONTRIBUTING.md lists what it needs.
+# Publishes the commit that `npm version` has tagged. tools/release/README.md has the steps.
 #
 # The tests and the build run the code of our dependencies, so they have no secret and can only
 # read. They could still write a cache or an artifact. So `build` and `publish` use no cache, and

@@ -27,7 +27,7 @@ export interface HelmOptions {
   readonly values?: object;
 }
 
-/** Folders that helm may be in, the first one wins; see CONTRIBUTING.md. */
+/** Folders that helm may be in, the first one wins; see test/README.md. */
 function helmFolders(): string[] {
   const path = (process.env["PATH"] ?? "").split(delimiter);
   return [...path, clusterPrograms];
