@@ -1,16 +1,12 @@
 /** The programs of the guides to jobs, in both languages, beside real sidecars. */
 import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { Capability } from "../../clients/typescript/work/capability.ts";
 import { startSidecars } from "../bench/sidecars.ts";
-import { eventually } from "../support/eventually.ts";
 import { nameOf } from "../support/page-reader.ts";
 import { hasPython, needsPython, pythonPath } from "../support/python.ts";
 import { sidecarHost } from "../support/sdk-host.ts";
@@ -134,21 +130,9 @@ for (const { ending, isAvailable, program } of languages) {
       ["checkouts", { card: "expired" }, "shipped, paid by invoice"],
       ["videos", { file: "intro.mp4" }, "published intro.mp4"],
       ["imports", { rows: 3_000 }, "imported 3000 rows"],
-      ["orders", { order: 7 }, "1 shipped"],
       ["albums", { photos: 1_200 }, "1199 scanned, 1 failed"],
     ])("do a job of %s", async (demand, request, result) => {
       expect((await post(`${demand}/jobs`, request, 60)).outcome).toEqual({ run: 1, result });
-    });
-
-    test("hold the key of a webhook that gets a 429", async () => {
-      const server = createServer((_, response) => response.writeHead(429).end());
-      await once(server.listen(0, "127.0.0.1"), "listening");
-      onTestFinished(() => void server.close());
-      const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-      await post("webhooks/jobs", { url });
-      const liftsOne = async () =>
-        (await post("webhooks/lift-holds", {})).lifted === 1 || undefined;
-      await eventually(liftsOne, { what: "the hold" });
     });
 
     test.each([

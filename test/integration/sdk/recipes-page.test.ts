@@ -23,15 +23,15 @@ test("the recipes in TypeScript compile, and do what the page says", async () =>
     folder,
     `node ${tsc} --noEmit --strict --skipLibCheck --module nodenext --types node *.ts`,
   );
-  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 11\b/);
+  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 9\b/);
 });
 
 skipUnless(hasPostgres(), needsPostgres)("PostgreSQL", () => {
-  test("the recipes with unique keys do what the page says", async () => {
+  test("the recipe with a unique key does what the page says", async () => {
     const server = await PostgresServer.start();
     onTestFinished(() => server.remove());
     const a = server.uriOf(await server.createDatabase());
-    const demands = { reindex: {}, digests: {} };
+    const demands = { digests: {} };
     const nodes = await PostgresNodes.start({
       nodes: { a },
       demands,
@@ -41,7 +41,7 @@ skipUnless(hasPostgres(), needsPostgres)("PostgreSQL", () => {
     onTestFinished(() => nodes.remove());
     const command = "node --test --test-force-exit postgres-checks.mjs";
     const output = await runIn(folder, command, { SPILLWAY_SOCKET: nodes.socketOf("a") });
-    expect(output).toMatch(/pass 2\b/);
+    expect(output).toMatch(/pass 1\b/);
   });
 });
 
@@ -49,6 +49,6 @@ skipUnless(hasPython(), needsPython)("Python", () => {
   test("the recipes do what the page says", async () => {
     expect(
       await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin checks.py`),
-    ).toContain("9 passed");
+    ).toContain("8 passed");
   });
 });

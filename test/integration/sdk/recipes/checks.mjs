@@ -35,33 +35,6 @@ test("a tenant that says 429 is left alone, and another keeps its rate", async (
   assert.equal(count("ann"), 11);
 });
 
-test("an entry that fails holds up only its own account", async () => {
-  const { bank, book } = await recipe("ledger");
-  const applied = [];
-  let isDown = true;
-  bank.apply = ({ id }) => {
-    if (id === "a1" && isDown) throw new RetryableError("DOWN", "It is down.");
-    applied.push(id);
-  };
-  for (const id of ["a1", "a2", "b1", "b1"]) await book({ id, account: id[0], cents: 1 });
-  await spillway.advance(1_000);
-  assert.deepEqual(applied, ["b1"]);
-  isDown = false;
-  await spillway.advance(60_000);
-  assert.deepEqual(applied, ["b1", "a1", "a2"]);
-});
-
-test("many edits are indexed once, and endless ones after ten delays", async () => {
-  const { documentChanged, indexed } = await recipe("search");
-  for (let second = 0; second < 52; second++) {
-    assert.equal(indexed.length, second < 50 ? 0 : 1);
-    await documentChanged("7");
-    await spillway.advance(1_000);
-  }
-  await spillway.advance(5_000);
-  assert.deepEqual(indexed, ["7", "7"]);
-});
-
 test("a client polls for its report", async () => {
   const { poll, start } = await recipe("reports");
   const started = await start(

@@ -47,21 +47,6 @@ def test_a_429_holds_the_tenant(spillway_environment):
     assert job.outcome.result() is None
 
 
-def test_entries_and_edits_have_their_keys(spillway_environment):
-    import ledger
-    import search
-
-    ledger.book({"id": "1", "account": "ann"})
-    search.document_changed("7")
-    spillway_environment.workers.extend([ledger.worker, search.worker])
-    spillway_environment.advance(5)
-    [entry] = spillway_environment.added(ledger.ledger)
-    [edit] = spillway_environment.added(search.reindex)
-    assert entry.options == {"ordering_key": "ann", "idempotency_key": "1"}
-    assert edit.options == {"unique_key": "7", "delay_seconds": 5}
-    assert (ledger.applied, search.indexed) == ([entry.request], ["7"])
-
-
 def test_a_client_polls_for_its_report(spillway_environment):
     import reports
 

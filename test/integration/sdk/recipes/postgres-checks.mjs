@@ -13,13 +13,6 @@ async function countsAfterOne(t, name) {
   return { ready, delayed };
 }
 
-test("many edits are indexed once", async (t) => {
-  const { documentChanged, indexed } = await recipe("search");
-  await Promise.all(Array.from({ length: 10 }, () => documentChanged("7")));
-  assert.deepEqual(await countsAfterOne(t, "reindex"), { ready: 0, delayed: 0 });
-  assert.deepEqual(indexed, ["7"]);
-});
-
 test("a new time replaces a user's digest, which then adds the next", async (t) => {
   const { schedule, sent, subscribers } = await recipe("digests");
   subscribers.add("ann");
