@@ -1,6 +1,6 @@
 /**
  * Turns the repository's Markdown into the folder that Rspress reads. The site has README.md, and
- * every page that a chain of links leads to. Links to other files go to the repository.
+ * every page for users that a chain of links leads to. Links to other files go to the repository.
  */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path/posix";
@@ -17,6 +17,11 @@ export const references = {
 
 /** Matches a fenced block or a code span, in which nothing is a link, or a link's target. */
 const codeOrTarget = /(`+)([^]*?)\1|(?<=\]\()([^)\s]+)(?=\))/g;
+
+/** Whether a page is for users. The decisions and the pages beside the code are for contributors. */
+export function isOnSite(path: string): boolean {
+  return /^(?!(docs\/decisions|sidecar|operator|test|site|tools)\/).*\.md$/.test(path);
+}
 
 /** @returns the path of a page or an image in the site: docs/jobs/steps.md → /jobs/steps.md. */
 export function sitePathOf(path: string): string {
@@ -39,7 +44,7 @@ export function copyPages(top: string, folder: string): void {
     const readme = join(named, "README.md");
     const path = existsSync(join(top, readme)) ? readme : named;
     if (!existsSync(join(top, path))) dead.push(`${page}: ${target} does not exist`);
-    else if (path.endsWith(".md")) pages.add(path);
+    else if (isOnSite(path)) pages.add(path);
     else if (/\.(png|svg)$/.test(path))
       cpSync(join(top, path), join(folder, "public", sitePathOf(path)));
     else return `${repository}/blob/main/${path}${anchor}`;

@@ -2,7 +2,7 @@
 import { dirname, normalize } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { pagesUnder } from "../../site/navigation.ts";
-import { indexPage } from "../../site/pages.ts";
+import { indexPage, isOnSite } from "../../site/pages.ts";
 import type { Finding, SourceFile } from "./tree.ts";
 
 /** What a page may name. */
@@ -213,7 +213,7 @@ export function mapFindings(text: string, present: readonly string[]): Finding[]
 }
 
 /**
- * Every page of docs/ is in the site's navigation: in a list of docs/README.md, or below a page
+ * Every page for users is in the site's navigation: in a list of docs/README.md, or below a page
  * that such a list names.
  */
 export function indexFindings(paths: readonly string[], textOf: Known["textOf"]): Finding[] {
@@ -224,7 +224,7 @@ export function indexFindings(paths: readonly string[], textOf: Known["textOf"])
   }
   const remedy = "add a line `- [Title](path): purpose` to its section, or to its folder's README";
   return paths
-    .filter((path) => /^docs\/.*\.md$/.test(path) && !listed.has(path))
+    .filter((path) => path.startsWith("docs/") && isOnSite(path) && !listed.has(path))
     .map((path) => ({ path: indexPage, message: `index: ${path} is missing`, remedy }));
 }
 

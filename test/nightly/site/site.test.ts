@@ -21,6 +21,32 @@ const base = "/spillway/";
 const out = join(top, "site/dist/nightly");
 const longMs = 900_000;
 
+/** What people search for, by the page that answers it. */
+const searches = Object.entries({
+  "jobs/overview": ["exactly once"],
+  "jobs/adding": ["cancel a job", "payload size"],
+  "jobs/workers": ["graceful shutdown", "concurrency", "timeout", "progress"],
+  "jobs/failures": ["exponential backoff", "retry", "dead letter queue"],
+  "jobs/schedules": ["cron", "delayed job"],
+  "jobs/keys-and-limits": [
+    "idempotency",
+    "deduplication",
+    "debounce",
+    "rate limit",
+    "priority",
+    "FIFO",
+    "multi-tenant",
+  ],
+  "jobs/queues": ["high availability", "data loss"],
+  "jobs/postgres": ["transactional outbox"],
+  "jobs/postgres-libraries": ["migration"],
+  "jobs/recipes": ["saga"],
+  "sessions/sessions": ["session expiry"],
+  "sessions/sign-out": ["logout all devices"],
+  "operations/sizing": ["autoscaling", "KEDA"],
+  "background/performance": ["throughput", "latency"],
+}).flatMap(([path, all]) => all.map((words) => [words, path] as const));
+
 beforeAll(async () => {
   const args = ["run", "site", "--", "--base", base, "--out", out];
   await promisify(execFile)("npm", args, { cwd: top });
@@ -88,18 +114,16 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     server.close();
   });
 
-  test.each([
-    ["rate limit", /jobs\/keys-and-limits\.html/],
-    ["transaction", /jobs\/postgres\.html/],
-    ["dead letter", /jobs\/failures\.html/],
-  ])("finds the guide for %s among the first three pages", async (words, guide) => {
-    const page = await open("", { colorScheme: words === "transaction" ? "dark" : "light" });
+  test.each(searches)("finds the page for %s among the first three", async (words, path) => {
+    const guide = new RegExp(`/${path}\\.html`);
+    const page = await open("", { colorScheme: words === "saga" ? "dark" : "light" });
     await page.locator("pagefind-modal-trigger button").click();
     await page.locator("pagefind-modal input").fill(words);
     const results = page.locator("pagefind-results a.pf-result-link");
-    await results.nth(2).waitFor();
+    await results.first().waitFor();
     await screenshot(page, `search-${words.replace(" ", "-")}`);
-    const links = await Promise.all([0, 1, 2].map((it) => results.nth(it).getAttribute("href")));
+    const firstThree = (await results.all()).slice(0, 3);
+    const links = await Promise.all(firstThree.map((it) => it.getAttribute("href")));
     expect(links.join(" ")).toMatch(guide);
     await results.nth(links.findIndex((link) => guide.test(link ?? ""))).click();
     await page.waitForURL(guide, { waitUntil: "networkidle" });
