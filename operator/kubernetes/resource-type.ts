@@ -92,15 +92,15 @@ export interface ResourceLocator {
 /**
  * The path of a collection, an object or its subresource.
  * @throws {ApiError} `OPTION_INVALID` for a namespaced object without a namespace, a cluster-scoped
- *   one with a namespace, or an empty part. Each of these paths would address something else.
+ *   one with a namespace, or a part that is empty or only dots. Each would address something else.
  */
 export function resourcePath(type: ResourceTypeOptions, locator: ResourceLocator): string {
   const { namespace, name, subresource } = locator;
   const refuse = (what: string): never => {
     throw new ApiError("OPTION_INVALID", `${type.kind}: ${what}`);
   };
-  if (namespace === "" || name === "" || subresource === "") {
-    refuse("namespace, name and subresource are absent or not empty");
+  if ([namespace, name, subresource].some((it) => it === "" || it === "." || it === "..")) {
+    refuse('namespace, name and subresource must not be empty, "." or ".."');
   }
   if (!type.namespaced && namespace !== undefined) refuse("has no namespace; leave it out");
   if (type.namespaced && name !== undefined && namespace === undefined) {

@@ -22,6 +22,7 @@ describe("resource paths", () => {
     [pods, { name: "p" }],
     [nodes, { namespace: "a" }],
     [pods, { namespace: "a", name: "" }],
+    [pods, { namespace: "a", name: ".." }],
     [pods, { namespace: "" }],
     [pods, { namespace: "a", subresource: "status" }],
   ])("that would address something else are refused: %o %o", (type, place) => {

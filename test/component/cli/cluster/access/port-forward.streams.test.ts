@@ -55,7 +55,7 @@ async function startApiServer() {
 async function startForward() {
   const { credentials, accepted } = await startApiServer();
   const [pod, stream] = await Promise.all([accepted(), openForward(credentials, target)]);
-  onTestFinished(() => void stream.on("error", () => undefined).destroy());
+  onTestFinished(() => void stream.destroy());
   for (const channel of [0, 1]) pod.send(frame(channel, Buffer.of(80, 0)));
   return { pod, stream };
 }
@@ -92,6 +92,20 @@ test("a port forward holds its writer back until the pod reads", async () => {
   await eventually(() => readBytes === chunkCount * chunk.length);
 });
 
+test("a port forward fails if the pod ends while a writer waits", async () => {
+  const { pod, stream } = await startForward();
+  pod.pause();
+  await sendUntilBlocked((data, sent) => stream.write(data, sent));
+  pod.terminate();
+  expect(await once(stream, "error")).toMatchObject([{ code: "FORWARD_FAILED" }]);
+});
+
+test("a port forward that is destroyed closes its WebSocket", async () => {
+  const { pod, stream } = await startForward();
+  stream.destroy();
+  await once(pod, "close");
+});
+
 test("a port forward ignores empty messages and unknown channels", async () => {
   const { pod, stream } = await startForward();
   for (const message of [Buffer.of(), frame(7, "x"), frame(255, "\x01"), frame(0, "data")]) {
@@ -115,7 +129,7 @@ test("a port forward works with a rotated token after one 401", async () => {
   await credentials.authenticate();
   rotate("second");
   const stream = await openForward(credentials, target);
-  stream.on("error", () => undefined).destroy();
+  stream.destroy();
   expect(presented).toEqual(["Bearer first", "Bearer second"]);
 });
 
