@@ -169,7 +169,7 @@ class Driver:
             return [future.result() for future in futures]
         try:
             return run_block(it["try"])
-        except (spillway.StepError, spillway.RetryableError) as error:
+        except (spillway.StepError, spillway.RetryableError, spillway.RejectError) as error:
             run_block(it["catch"])
             if "rethrows" in it:
                 raise
@@ -191,12 +191,12 @@ class TestModeDriver(Driver):
             if method == "wait":
                 return await self.wait(self.environment.now + timedelta(milliseconds=args[0]))
             while True:
-                with suppress(spillway.RetryableError, Error):
+                with suppress(spillway.RetryableError, spillway.StepError, Error):
                     return await super().call(method, args)
 
     async def wait(self, until: datetime) -> None:
         while True:
-            with suppress(spillway.RetryableError, spillway.SpillwayError, Error):
+            with suppress(spillway.RetryableError, spillway.StepError, spillway.SpillwayError, Error):
                 seconds = max(0, (until - self.environment.now).total_seconds())
                 return await self.environment.advance_async(seconds)
 
