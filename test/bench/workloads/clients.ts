@@ -1,5 +1,6 @@
 /** The client library of each queue, behind one interface. */
 import { join } from "node:path";
+import type { WorkOptions } from "pg-boss";
 import type * as Sdk from "../../../clients/typescript/index.ts";
 
 export interface Job {
@@ -59,7 +60,10 @@ async function graphile({ address, queues }: ClientSetup, worker = {}): Promise<
   };
 }
 
-async function boss({ address, queues: [queue = ""] }: ClientSetup): Promise<Client> {
+async function boss(
+  { address, queues: [queue = ""] }: ClientSetup,
+  optionsOf = (slots: number): WorkOptions => ({ localConcurrency: slots }),
+): Promise<Client> {
   const { PgBoss } = await import("pg-boss");
   const client = await new PgBoss(address).start();
   await client.createQueue(queue);
@@ -69,9 +73,8 @@ async function boss({ address, queues: [queue = ""] }: ClientSetup): Promise<Cli
         name,
         jobs.map((data) => ({ data })),
       ),
-    async work(batchSize, run) {
-      const options = { batchSize, pollingIntervalSeconds: 0.5, burstWhenBatchFull: true };
-      await client.work<Job>(queue, options, async (jobs) => {
+    async work(slots, run) {
+      await client.work<Job>(queue, optionsOf(slots), async (jobs) => {
         await Promise.all(jobs.map(({ data }) => run(data)));
       });
       return () => client.offWork(queue);
@@ -102,7 +105,13 @@ export const clients = {
   "graphile-worker": graphile,
   "graphile-worker, batches": (setup: ClientSetup) =>
     graphile(setup, { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }),
-  "pg-boss, batches": boss,
+  "pg-boss": boss,
+  "pg-boss, batches": (setup: ClientSetup) =>
+    boss(setup, (batchSize) => ({
+      batchSize,
+      pollingIntervalSeconds: 0.5,
+      burstWhenBatchFull: true,
+    })),
 };
 
 export type ClientName = keyof typeof clients;

@@ -1,5 +1,5 @@
 /**
- * The two Express apps of ../sessions/express.ts get 500 requests a second, and users switch
+ * The two Express apps of ../sessions/express.ts get 200 requests a second, and users switch
  * replicas on every request. The added latency is between an app and its store, and not between the
  * users and the app.
  */
@@ -12,7 +12,7 @@ import { startApps } from "../sessions/express.ts";
 import { atRate } from "../sessions/load.ts";
 import type { Part } from "../sessions/part.ts";
 import { addRoundTrip } from "./round-trip.ts";
-import { inRounds, type Plan } from "./rounds.ts";
+import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 /** A table of this size has dropped a session when its user comes back. */
 const tinyEntryCount = 64;
@@ -22,9 +22,11 @@ export const express: Part<Plan> = async (plan, figures) => {
   const { fleet, ours, apps } = await startApps(stack, plan.share * 20_000);
   const ports = apps.flatMap(([, app]) => app.ports);
   stack.use(await addRoundTrip(0.5, figures, ports));
-  const rate = { perSecond: 500, durationMs: plan.share * 1_500 };
+  const rate = { perSecond: 200, durationMs: plan.share * 3_000 };
+  const warmUp = { ...rate, durationMs: warmUpMs(plan) };
+  await Promise.all(apps.map(([, app]) => atRate(warmUp, () => app.request(2))));
   const measure = (mix: string, writesEvery: number) =>
-    inRounds(plan, figures, apps, async ([name, app], own) => {
+    inRounds({ ...plan, warmRounds: 0 }, figures, apps, async ([name, app], own) => {
       const title = `+0.5 ms: Express, ${mix}`;
       const pids = Object.values(app.pids).flat();
       const beforeUs = cpuTimeUs(pids);

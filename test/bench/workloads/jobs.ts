@@ -4,7 +4,7 @@
  */
 import { ratio } from "../report.ts";
 import type { Figures, Part } from "../sessions/part.ts";
-import { type QueueSystem, startRival, startSpillways } from "./queue-system.ts";
+import { measurePickup, type QueueSystem, startRival, startSpillways } from "./queue-system.ts";
 import { addRoundTrip } from "./round-trip.ts";
 import { inRounds, type Plan } from "./rounds.ts";
 
@@ -49,9 +49,12 @@ export const slots: Part<Plan> = async (plan, figures) => {
     }
   });
   for (const system of systems) await system.ask("work", { slots: 64 });
-  const trickle = { perSecond: 300, durationMs: plan.share * 1_500, queues: 1 };
-  await inRounds(plan, figures, systems, (system, own) =>
-    system.measureWaits(own, "+1 ms: add to start", trickle),
+  const title = "+1 ms, 150 a second: pickup latency";
+  await measurePickup(
+    plan,
+    figures,
+    150,
+    systems.map((system) => ({ system, title })),
   );
   return [besideBullMq(figures, sleeps[0].title, 1)];
 };

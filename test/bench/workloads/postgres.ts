@@ -1,21 +1,31 @@
 /**
  * Queues in PostgreSQL, with JSON jobs of 128 bytes and a worker with 64 slots. Each system has a
- * server of its own. The part `postgres` adds a backlog in pages of 1,000 jobs, and drains it. The
- * part `demands` adds single jobs at a rate, to one queue or to 100 in turn. Then all systems idle.
+ * server of its own. The part `postgres` adds a backlog in pages of 1,000 jobs, drains it, and
+ * then adds single jobs at a rate. The part `demands` adds those to one queue or to 100 in turn, and
+ * then all systems idle.
  * Spillway's slots are per queue, while graphile-worker's are shared. Few are ever busy.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { ratio } from "../report.ts";
 import type { Part } from "../sessions/part.ts";
-import { startRival, startSpillways } from "./queue-system.ts";
+import { measurePickup, startRival, startSpillways } from "./queue-system.ts";
 import { addRoundTrip } from "./round-trip.ts";
 import { inRounds, type Plan } from "./rounds.ts";
 
 const slots = 64;
-const rivals = ["graphile-worker", "graphile-worker, batches", "pg-boss, batches"] as const;
+const rivals = [
+  "graphile-worker",
+  "graphile-worker, batches",
+  "pg-boss",
+  "pg-boss, batches",
+] as const;
 
-/** Jobs per second. The first rate saturates two slow cores that run all processes. */
-const rates = [300, 100];
+/** The slower systems get a smaller backlog. */
+const backlogs: Readonly<Record<string, number>> = { "graphile-worker": 4_000, "pg-boss": 320 };
+
+/** By default each slot of pg-boss takes one job in two seconds, so it cannot sustain much more. */
+const perSecond = 25;
+const pickup = `PostgreSQL, +1 ms, ${perSecond} a second: pickup latency`;
 
 /** A Demand looks for new rows less often after a minute without work. */
 const rests = [
@@ -30,11 +40,19 @@ export const postgres: Part<Plan> = async (plan, figures) => {
   const add = "PostgreSQL: bulk add";
   const drain = "PostgreSQL: drain";
   await inRounds(plan, figures, systems, async (system, own) => {
-    const count = plan.share * (system.name === "graphile-worker" ? 4_000 : 20_000);
+    const count = plan.share * (backlogs[system.name] ?? 20_000);
     await system.measureRate(own, add, "fill", { count, sizeBytes: 128 });
     await system.analyze();
     await system.measureRate(own, drain, "drain", { count, slots });
   });
+  stack.use(await addRoundTrip(1, figures));
+  for (const system of systems) await system.ask("work", { slots });
+  await measurePickup(
+    plan,
+    figures,
+    perSecond,
+    systems.map((system) => ({ system, title: pickup })),
+  );
   const share = (title: string, rival: string): number =>
     figures.median(title, "spillway") / figures.median(title, rival);
   const cpu = `${drain}, CPU in the database`;
@@ -56,20 +74,10 @@ export const demands: Part<Plan> = async (plan, figures, progress) => {
   }
   const titleOf = (title: string, queues: number): string =>
     `${title} with ${queues === 1 ? "one Demand" : `${queues} Demands`}`;
-  const toStart = (perSecond: number) => `PostgreSQL, +1 ms, ${perSecond} a second: add to start`;
   {
     await using _ = await addRoundTrip(1, figures);
-    const durationMs = plan.share * 2_000;
-    for (const [index, perSecond] of rates.entries()) {
-      const warmRounds = index === 0 ? 3 * plan.warmRounds : 0;
-      await inRounds({ ...plan, warmRounds }, figures, cases, ({ system, queues }, own) =>
-        system.measureWaits(own, titleOf(toStart(perSecond), queues), {
-          perSecond,
-          durationMs,
-          queues,
-        }),
-      );
-    }
+    const titled = cases.map((it) => ({ ...it, title: titleOf(pickup, it.queues) }));
+    await measurePickup(plan, figures, perSecond, titled);
   }
   progress("a rest");
   for (const { title, afterMs, forMs } of rests) {
@@ -86,8 +94,5 @@ export const demands: Part<Plan> = async (plan, figures, progress) => {
     const of = (queues: number) => figures.median(titleOf(title, queues) + end, "spillway");
     return ratio(`${titleOf(title, 100)} ÷ with one`, of(100) / of(1), "<= 3");
   };
-  return [
-    ...rates.map((it) => growth(toStart(it), ", p50")),
-    ...rests.map(({ title }) => growth(`PostgreSQL: ${title}`)),
-  ];
+  return [growth(pickup, ", p50"), ...rests.map(({ title }) => growth(`PostgreSQL: ${title}`))];
 };

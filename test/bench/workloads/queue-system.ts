@@ -10,12 +10,13 @@ import { socketCall } from "../../support/socket-client.ts";
 import { askChild, nextMessage } from "../children.ts";
 import { idleCpuTimeUs } from "../cpu-time.ts";
 import { quantile } from "../quantile.ts";
-import type { Figures } from "../sessions/part.ts";
+import { Figures } from "../sessions/part.ts";
 import { startSidecars } from "../sidecars.ts";
 import { bullSystem } from "../work/bull.ts";
 import type { Spawn } from "../work/system.ts";
 import type { ClientName, ClientSetup } from "./clients.ts";
 import type { Commands } from "./program.ts";
+import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 type Input<Name extends keyof Commands> = Parameters<Commands[Name]>[0];
 
@@ -80,6 +81,25 @@ export class QueueSystem {
     figures.add(`${title}, p99`, this.name, "ms", quantile(waitsMs, 0.99));
     figures.add(`${title}, CPU`, this.name, "µs/job", (this.cpuUs.all - beforeUs) / count);
   }
+}
+
+/**
+ * Warms all systems up at once, and then measures their pickup latency in turn. The rate should
+ * fill at most half of the cores. Their workers must run.
+ */
+export async function measurePickup(
+  plan: Plan,
+  figures: Figures,
+  perSecond: number,
+  cases: readonly { system: QueueSystem; title: string; queues?: number }[],
+): Promise<void> {
+  type Case = (typeof cases)[number];
+  const measure = ({ system, title, queues = 1 }: Case, own: Figures, durationMs: number) =>
+    system.measureWaits(own, title, { perSecond, durationMs, queues });
+  await Promise.all(cases.map((it) => measure(it, new Figures(), warmUpMs(plan))));
+  await inRounds({ ...plan, warmRounds: 0 }, figures, cases, (it, own) =>
+    measure(it, own, plan.share * 4_000),
+  );
 }
 
 /** Starts BullMQ on one Redis without a replica, or another rival on a PostgreSQL of its own. */

@@ -8,6 +8,11 @@ export const plans = {
 
 export type Plan = (typeof plans)["real"];
 
+/** A sidecar needs up to half as much CPU again until it has had load for this long. */
+export function warmUpMs({ share }: Plan): number {
+  return share * 40_000;
+}
+
 /** Lets the systems take turns. The figures of the warm-up are dropped. */
 export async function inRounds<System>(
   { warmRounds, rounds }: Plan,
