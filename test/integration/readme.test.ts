@@ -13,7 +13,7 @@ import { top } from "../tidy/tree.ts";
 
 const cwd = usersFolder();
 
-test("the README's worker does the job of the README's producer, which then exits", async () => {
+test("in the README, the small tenant's job passes the flood, and the producer exits", async () => {
   const page = readFileSync(join(top, "README.md"), "utf8");
   const blocks = blocksOf(page);
   for (const block of blocks.filter(({ language }) => language !== "sh")) {
@@ -22,7 +22,7 @@ test("the README's worker does the job of the README's producer, which then exit
   }
   // `npm install` makes this file.
   writeFileSync(join(cwd, "package.json"), "{}");
-  const commands = blocks.find(({ language }) => language === "sh")?.text ?? "";
+  const commands = blocks.findLast(({ language }) => language === "sh")?.text ?? "";
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("npm_"));
   const env = { ...Object.fromEntries(inherited), XDG_RUNTIME_DIR: temporaryFolder() };
   const shell = spawn("sh", ["-ec", commands], { cwd, env, detached: true });
@@ -34,7 +34,9 @@ test("the README's worker does the job of the README's producer, which then exit
   let output = "";
   for (const stream of [shell.stdout, shell.stderr]) stream.on("data", (it) => (output += it));
 
-  await eventually(() => expect(output).toMatch(/worker-0 .*sent to ann@example.com/) ?? true);
+  await eventually(() => expect(output).toMatch(/worker-0 .*sent to ann@small.example/) ?? true);
+  const before = output.slice(0, output.indexOf("ann@small.example"));
+  expect(before.split("@big.example").length).toBeLessThan(500);
   await eventually(() => expect(output).toContain("producer-0 ended (exit code 0)") ?? true);
   expect(output).not.toContain("Warning");
 });

@@ -123,11 +123,9 @@ describe("documentation pages", () => {
     expect(asLines(limitFindings(page, read))).toEqual([]);
   });
 
-  test("open the README with the code of a job, and have its two commands", () => {
-    const page = read("README.md") ?? "";
-    expect(/^```(\w+)/m.exec(page)?.[1]).toBe("ts");
-    expect(page).toContain("npm ci && npm start");
-    expect(page).toContain("npm ci && npm test");
+  test("open the README with its two commands", () => {
+    const [first] = blocksOf(read("README.md") ?? "");
+    expect(first?.text).toMatch(/^npm ci && npm start .*\nnpm ci && npm test /);
   });
 });
 

@@ -92,32 +92,53 @@ function workBesideRivals(): string {
   );
 }
 
-/** @param cases by their titles, in the benchmark `workloads`. */
-function workloads(head: string[], rival: string, cases: Record<string, string>): string {
-  const cellsOf = (name: string) => ["spillway", rival].map((it) => cell(name, it, "workloads"));
+/**
+ * @param systems by their titles, in the benchmark `workloads`.
+ * @param cases by their titles.
+ */
+function workloads(title: string, systems: Record<string, string>, cases: Record<string, string>) {
+  const cellsOf = (name: string) => Object.values(systems).map((it) => cell(name, it, "workloads"));
   return table(
-    head,
-    Object.entries(cases).map(([title, name]) => [title, ...cellsOf(name)]),
+    [title, ...Object.keys(systems)],
+    Object.entries(cases).map(([label, name]) => [label, ...cellsOf(name)]),
   );
 }
 
 function jobWorkloads(): string {
-  return workloads(["jobs", "Spillway", "BullMQ"], "bullmq", {
-    "adding jobs of 128 bytes in bulk": "bulk add of 128 bytes",
-    "draining them with 16 slots": "drain of 128 bytes",
-    "draining jobs of 50 KB": "drain of 50 KB",
-    "+1 ms: from add to start at 300 a second, median": "+1 ms: add to start, p50",
-    "its CPU time, in all processes": "+1 ms: add to start, CPU",
-  });
+  const inMemory = workloads(
+    "jobs of 128 bytes",
+    { "`Memory`": "spillway", BullMQ: "bullmq" },
+    {
+      "throughput of bulk adds": "bulk add of 128 bytes",
+      "throughput of 16 slots": "drain of 128 bytes",
+      "the same with jobs of 50 KB": "drain of 50 KB",
+      "pickup latency at 300 jobs/s, median": "+1 ms: add to start, p50",
+      "pickup latency, p99": "+1 ms: add to start, p99",
+      "CPU per job at that rate": "+1 ms: add to start, CPU",
+    },
+  );
+  const inPostgres = workloads(
+    "jobs of 128 bytes",
+    {
+      "`Postgres`": "spillway",
+      "pg-boss, batches": "pg-boss, batches",
+    },
+    {
+      "throughput of bulk adds": "PostgreSQL: bulk add",
+      "throughput of 64 slots": "PostgreSQL: drain",
+      "CPU per job": "PostgreSQL: drain, CPU",
+    },
+  );
+  return `${inMemory}\n\n${inPostgres}`;
 }
 
 function expressWorkloads(): string {
-  const head = ["+0.5 ms: Express at 500 requests a second", "Spillway", "connect-redis"];
-  return workloads(head, "connect-redis", {
-    "1 request in 20 writes, median": "+0.5 ms: Express, 1 request in 20 writes, p50",
-    "its 99th percentile": "+0.5 ms: Express, 1 request in 20 writes, p99",
-    "its CPU time, in all processes": "+0.5 ms: Express, 1 request in 20 writes, CPU",
-    "every request writes, median": "+0.5 ms: Express, every request writes, p50",
+  const systems = { Spillway: "spillway", "connect-redis": "connect-redis" };
+  return workloads("Express at 500 requests/s", systems, {
+    "latency if 1 request in 20 writes, median": "+0.5 ms: Express, 1 request in 20 writes, p50",
+    "latency, p99": "+0.5 ms: Express, 1 request in 20 writes, p99",
+    "CPU per request": "+0.5 ms: Express, 1 request in 20 writes, CPU",
+    "latency if every request writes, median": "+0.5 ms: Express, every request writes, p50",
   });
 }
 
