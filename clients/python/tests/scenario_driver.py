@@ -28,6 +28,10 @@ class Error(Exception):
     """It has the name of JavaScript's class, which becomes the code of a failure."""
 
 
+FAILURES = (spillway.RetryableError, spillway.StepError, Error)
+"""The test mode raises these for an attempt that has failed."""
+
+
 def write(**line: Any) -> None:
     with stdout_lock:
         print(json.dumps(line), flush=True)
@@ -191,12 +195,12 @@ class TestModeDriver(Driver):
             if method == "wait":
                 return await self.wait(self.environment.now + timedelta(milliseconds=args[0]))
             while True:
-                with suppress(spillway.RetryableError, spillway.StepError, Error):
+                with suppress(*FAILURES):
                     return await super().call(method, args)
 
     async def wait(self, until: datetime) -> None:
         while True:
-            with suppress(spillway.RetryableError, spillway.StepError, spillway.SpillwayError, Error):
+            with suppress(*FAILURES, spillway.SpillwayError):
                 seconds = max(0, (until - self.environment.now).total_seconds())
                 return await self.environment.advance_async(seconds)
 
