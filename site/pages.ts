@@ -18,7 +18,7 @@ export const references = {
 /** Matches a fenced block or a code span, in which nothing is a link, or a link's target. */
 const codeOrTarget = /(`+)([^]*?)\1|(?<=\]\()([^)\s]+)(?=\))/g;
 
-/** Whether a page is for users. The decisions and the pages beside the code are for contributors. */
+/** Whether a page is for users. Decisions and the pages beside the code are for contributors. */
 export function isOnSite(path: string): boolean {
   return /^(?!(docs\/decisions|sidecar|operator|test|site|tools)\/).*\.md$/.test(path);
 }

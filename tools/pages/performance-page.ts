@@ -27,15 +27,19 @@ const questions: Readonly<Record<string, string>> = {
 };
 
 /** The cases that the page shows of a benchmark. It shows all of one that is not named here. */
-const shownCases: Readonly<Record<string, RegExp>> = {
-  queue:
-    /^replicated, (64 in flight(, CPU)?|1 in flight, p\d+|50 a second, CPU|bulk add|one add, p50|drain, \d+ slots?(, jobs of 10 ms)?)$/,
-  work: /^longest add/,
-  postgres: /^(a short backlog|the first of .* rows|.* under a snapshot|work resumes .*)$/,
-  sessions:
-    /^((reads|writes), 64 in flight(, CPU)?|(read|write), 1 in flight, p50|miss, p50|Express, [^,]+|longest wait .* (is killed|as planned))$/,
-  redis: /^(.*, 50 clients|a Django page .*)$/,
-  django: /(?<!CPU)$/,
+const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
+  queue: [
+    /^replicated, (64 in flight(, CPU)?|1 in flight, p\d+|50 a second, CPU)$/,
+    /^replicated, (bulk add|one add, p50|drain, \d+ slots?(, jobs of 10 ms)?)$/,
+  ],
+  work: [/^longest add/],
+  postgres: [/^(a short backlog|the first of .* rows|.* under a snapshot|work resumes .*)$/],
+  sessions: [
+    /^((reads|writes), 64 in flight(, CPU)?|(read|write), 1 in flight, p50|miss, p50)$/,
+    /^(Express, [^,]+|longest wait .* (is killed|as planned))$/,
+  ],
+  redis: [/^(.*, 50 clients|a Django page .*)$/],
+  django: [/(?<!CPU)$/],
 };
 
 /** The reports that are parts of another benchmark. */
@@ -59,7 +63,7 @@ export function savedReport(name: string): BenchReport | undefined {
 function section(name: string, question: string, report: BenchReport): string {
   const { machine } = report;
   const rows = report.rows
-    .filter((row) => shownCases[name]?.test(row.case) ?? true)
+    .filter((row) => shownCases[name]?.some((it) => it.test(row.case)) ?? true)
     .map((row) => [row.case, row.system, figure(row.median), row.unit]);
   return `## ${titles[name] ?? `${name[0]?.toUpperCase() ?? ""}${name.slice(1)}`}
 

@@ -1,8 +1,8 @@
 /**
  * Queues in PostgreSQL, with JSON jobs of 128 bytes and a worker with 64 slots. Each system has a
  * server of its own. The part `postgres` adds a backlog in pages of 1,000 jobs, drains it, and
- * then adds single jobs at a rate. The part `demands` adds those to one queue or to 100 in turn, and
- * then all systems idle.
+ * then adds single jobs at a rate. The part `demands` adds those to one queue or to 100 in turn,
+ * and then all systems idle.
  * Spillway's slots are per queue, while graphile-worker's are shared. Few are ever busy.
  */
 import { setTimeout as delay } from "node:timers/promises";
