@@ -10,6 +10,7 @@ const routes = [
   ["GET", "/v1/jobs/t1/explain", "/v1/jobs/:id/explain"],
   ["DELETE", "/v1/jobs/t1", "/v1/jobs/:id"],
   ["POST", "/v1/jobs/t1/redrive", "/v1/jobs/:id/redrive"],
+  ["POST", "/v1/jobs/t1/wake", "/v1/jobs/:id/wake"],
   ["POST", "/v1/demands/pictures/redrive", "/v1/demands/:demand/redrive"],
   ["POST", "/v1/demands/pictures/lift-holds", "/v1/demands/:demand/lift-holds"],
   ["POST", "/v1/demands/pictures/discard", "/v1/demands/:demand/discard"],
