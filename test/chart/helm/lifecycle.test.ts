@@ -115,6 +115,16 @@ describe("an upgrade from an earlier chart", () => {
     expect((await applied(demand())).code).toBe(0);
   });
 
+  // It comes first. Once `removeAll` has deleted the kept policy, the API server reads no settings.
+  test("lets the new operator add sidecars to pods", async () => {
+    await run(["upgrade", "spillway", chartFolder, "-n", home]);
+    const operator = await startInjecting(cluster);
+    await operator.stop();
+    // No kubelet would end its pod, which would then block the deletion of the namespace.
+    await cluster.admin.api.delete(`/api/v1/namespaces/${home}/pods/${operator.name}`);
+    expect((await settings()).trustBundle).toContain("BEGIN CERTIFICATE");
+  });
+
   test("adds the new CRD fields and keeps existing resources", async () => {
     expect((await applied(demand(limited))).stderr).toContain(unknownField);
     const before = await cluster.admin.api.get(`${demandPath}/thumbnails`);
@@ -162,15 +172,6 @@ describe("an upgrade from an earlier chart", () => {
     await run(["upgrade", "spillway", chartFolder, "-n", home]);
     const seen = await cluster.admin.api.get(`${demandPath}/thumbnails`);
     expect(seen["spec"]).toMatchObject(limited);
-  });
-
-  test("lets the new operator add sidecars to pods", async () => {
-    await run(["upgrade", "spillway", chartFolder, "-n", home]);
-    const operator = await startInjecting(cluster);
-    await operator.stop();
-    // No kubelet would end its pod, which would then block the deletion of the namespace.
-    await cluster.admin.api.delete(`/api/v1/namespaces/${home}/pods/${operator.name}`);
-    expect((await settings()).trustBundle).toContain("BEGIN CERTIFICATE");
   });
 
   test("installs the webhook unless the injection mode is none", async () => {
