@@ -73,18 +73,21 @@ export const runBench: BenchRun = async (size, progress) => {
 
 async function startInstallation(checkout: string, stack: AsyncDisposableStack): Promise<Pids> {
   const producers = ["web-0", "web-1"];
-  const selecting = (values: readonly string[]) => (manifest: Json) => {
-    const selector = { matchExpressions: [{ key: "app", operator: "In", values }] };
-    const isTier = manifest.kind === "SessionTier";
-    manifest.spec = isTier
-      ? { front: { selector }, relief: {} }
-      : { selector, contract: { json: "idle" } };
-  };
+  const selecting =
+    (values: readonly string[], more = {}) =>
+    (manifest: Json) => {
+      const selector = { matchExpressions: [{ key: "app", operator: "In", values }] };
+      const isTier = manifest.kind === "SessionTier";
+      manifest.spec = isTier
+        ? { front: { selector }, relief: {} }
+        : { selector, contract: { json: "idle" }, ...more };
+    };
   const sidecars = await startSidecars((file, args) => spawn(file, args, { stdio: "ignore" }), {
     checkout,
     programs: ["front", "worker", ...producers],
     manifests: [
-      demandManifest(selecting(producers)),
+      // The baseline has no field `store`, and replicates its queue by default.
+      demandManifest(selecting(producers, checkout === repository ? { store: "Memory" } : {})),
       capabilityManifest(selecting(["worker"])),
       tierManifest(selecting(["front"])),
     ],
