@@ -3,7 +3,7 @@
  * the benchmark's own processes connect to their sockets.
  */
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { stringify } from "yaml";
@@ -50,7 +50,8 @@ export interface Sidecars {
  * @throws {Error} when they have not started within a minute.
  */
 export async function startSidecars(spawn: Spawn, plan: SidecarsPlan): Promise<Sidecars> {
-  const { programs, manifests, postgresUri } = plan;
+  const { programs, postgresUri, checkout = repository } = plan;
+  const manifests = hasStores(checkout) ? plan.manifests : plan.manifests.map(withoutStore);
   const folder = mkdtempSync(join(tmpdir(), "sw-bench-"));
   const command = ["sleep", "3600"];
   const apps = programs.map((name) => ({ name, labels: { app: name }, command }));
@@ -71,6 +72,15 @@ export async function startSidecars(spawn: Spawn, plan: SidecarsPlan): Promise<S
     await close();
     throw error;
   }
+}
+
+/** The baselines of some benchmarks are older than the field, and keep their queues in memory. */
+function hasStores(checkout: string): boolean {
+  return /^ +store:$/m.test(readFileSync(join(checkout, "crds/demands.spillway.dev.yaml"), "utf8"));
+}
+
+function withoutStore(manifest: Json): Json {
+  return { ...manifest, spec: { ...manifest.spec, store: undefined } };
 }
 
 function upArguments(folder: string, plan: SidecarsPlan): string[] {

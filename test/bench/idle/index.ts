@@ -86,8 +86,7 @@ async function startInstallation(checkout: string, stack: AsyncDisposableStack):
     checkout,
     programs: ["front", "worker", ...producers],
     manifests: [
-      // The baseline has no field `store`, and replicates its queue by default.
-      demandManifest(selecting(producers, checkout === repository ? { store: "Memory" } : {})),
+      demandManifest(selecting(producers, { store: "Memory" })),
       capabilityManifest(selecting(["worker"])),
       tierManifest(selecting(["front"])),
     ],
