@@ -35,7 +35,7 @@ export async function measureFirstThumbnail(namespace: string): Promise<FirstThu
   const operatorSeconds = seconds();
   optedInNamespace(namespace);
   kubectl(["-n", namespace, "apply", "-f", exampleFolder]);
-  const url = openWebEntry(namespace);
+  const url = await openWebEntry(namespace);
   for (;;) {
     const signal = AbortSignal.timeout(5_000);
     const upload = fetch(`${url}/thumbnails?width=128`, { method: "POST", body: image, signal });

@@ -36,7 +36,7 @@ let loads = 0;
 beforeAll(async () => {
   installChart();
   installExample(namespace);
-  url = openWebEntry(namespace);
+  url = await openWebEntry(namespace);
   made = new MadeThumbnails(namespace);
   await allWell(namespace, 60_000);
 });

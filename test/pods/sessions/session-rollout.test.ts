@@ -48,7 +48,7 @@ beforeAll(async () => {
   rolledOut(namespace, ["web"]);
   await tier.ready();
   await tier.has("Ready=True Serving");
-  url = openWebEntry(namespace);
+  url = await openWebEntry(namespace);
   await eventually(async () => (await send("POST", "/sign-in", { body: "Ann" })).status === 200);
 });
 
