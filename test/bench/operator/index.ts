@@ -143,11 +143,14 @@ async function measureFull(bench: Bench): Promise<void> {
   const operator = await start(cluster, "full");
   const cpuBefore = cpuSeconds(pidOf(operator));
   // The operator counts them: to read 10,000 objects, or the audit log, is as much work again.
-  await eventually(async () => applies(await operator.metrics()) >= plan.resources, {
-    timeoutMs,
-    intervalMs: 1_000,
-    what: "a status of every resource",
-  });
+  // Some Demands get a second status, so the count alone does not show the end.
+  let count = 0;
+  const hasEnded = async (): Promise<boolean> => {
+    const earlier = count;
+    count = applies(await operator.metrics());
+    return count >= plan.resources && count === earlier;
+  };
+  await eventually(hasEnded, { timeoutMs, intervalMs: 2_000, what: "a status of every resource" });
   const cpuMicroseconds = (cpuSeconds(pidOf(operator)) - cpuBefore) * 1e6;
   const written = operator.requests(isStatusWrite);
   add("status applies", ours, "/s", ratePerSecond(written));
