@@ -7,9 +7,9 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { mutatingWebhook } from "../../operator/injection/index.ts";
 import type { AccessOptions } from "../../operator/manifests/index.ts";
-import { expiringCaSecret } from "../support/expiring-ca.ts";
+import { expiringCaSecret } from "./expiring-ca.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings } from "../support/injection-settings.ts";
+import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../support/manifests.ts";
 import { socketCall } from "../support/socket-client.ts";
 import type { ApiObject } from "./api-client.ts";

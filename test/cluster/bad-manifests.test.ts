@@ -1,7 +1,7 @@
 /** Checks the API server's errors for invalid manifests, and that `up` refuses them too. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { type DefinedKind, definedKinds } from "../../resources/index.ts";
-import { type BadManifest, badManifest, badManifests } from "../support/bad-manifests.ts";
+import { type BadManifest, badManifest, badManifests } from "../unit/resources/bad-manifests.ts";
 import { type Cluster, sharedCluster } from "./index.ts";
 
 const namespace = "bad-manifests";

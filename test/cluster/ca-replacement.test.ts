@@ -15,7 +15,7 @@ import { mutatingWebhook } from "../../operator/injection/index.ts";
 import { encodeCaState } from "../../operator/control/identity/ca-state.ts";
 import { createCa } from "../../runtime/identity/certificate.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings, plainPod } from "../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../unit/operator/injection/injection-settings.ts";
 import { tierManifest } from "../support/manifests.ts";
 import { repository } from "../support/running-folder.ts";
 import {

@@ -8,10 +8,10 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { ClusterNamespace } from "../../cli/cluster/index.ts";
 import { ownObjects } from "../../operator/manifests/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings } from "../support/injection-settings.ts";
+import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
 import { tierManifest } from "../support/manifests.ts";
-import { withFacts } from "../support/message-facts.ts";
-import { deletionRefusals, deniedBy, refusingPolicies } from "../support/policy-refusals.ts";
+import { withFacts } from "../unit/cli/message-facts.ts";
+import { deletionRefusals, deniedBy, refusingPolicies } from "./policy-refusals.ts";
 import { socketCall } from "../support/socket-client.ts";
 import {
   type Cluster,

@@ -9,9 +9,9 @@ import {
 } from "../../operator/injection/index.ts";
 import { decideAdmission } from "../../operator/injection/webhook/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { markRefusals } from "../support/injection-refusals.ts";
-import { injectionSettings, plainPod } from "../support/injection-settings.ts";
-import { webhookRig } from "../support/webhook-rig.ts";
+import { markRefusals } from "./injection-refusals.ts";
+import { injectionSettings, plainPod } from "../unit/operator/injection/injection-settings.ts";
+import { webhookRig } from "../component/operator/injection/webhook/webhook-rig.ts";
 import { type ApiObject, ApiRefusal } from "./api-client.ts";
 import { type Cluster, sharedCluster } from "./cluster.ts";
 import { operatorIdentity } from "./installed.ts";

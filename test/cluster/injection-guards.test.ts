@@ -7,7 +7,7 @@ import { type Json, mutatingWebhook } from "../../operator/injection/index.ts";
 import { checkWebhook } from "../../cli/cluster/check/injection-checks.ts";
 import type { InstalledWebhook } from "../../cli/cluster/resources.ts";
 import { eventually } from "../support/eventually.ts";
-import { plainPod } from "../support/injection-settings.ts";
+import { plainPod } from "../unit/operator/injection/injection-settings.ts";
 import { capabilityManifest, demandManifest } from "../support/manifests.ts";
 import { operatorIdentity } from "./installed.ts";
 import { InjectingCluster, isInjected, newerMark } from "./injecting-cluster.ts";

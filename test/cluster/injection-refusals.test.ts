@@ -8,8 +8,8 @@ import {
   markRefusals,
   settingRefusals,
   shapeRefusals,
-} from "../support/injection-refusals.ts";
-import { plainPod } from "../support/injection-settings.ts";
+} from "./injection-refusals.ts";
+import { plainPod } from "../unit/operator/injection/injection-settings.ts";
 import { operatorIdentity } from "./installed.ts";
 import { deploymentOf, InjectingCluster } from "./injecting-cluster.ts";
 

@@ -5,10 +5,10 @@ import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { injectedPod, type Json } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings, plainPod } from "../support/injection-settings.ts";
-import { podShapes } from "../support/pod-shapes.ts";
+import { injectionSettings, plainPod } from "../unit/operator/injection/injection-settings.ts";
+import { podShapes } from "./pod-shapes.ts";
 import { repository } from "../support/running-folder.ts";
-import { webhookRig } from "../support/webhook-rig.ts";
+import { webhookRig } from "../component/operator/injection/webhook/webhook-rig.ts";
 import type { ApiObject } from "./index.ts";
 import { InjectingCluster, isInjected } from "./injecting-cluster.ts";
 

@@ -3,8 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
 import { admissionManifests, paramKeeper, sidecarPolicy } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { badSettings } from "../support/injection-refusals.ts";
-import { plainPod } from "../support/injection-settings.ts";
+import { badSettings } from "./injection-refusals.ts";
+import { plainPod } from "../unit/operator/injection/injection-settings.ts";
 import { operatorIdentity } from "./installed.ts";
 import { InjectingCluster } from "./injecting-cluster.ts";
 

@@ -10,7 +10,7 @@ import { settingFormats } from "../../operator/injection/index.ts";
 import { resourcePlurals } from "../../resources/index.ts";
 import { blocksUnder } from "../chart/helm/page-commands.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings } from "../support/injection-settings.ts";
+import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
 import { demandManifest, type Json, tierManifest } from "../support/manifests.ts";
 import { repository } from "../support/running-folder.ts";
 import { situations } from "../support/situations/index.ts";

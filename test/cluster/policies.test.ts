@@ -6,7 +6,7 @@ import {
   reliefObjects,
   reliefSetName,
 } from "../../operator/injection/index.ts";
-import { injectionSettings } from "../support/injection-settings.ts";
+import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
 import { type Json, tierManifest } from "../support/manifests.ts";
 import {
   configMapRefusals,
@@ -23,7 +23,7 @@ import {
   scalingCapability,
   secretRefusals,
   unscaledNamespaces,
-} from "../support/policy-refusals.ts";
+} from "./policy-refusals.ts";
 import {
   type Cluster,
   createOperatorPod,

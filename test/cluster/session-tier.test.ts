@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { relayDeployment, relayPolicies } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings } from "../support/injection-settings.ts";
+import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
 import { type Json, tierManifest } from "../support/manifests.ts";
 import {
   deniedBy,
@@ -14,7 +14,7 @@ import {
   networkRefusals,
   refusingPolicies,
   relayRefusals,
-} from "../support/policy-refusals.ts";
+} from "./policy-refusals.ts";
 import { type SocketResponse, type SocketCall, socketCall } from "../support/socket-client.ts";
 import {
   type Cluster,

@@ -11,7 +11,7 @@ import { drawPlain, samples } from "../../examples/thumbnails/draw-samples.ts";
 import { eventually } from "../support/eventually.ts";
 import { reservePort } from "../support/ports.ts";
 import { repository } from "../support/running-folder.ts";
-import { skipAfterFailure } from "../support/skip-after-failure.ts";
+import { skipAfterFailure } from "../pods/skip-after-failure.ts";
 import { socketCall } from "../support/socket-client.ts";
 import { type Cluster, createPod, installOperator, startCluster } from "./index.ts";
 import { holder, leaderOf, type OperatorProcess, startOperator } from "./operator-process.ts";

@@ -16,8 +16,8 @@ import {
 import { type CaState, encodeCaState } from "../../operator/control/identity/ca-state.ts";
 import { createCa } from "../../runtime/identity/certificate.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings, plainPod } from "../support/injection-settings.ts";
-import { podShapes } from "../support/pod-shapes.ts";
+import { injectionSettings, plainPod } from "../unit/operator/injection/injection-settings.ts";
+import { podShapes } from "./pod-shapes.ts";
 import {
   type ApiObject,
   type Cluster,

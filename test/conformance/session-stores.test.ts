@@ -8,9 +8,9 @@ import {
   startFastify,
   type TestAppOptions,
   type TestSession,
-} from "../support/session-apps.ts";
+} from "./session-apps.ts";
 import { eventually } from "../support/eventually.ts";
-import { testRevocationRaces } from "../support/revocation-races.ts";
+import { testRevocationRaces } from "./revocation-races.ts";
 import { shmTable } from "../support/shm-folder.ts";
 
 const minuteMs = 60_000;

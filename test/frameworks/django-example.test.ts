@@ -5,7 +5,7 @@ import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { reservePort } from "../support/ports.ts";
 import { copyExample, type RunningFolder, startFolder } from "../support/running-folder.ts";
-import { isAlive } from "../support/up-folder.ts";
+import { isAlive } from "../integration/up/up-folder.ts";
 import { install, pipInstall } from "./install.ts";
 import { type Site, Visitor } from "./visitor.ts";
 

@@ -1,6 +1,6 @@
 /** A tier with two fronts and three relief processes, and an application beside each front. */
 import { Redis } from "ioredis";
-import { type RedisTier, startRedisTier } from "../support/redis-tier.ts";
+import { type RedisTier, startRedisTier } from "../relief/redis-tier.ts";
 import { type Replica, startReplica } from "./replica.ts";
 
 /** A running application. */

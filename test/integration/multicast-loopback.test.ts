@@ -5,14 +5,14 @@ import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { multicastMetrics } from "../../sidecar/peers/multicast/index.ts";
 import { announcementKey, signAnnouncement } from "../../sidecar/peers/signed-announcement.ts";
-import { announcement, demand } from "../support/announcements.ts";
+import { announcement, demand } from "../unit/sidecar/peers/announcements.ts";
 import { eventually } from "../support/eventually.ts";
-import type { MulticastProgramLine } from "../support/multicast-program.ts";
+import type { MulticastProgramLine } from "./multicast-program.ts";
 import {
   createMulticastRig,
   type MulticastRig,
   type MulticastRigOptions,
-} from "../support/multicast-rig.ts";
+} from "../component/sidecar/peers/multicast-rig.ts";
 import { reservePort } from "../support/ports.ts";
 
 const refusedSeries = (reason: string): string =>
@@ -150,7 +150,7 @@ describe("processes on loopback", () => {
     child: ChildProcess;
     lines: MulticastProgramLine[];
   } {
-    const program = "test/support/multicast-program.ts";
+    const program = "test/integration/multicast-program.ts";
     const child = spawn(process.execPath, [program, JSON.stringify(options)], {
       stdio: ["ignore", "pipe", "inherit"],
     });

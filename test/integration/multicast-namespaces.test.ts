@@ -6,7 +6,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import type { MulticastProgramLine } from "../support/multicast-program.ts";
+import type { MulticastProgramLine } from "./multicast-program.ts";
 import { canMakeNetworkNamespaces, skipUnless } from "../support/skip-unless.ts";
 
 const periodMs = 200;
@@ -40,7 +40,7 @@ const setAddress = (ns: string, end: string, address: string): void => {
 /** Starts a node in a namespace. @returns its lines, and what it knows of the other node now. */
 function startNode(ns: string, nodeId: string, multicast: object = {}) {
   const options = { nodeId, multicast: { periodMs, ...multicast } };
-  const program = ["test/support/multicast-program.ts", JSON.stringify(options)];
+  const program = ["test/integration/multicast-program.ts", JSON.stringify(options)];
   const args = ["netns", "exec", ns, process.execPath, ...program];
   const child = spawn("ip", args, { stdio: ["ignore", "pipe", "inherit"] });
   onTestFinished(() => {

@@ -6,10 +6,10 @@ import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { ConsoleClient } from "../support/console-client.ts";
+import { ConsoleClient } from "./console/console-client.ts";
 import { eventually } from "../support/eventually.ts";
 import { reservePort } from "../support/ports.ts";
-import { priceShop } from "../support/price-shop.ts";
+import { priceShop } from "./up/price-shop.ts";
 import { repository } from "../support/running-folder.ts";
 import { isRoot, skipUnless } from "../support/skip-unless.ts";
 import {
@@ -19,7 +19,7 @@ import {
   waitForOutput,
 } from "../support/standalone-nodes.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { isAlive } from "../support/up-folder.ts";
+import { isAlive } from "./up/up-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
 const pagePath = "docs/clients/outside-linux.md";

@@ -7,7 +7,7 @@ import { check, schemas } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { usersFolder } from "../support/packed-package.ts";
 import { reservePort } from "../support/ports.ts";
-import { Browser } from "../support/session-apps.ts";
+import { Browser } from "../conformance/session-apps.ts";
 import { shmTable } from "../support/shm-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { readFiles } from "../tidy/tree.ts";

@@ -23,7 +23,7 @@ import {
   startValkey,
   startValkeyCluster,
   type ValkeyServer,
-} from "../support/valkey-servers.ts";
+} from "../relief/valkey-servers.ts";
 
 const components = { clock: realClock, wallClock: realWallClock, timers: realTimers };
 const hashSeed = "0123456789abcdef";

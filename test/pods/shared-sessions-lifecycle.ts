@@ -3,9 +3,9 @@
  * The tests are one story, in this order. Importing this file adds them to a test file.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startConsole } from "../support/console-client.ts";
+import { startConsole } from "../integration/console/console-client.ts";
 import { eventually } from "../support/eventually.ts";
-import { skipAfterFailure } from "../support/skip-after-failure.ts";
+import { skipAfterFailure } from "./skip-after-failure.ts";
 import { runInside, sidecarMetrics } from "./inside-pod.ts";
 import { installChart, optedInNamespace } from "./installed.ts";
 import { kubectl, kubectlAside, openedRig, systemNamespace } from "./pod-cluster.ts";

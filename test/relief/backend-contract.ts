@@ -8,11 +8,11 @@ import {
   type RaceSetting,
   testBarredSignIns,
   testRevocationRaces,
-} from "../support/revocation-races.ts";
-import { Browser, type Routes, startExpress, startFastify } from "../support/session-apps.ts";
+} from "../conformance/revocation-races.ts";
+import { Browser, type Routes, startExpress, startFastify } from "../conformance/session-apps.ts";
 import { socketCall } from "../support/socket-client.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
-import { idsOf, TierUsers } from "../support/tier-users.ts";
+import { idsOf, TierUsers } from "../nightly/sessions/tier-users.ts";
 import type { Backend } from "./backends.ts";
 import { raceThieves } from "./thieves.ts";
 

@@ -1,6 +1,6 @@
 import { describe } from "vitest";
 import { skipUnless } from "../support/skip-unless.ts";
-import { hasValkey } from "../support/valkey-servers.ts";
+import { hasValkey } from "./valkey-servers.ts";
 import { testContract } from "./backend-contract.ts";
 import { customStore, reliefPods, valkey } from "./backends.ts";
 

@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { repository } from "../support/running-folder.ts";
-import { seededDelays } from "../support/seeded-delays.ts";
+import { seededDelays } from "./seeded-delays.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import type { TierPlan } from "../support/tier-processes.ts";
-import { type OnEnd, startValkey, startValkeyCluster } from "../support/valkey-servers.ts";
+import { type OnEnd, startValkey, startValkeyCluster } from "./valkey-servers.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 
 /** Where a tier stores its sessions. */
@@ -57,7 +57,7 @@ export const customStore: Backend = {
     db.exec("PRAGMA journal_mode = WAL");
     return {
       isDirect: true,
-      reliefProgram: join(repository, "test/support/custom-store-relief.ts"),
+      reliefProgram: join(repository, "test/relief/custom-store-relief.ts"),
       envOf: () => ({ STORE_FOLDER: folder }),
     };
   },

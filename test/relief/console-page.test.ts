@@ -15,10 +15,10 @@ import {
   expectText,
   link,
   rows,
-} from "../support/console-locators.ts";
+} from "../nightly/browser/console-locators.ts";
 import { eventually } from "../support/eventually.ts";
 import { repository } from "../support/running-folder.ts";
-import { RunningShop } from "../support/running-shop.ts";
+import { RunningShop } from "../nightly/browser/running-shop.ts";
 import { chromiumPath, skipUnless } from "../support/skip-unless.ts";
 
 test("the page is smaller than 100 KB with gzip", () => {

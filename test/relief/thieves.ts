@@ -2,10 +2,10 @@
 import { randomUUID } from "node:crypto";
 import { expect, onTestFinished } from "vitest";
 import { eventually } from "../support/eventually.ts";
-import type { RaceSetting } from "../support/revocation-races.ts";
-import { Browser, type Routes, type StartApp } from "../support/session-apps.ts";
+import type { RaceSetting } from "../conformance/revocation-races.ts";
+import { Browser, type Routes, type StartApp } from "../conformance/session-apps.ts";
 import type { TierProcesses } from "../support/tier-processes.ts";
-import { idsOf, type TierUsers } from "../support/tier-users.ts";
+import { idsOf, type TierUsers } from "../nightly/sessions/tier-users.ts";
 
 /** Races disturb each other, so revocations meet renewals at all their steps. */
 const racesAtOnce = 25;

@@ -15,7 +15,7 @@ import {
   verifyAnnouncement,
   signAnnouncement,
 } from "../../sidecar/peers/signed-announcement.ts";
-import { announcedNode, demand } from "../support/announcements.ts";
+import { announcedNode, demand } from "../unit/sidecar/peers/announcements.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
 
 const key = announcementKey(new Uint8Array(32), "c", "ns");

@@ -1,9 +1,9 @@
 /** The adds with unique keys of the torture. Their jobs run at the workers of postgres-load.ts. */
 import { setTimeout as delay } from "node:timers/promises";
 import type pg from "pg";
-import type { PostgresNodes } from "../support/postgres-nodes.ts";
+import type { PostgresNodes } from "../integration/postgres/postgres-nodes.ts";
 import type { SeededRandom } from "../support/seeded-random.ts";
-import { brokenKeyPromises, type KeyedAdd, type KeyedRun } from "../support/unique-key-history.ts";
+import { brokenKeyPromises, type KeyedAdd, type KeyedRun } from "./unique-key-history.ts";
 
 /**
  * Each kind of damage breaks one promise: a merge leaves the old request, a `keep` finds a job that

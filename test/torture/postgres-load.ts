@@ -2,10 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import pg from "pg";
 import type { Json } from "../support/manifests.ts";
-import type { PostgresNodes } from "../support/postgres-nodes.ts";
+import type { PostgresNodes } from "../integration/postgres/postgres-nodes.ts";
 import type { AddLine, LeaseLine } from "../support/queue-history.ts";
 import type { SeededRandom } from "../support/seeded-random.ts";
-import type { KeyedRun } from "../support/unique-key-history.ts";
+import type { KeyedRun } from "./unique-key-history.ts";
 import { KeyedLoad } from "./postgres-keys.ts";
 import { NeighbourLoad, neighbours, paddingOf } from "./postgres-neighbours.ts";
 

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type pg from "pg";
 import type { Json } from "../support/manifests.ts";
-import type { PostgresNodes } from "../support/postgres-nodes.ts";
+import type { PostgresNodes } from "../integration/postgres/postgres-nodes.ts";
 import type { SeededRandom } from "../support/seeded-random.ts";
 
 export const neighbours = Array.from({ length: 19 }, (_, number) => `documents-${number}`);

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../support/eventually.ts";
-import { PostgresNodes } from "../support/postgres-nodes.ts";
+import { PostgresNodes } from "../integration/postgres/postgres-nodes.ts";
 import { postgresPassword } from "../support/postgres-server.ts";
 import * as history from "../support/queue-history.ts";
 import { SeededRandom } from "../support/seeded-random.ts";

@@ -7,7 +7,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { TierProcesses } from "../support/tier-processes.ts";
-import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
+import { codeOf, idsOf, TierUsers } from "../nightly/sessions/tier-users.ts";
 
 /** The waits after one kind of fault, with one figure for each round. */
 export interface FaultWaits {

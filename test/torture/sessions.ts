@@ -6,7 +6,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "../support/seeded-random.ts";
 import { TierProcesses } from "../support/tier-processes.ts";
-import { codeOf, idsOf, TierUsers } from "../support/tier-users.ts";
+import { codeOf, idsOf, TierUsers } from "../nightly/sessions/tier-users.ts";
 
 /** The result of one scenario. */
 export interface ScenarioReport {

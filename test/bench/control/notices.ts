@@ -18,8 +18,8 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
-} from "../../support/controller-rig.ts";
-import { HubRig } from "../../support/hub-rig.ts";
+} from "../../component/operator/controller-rig.ts";
+import { HubRig } from "../../unit/operator/control/hub-rig.ts";
 import { type BenchOutcome, type BenchSize, ratio, summarise } from "../report.ts";
 
 const plans = { small: { pods: 10, demands: 5 }, real: { pods: 100, demands: 50 } } as const;

@@ -1,5 +1,5 @@
 /** The messages between the benchmark and its operator process. */
-import type { TestPod } from "../../support/control-rig.ts";
+import type { TestPod } from "../../unit/operator/control/control-rig.ts";
 
 /** To the operator. Each is answered once. */
 export type OperatorCommand =

@@ -18,7 +18,7 @@ import {
   testDemand,
   type TestPod,
   FakeTokenReviews,
-} from "../../support/control-rig.ts";
+} from "../../unit/operator/control/control-rig.ts";
 import type { OperatorCommand, OperatorReply } from "./operator-messages.ts";
 
 /** Each pod is selected by so many Demands and one Capability, as in a cluster of some size. */

@@ -13,7 +13,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "../../integration/postgres/postgres-nodes.ts";
 import { PostgresServer, postgresPassword } from "../../support/postgres-server.ts";
 import { djangoPythonPath } from "../../support/python.ts";
 import { cpuTimeUs } from "../cpu-time.ts";

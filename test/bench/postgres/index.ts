@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "../../integration/postgres/postgres-nodes.ts";
 import { PostgresServer } from "../../support/postgres-server.ts";
 import { buildRevision } from "../../support/releases.ts";
 import { repository } from "../../support/running-folder.ts";

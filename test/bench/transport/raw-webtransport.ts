@@ -5,7 +5,7 @@ import {
   dialBare,
   largeWindows,
   listenBare,
-} from "../../support/raw-webtransport.ts";
+} from "../../integration/transport/raw-webtransport.ts";
 import type { BenchPems } from "./bench-credentials.ts";
 import { FrameReader, FrameWriter } from "./length-frames.ts";
 import type { EchoClient, EchoSystem } from "./system.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Cluster } from "../../cluster/index.ts";
 import { longLease, type OperatorProcess, startOperator } from "../../cluster/operator-process.ts";
 import { eventually } from "../../support/eventually.ts";
-import { plainPod } from "../../support/injection-settings.ts";
+import { plainPod } from "../../unit/operator/injection/injection-settings.ts";
 import { top } from "../../tidy/tree.ts";
 
 /**

@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { runCli } from "../../support/running-folder.ts";
-import { type RunningOffice, startOffice } from "../../support/running-office.ts";
+import { type RunningOffice, startOffice } from "./running-office.ts";
 
 const demand = "mails";
 

@@ -8,8 +8,8 @@ import {
   type ConsoleCall,
   type ConsoleClient,
   startConsole,
-} from "../../support/console-client.ts";
-import { type ConsoleFolder, startConsoleFolder } from "../../support/console-folder.ts";
+} from "./console-client.ts";
+import { type ConsoleFolder, startConsoleFolder } from "./console-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { repository } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

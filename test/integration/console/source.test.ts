@@ -6,12 +6,12 @@ import { readHostEnvironment } from "../../../cli/host-environment.ts";
 import type { Target } from "../../../cli/target.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeClock } from "../../support/fake-clock.ts";
-import { fakeNamespace } from "../../support/fake-namespace.ts";
+import { fakeNamespace } from "./fake-namespace.ts";
 import { demandManifest } from "../../support/manifests.ts";
 import { StandaloneNodes } from "../../support/standalone-nodes.ts";
 import { repository } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { prepareUp } from "../../support/up-folder.ts";
+import { prepareUp } from "../up/up-folder.ts";
 import { UpProcess } from "../../support/up-process.ts";
 
 async function open(target: Target, env: Record<string, string> = {}) {

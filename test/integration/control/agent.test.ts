@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { DiscoveryAgent } from "../../../sidecar/process/agent-process.ts";
 import { createLogger } from "../../../runtime/index.ts";
-import { ControlledPod, echoConfig } from "../../support/controlled-pod.ts";
+import { ControlledPod, echoConfig } from "./controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
-import { FakeOperator } from "../../support/fake-operator.ts";
+import { FakeOperator } from "./fake-operator.ts";
 import { reservePort } from "../../support/ports.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 

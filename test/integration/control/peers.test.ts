@@ -3,9 +3,9 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type Peer, PeerSchema } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { routeHash } from "../../../sidecar/peers/signed-announcement.ts";
-import { ControlledPod, echoConfig } from "../../support/controlled-pod.ts";
+import { ControlledPod, echoConfig } from "./controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
-import { FakeOperator, type FakeOperatorOptions } from "../../support/fake-operator.ts";
+import { FakeOperator, type FakeOperatorOptions } from "./fake-operator.ts";
 
 interface Pair {
   readonly operator: FakeOperator;

@@ -33,8 +33,8 @@ import {
   testTier,
   tokenOf,
   FakeTokenReviews,
-} from "../../support/control-rig.ts";
-import { ControlledPod } from "../../support/controlled-pod.ts";
+} from "../../unit/operator/control/control-rig.ts";
+import { ControlledPod } from "./controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { echoDescriptorSet } from "../../support/node-cluster.ts";

@@ -3,11 +3,11 @@ import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Applied, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { ControlledPod, echoConfig } from "../../support/controlled-pod.ts";
+import { ControlledPod, echoConfig } from "./controlled-pod.ts";
 import { eventually } from "../../support/eventually.ts";
-import { FakeOperator, type FakeOperatorOptions, notLeader } from "../../support/fake-operator.ts";
+import { FakeOperator, type FakeOperatorOptions, notLeader } from "./fake-operator.ts";
 import { reservePort } from "../../support/ports.ts";
-import { controlResource } from "../../support/control-resource.ts";
+import { controlResource } from "../../unit/sidecar/control/control-resource.ts";
 
 const both = { demand: true, capability: true };
 

@@ -10,7 +10,7 @@ import {
   realWallClock,
   silentLogger,
 } from "../../../runtime/index.ts";
-import { MemorySecret, FakeTokenReviews } from "../../support/control-rig.ts";
+import { MemorySecret, FakeTokenReviews } from "../../unit/operator/control/control-rig.ts";
 
 test("a huge timeout header causes no Node warning in the log", async () => {
   const wallClock = realWallClock;

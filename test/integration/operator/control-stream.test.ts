@@ -33,7 +33,7 @@ import {
   TestSidecar,
   tokenOf,
   FakeTokenReviews,
-} from "../../support/control-rig.ts";
+} from "../../unit/operator/control/control-rig.ts";
 import { maxRequests } from "../../../runtime/listener/index.ts";
 import { countResponses } from "../../support/count-responses.ts";
 import { eventually } from "../../support/eventually.ts";

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Capability, Demand, type WorkContext } from "../../../clients/typescript/index.ts";
 import { Program } from "../../../clients/typescript/program.ts";
 import { eventually } from "../../support/eventually.ts";
-import { GrpcCall, grpcClient, produce, work } from "../../support/grpc-client.ts";
+import { GrpcCall, grpcClient, produce, work } from "../streams/grpc-client.ts";
 import type { Json } from "../../support/manifests.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "./postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 

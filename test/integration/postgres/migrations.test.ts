@@ -8,7 +8,7 @@ import { Database, schemaSql, schemaVersion } from "../../../sidecar/work/postgr
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
-import { copyWithNextSchema, nextIndex } from "../../support/next-schema.ts";
+import { copyWithNextSchema, nextIndex } from "./next-schema.ts";
 import {
   hasPostgres,
   needsPostgres,

@@ -6,7 +6,7 @@ import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
-import { type Reads, readsOf, unmeasuredLines } from "../../support/statement-reads.ts";
+import { type Reads, readsOf, unmeasuredLines } from "./statement-reads.ts";
 
 const demands = `insert into spillway.demands
     select n, 'd' || n, 'shop', 1 from generate_series(1, 60) n;

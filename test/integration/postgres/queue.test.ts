@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { imagesProto } from "../../support/example-folder.ts";
 import { demandManifest, type Json } from "../../support/manifests.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "./postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { socketCall } from "../../support/socket-client.ts";

@@ -4,7 +4,7 @@ import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "./postgres-nodes.ts";
 import {
   hasPostgres,
   needsPostgres,

@@ -10,9 +10,9 @@ import { realClock, realTimers } from "../../../runtime/index.ts";
 import { Connection } from "../../../sidecar/work/postgres/connection.ts";
 import { Database, dropSql, schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { withFacts } from "../../support/message-facts.ts";
+import { withFacts } from "../../unit/cli/message-facts.ts";
 import { reservePort } from "../../support/ports.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "./postgres-nodes.ts";
 import {
   hasPostgres,
   needsPostgres,

@@ -4,7 +4,7 @@ import { Capability, Demand, type WorkContext } from "../../../clients/typescrip
 import { Program } from "../../../clients/typescript/program.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "./postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { reservePort } from "../../support/ports.ts";
 import { top } from "../../tidy/tree.ts";
 
-const program = join(top, "test/support/failing-work.ts");
+const program = join(top, "test/integration/sdk/failing-work.ts");
 
 test.each(["dies", "blocks"])(
   "a job whose embedded worker %s each time is dead after its attempts",

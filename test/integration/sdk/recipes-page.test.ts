@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { usersFolder } from "../../support/packed-package.ts";
 import { runIn, writePageFiles } from "../../support/page-files.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "../postgres/postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 
-const program = fileURLToPath(new URL("../../support/seqlock-program.ts", import.meta.url));
+const program = fileURLToPath(new URL("./seqlock-program.ts", import.meta.url));
 
 interface Seen {
   readonly changing: number;

@@ -17,8 +17,8 @@ import {
   produce,
   type WorkKind,
   work,
-} from "../../support/grpc-client.ts";
-import { add, adds, openWorker, type StreamRig, streamRig } from "../../support/stream-rig.ts";
+} from "./grpc-client.ts";
+import { add, adds, openWorker, type StreamRig, streamRig } from "./stream-rig.ts";
 import { fuzzScale } from "../../support/test-seed.ts";
 
 const openProducer = { case: "open", value: { demand: "jobs", producerId: "p" } } as const;

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BatchQueue } from "../../../sidecar/http/grpc/batch-queue.ts";
 import { eventually } from "../../support/eventually.ts";
-import { add, adds, jsonOf, streamRig } from "../../support/stream-rig.ts";
+import { add, adds, jsonOf, streamRig } from "./stream-rig.ts";
 
 const fullAfterOne = { demand: { queue: { maxJobs: 1, overflow: "wait" } } };
 const mib = 1_048_576;

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { socketCall } from "../../support/socket-client.ts";
-import { add, adds, complete, jsonOf, streamRig } from "../../support/stream-rig.ts";
+import { add, adds, complete, jsonOf, streamRig } from "./stream-rig.ts";
 
 const mib = 1_048_576;
 

@@ -11,7 +11,7 @@ import {
 } from "../../../sidecar/peers/transport/webtransport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
-import type { RawPeerOptions } from "../../support/raw-peer.ts";
+import type { RawPeerOptions } from "./raw-peer.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 
 /** Makes a factory of one node of a test cluster. */

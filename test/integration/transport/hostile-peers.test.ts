@@ -19,9 +19,9 @@ import { maxRequests } from "../../../runtime/listener/index.ts";
 import { countResponses } from "../../support/count-responses.ts";
 import { createTestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
-import { openRawPeer } from "../../support/raw-peer.ts";
+import { openRawPeer } from "./raw-peer.ts";
 import { IdleConnections } from "../../support/idle-connections.ts";
-import { waitForClose } from "../../support/wait-for-close.ts";
+import { waitForClose } from "./wait-for-close.ts";
 import { CarrierPair, factoryIn } from "./connection-pair.ts";
 
 let pair: CarrierPair;

@@ -18,7 +18,7 @@ import {
 } from "../../../sidecar/peers/transport/webtransport/index.ts";
 import { createTestCluster, type TestCluster } from "../../support/certificates.ts";
 import { eventually } from "../../support/eventually.ts";
-import { waitForClose } from "../../support/wait-for-close.ts";
+import { waitForClose } from "./wait-for-close.ts";
 
 const ends: (() => void)[] = [];
 

@@ -1,7 +1,7 @@
 /** The commands that administer a Demand, with real sidecars and a real parent. */
 import { beforeAll, expect, test } from "vitest";
 import { runCli } from "../../support/running-folder.ts";
-import { type RunningOffice, startOffice } from "../../support/running-office.ts";
+import { type RunningOffice, startOffice } from "../console/running-office.ts";
 
 let office: RunningOffice;
 beforeAll(async () => {

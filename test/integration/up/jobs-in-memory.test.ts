@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { capabilityManifest, demandManifest, type Json } from "../../support/manifests.ts";
 import { repository } from "../../support/running-folder.ts";
-import { prepareUp } from "../../support/up-folder.ts";
+import { prepareUp } from "./up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
 const worker = `

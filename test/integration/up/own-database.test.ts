@@ -16,7 +16,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { stringify } from "yaml";
 import type { ReadySummary } from "../../../cli/up/output.ts";
 import { eventually } from "../../support/eventually.ts";
-import { withFacts } from "../../support/message-facts.ts";
+import { withFacts } from "../../unit/cli/message-facts.ts";
 import { followPage, runIn } from "../../support/page-reader.ts";
 import { reservePort } from "../../support/ports.ts";
 import { hasPostgres, needsPostgres } from "../../support/postgres-server.ts";
@@ -24,8 +24,8 @@ import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import {
   type UnprivilegedTerminal,
   unprivilegedTerminal,
-} from "../../support/unprivileged-terminal.ts";
-import { isAlive } from "../../support/up-folder.ts";
+} from "./unprivileged-terminal.ts";
+import { isAlive } from "./up-folder.ts";
 import { processesOf } from "../../support/up-process.ts";
 import { top } from "../../tidy/tree.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
-import { GrpcCall, grpcClient, produce } from "../../support/grpc-client.ts";
+import { GrpcCall, grpcClient, produce } from "../streams/grpc-client.ts";
 import { demandManifest, type Json } from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";
 import { type RunningFolder, startFolder } from "../../support/running-folder.ts";

@@ -10,7 +10,7 @@ import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { stateFolderCandidates } from "../../../cli/up/state/state-folder.ts";
 import { type FolderContent, imagesProto, twoApps } from "../../support/example-folder.ts";
 import { demandManifest } from "../../support/manifests.ts";
-import { prepareUp, type UpFolders } from "../../support/up-folder.ts";
+import { prepareUp, type UpFolders } from "./up-folder.ts";
 import { fakeSidecar, processesOf, UpProcess } from "../../support/up-process.ts";
 
 const rootsOf = ({ runtimeFolder }: UpFolders) => ({

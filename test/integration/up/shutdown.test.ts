@@ -11,7 +11,7 @@ import {
   sharedMemoryFolderOf,
   prepareUp,
   startUp,
-} from "../../support/up-folder.ts";
+} from "./up-folder.ts";
 import { processesOf, spillway, UpProcess } from "../../support/up-process.ts";
 
 describe("stopping spillway up", () => {

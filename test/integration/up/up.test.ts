@@ -16,7 +16,7 @@ import {
   prepareUp,
   startUp,
   type UpFolders,
-} from "../../support/up-folder.ts";
+} from "./up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
 const ofOneReplica = ["SPILLWAY_SOCKET", "SPILLWAY_REDIS_SOCKET", "SPILLWAY_REDIS_URL", "PORT"];

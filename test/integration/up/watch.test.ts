@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { installPacked } from "../../support/packed-package.ts";
-import { priceShop, priceWorker } from "../../support/price-shop.ts";
+import { priceShop, priceWorker } from "./price-shop.ts";
 import { reservePort } from "../../support/ports.ts";
 import { hasPython, needsPython } from "../../support/python.ts";
 import { type RunningFolder, startFolder } from "../../support/running-folder.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
-import { isAlive } from "../../support/up-folder.ts";
+import { isAlive } from "./up-folder.ts";
 
 let up: RunningFolder;
 

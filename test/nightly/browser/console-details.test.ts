@@ -5,10 +5,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import axe from "axe-core";
 import type { Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
-import { button, byKeyboard, expectText, link, rows } from "../../support/console-locators.ts";
+import { button, byKeyboard, expectText, link, rows } from "./console-locators.ts";
 import { eventually } from "../../support/eventually.ts";
 import { repository } from "../../support/running-folder.ts";
-import { RunningShop } from "../../support/running-shop.ts";
+import { RunningShop } from "./running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 
 /** test/README.md has the command that renews the screenshots of the docs. */

@@ -1,7 +1,7 @@
 /** Tests the console while some pods, or all processes of the folder, are down. */
 import { expect, onTestFinished, test } from "vitest";
-import { ConsoleClient, startConsole } from "../../support/console-client.ts";
-import { startConsoleFolder } from "../../support/console-folder.ts";
+import { ConsoleClient, startConsole } from "../../integration/console/console-client.ts";
+import { startConsoleFolder } from "../../integration/console/console-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { runCli, startFolder } from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";

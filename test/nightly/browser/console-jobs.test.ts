@@ -2,9 +2,9 @@
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { button, expectText, link, rows } from "../../support/console-locators.ts";
-import { type RunningOffice, startOffice } from "../../support/running-office.ts";
-import { launchChromium } from "../../support/running-shop.ts";
+import { button, expectText, link, rows } from "./console-locators.ts";
+import { type RunningOffice, startOffice } from "../../integration/console/running-office.ts";
+import { launchChromium } from "./running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 
 skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("jobs", () => {

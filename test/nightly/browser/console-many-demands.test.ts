@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { startConsole } from "../../support/console-client.ts";
-import { fakeNamespace } from "../../support/fake-namespace.ts";
-import { launchChromium } from "../../support/running-shop.ts";
+import { startConsole } from "../../integration/console/console-client.ts";
+import { fakeNamespace } from "../../integration/console/fake-namespace.ts";
+import { launchChromium } from "./running-shop.ts";
 
 // Run it alone for the figure that it prints, whose goal is 1 s.
 test("the page shows 500 Demands although no pod responds", async () => {

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { stringify } from "yaml";
-import { ConsoleClient } from "../../support/console-client.ts";
-import { button, expectText, link, rows } from "../../support/console-locators.ts";
+import { ConsoleClient } from "../../integration/console/console-client.ts";
+import { button, expectText, link, rows } from "./console-locators.ts";
 import { eventually } from "../../support/eventually.ts";
 import { reservePort } from "../../support/ports.ts";
 import {
@@ -16,7 +16,7 @@ import {
   type RunningFolder,
   startFolder,
 } from "../../support/running-folder.ts";
-import { launchChromium } from "../../support/running-shop.ts";
+import { launchChromium } from "./running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 import { socketCall } from "../../support/socket-client.ts";
 

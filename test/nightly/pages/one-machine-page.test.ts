@@ -9,7 +9,7 @@ import { eventually } from "../../support/eventually.ts";
 import { usersFolder } from "../../support/packed-package.ts";
 import { hasPostgres, needsPostgres } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
-import { canRunSystemd, needsSystemd, SystemdMachine } from "../../support/systemd-machine.ts";
+import { canRunSystemd, needsSystemd, SystemdMachine } from "./systemd-machine.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 

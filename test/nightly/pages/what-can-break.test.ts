@@ -28,8 +28,8 @@ import { RespClient } from "../../support/resp-client.ts";
 import { repository } from "../../support/running-folder.ts";
 import { situations } from "../../support/situations/index.ts";
 import { socketCall } from "../../support/socket-client.ts";
-import { sqsClient, sqsDemand } from "../../support/sqs-client.ts";
-import { prepareUp, type UpFolders } from "../../support/up-folder.ts";
+import { sqsClient, sqsDemand } from "../../component/sidecar/work/api/sqs/sqs-client.ts";
+import { prepareUp, type UpFolders } from "../../integration/up/up-folder.ts";
 import { spillway, UpProcess } from "../../support/up-process.ts";
 
 const sidecar = [process.execPath, join(repository, "dist/sidecar/main.js")];

@@ -15,7 +15,7 @@ import { followPage, installStep, runIn, type Terminal } from "../../support/pag
 import { eventually } from "../../support/eventually.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { removeNodeFolder, StandaloneNodes } from "../../support/standalone-nodes.ts";
-import { makeUsersHome, usersTerminal } from "../../support/users-terminal.ts";
+import { makeUsersHome, usersTerminal } from "./users-terminal.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 import { top } from "../../tidy/tree.ts";
 
@@ -100,6 +100,18 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     await followPage(path, user);
   });
 
+  test.for(["docs/start/tutorial-typescript.md", "docs/clients/sdk.md"])(
+    "let the user follow %s with the SDK, the command and its sidecars on Node 26",
+    { timeout },
+    async (path) => {
+      const user = terminal();
+      await runIn(user, installStep(path));
+      await runIn(user, installNode("26"));
+      expect(await runIn(user, "node --version")).toMatch("v26.");
+      await followPage(path, user);
+    },
+  );
+
   test("let the user follow docs/jobs/postgres.md", { timeout }, async () => {
     const user = terminal();
     await runIn(user, installStep("docs/jobs/postgres.md"));
@@ -142,7 +154,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     expect(await runIn(user, script)).toMatch(/^Demand$/m);
   });
 
-  test.for(["24", "22"])(
+  test.for(["26", "24", "22"])(
     "let the user follow docs/jobs/testing.md on Node %s",
     { timeout },
     async (major) => {

@@ -2,7 +2,7 @@ import { describe } from "vitest";
 import { testContract } from "../../relief/backend-contract.ts";
 import { customStore, reliefPods, valkey, valkeyCluster } from "../../relief/backends.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
-import { hasValkey } from "../../support/valkey-servers.ts";
+import { hasValkey } from "../../relief/valkey-servers.ts";
 
 const withRedis = skipUnless(hasValkey(), "needs redis-server");
 const large = { revocations: 500, interleavings: 30 };

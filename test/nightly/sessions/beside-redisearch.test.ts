@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { handleOf } from "../../../sidecar/sessions/keys/session-handles.ts";
 import { SessionKeys } from "../../../sidecar/sessions/keys/session-keys.ts";
 import { parseHex64 } from "../../../sidecar/sessions/table/index.ts";
-import { startRedisTier } from "../../support/redis-tier.ts";
+import { startRedisTier } from "../../relief/redis-tier.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
-import { startRedisTier } from "../../support/redis-tier.ts";
+import { startRedisTier } from "../../relief/redis-tier.ts";
 import { bulk, RespClient } from "../../support/resp-client.ts";
 import { smallVolume } from "../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { smallVolume } from "../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { TierProcesses } from "../../support/tier-processes.ts";
-import { codeOf, idsOf, TierUsers } from "../../support/tier-users.ts";
+import { codeOf, idsOf, TierUsers } from "./tier-users.ts";
 
 skipUnless(isRoot(), "needs root: it mounts small volumes")("full relief pods", () => {
   test("refuse new sessions and serve existing ones, even during a failover", async () => {

@@ -7,8 +7,8 @@ import { canLimitMemory, limitMemory } from "../../support/memory-cgroup.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { open, socketCall } from "../../support/socket-client.ts";
 import { type TierPlan, TierProcesses } from "../../support/tier-processes.ts";
-import { codeOf, idsOf, TierUsers } from "../../support/tier-users.ts";
-import { startValkey } from "../../support/valkey-servers.ts";
+import { codeOf, idsOf, TierUsers } from "./tier-users.ts";
+import { startValkey } from "../../relief/valkey-servers.ts";
 
 const memoryLimitBytes = 512 * 1_048_576;
 const ids = idsOf("large", 200);

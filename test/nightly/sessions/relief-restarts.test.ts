@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { type TierPlan, TierProcesses } from "../../support/tier-processes.ts";
-import { idsOf, TierUsers } from "../../support/tier-users.ts";
+import { idsOf, TierUsers } from "./tier-users.ts";
 
 const ids = idsOf("ann", 100);
 const restarted = [["relief-1"], ["relief-1", "relief-2"]];

@@ -4,8 +4,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { type TierPlan, TierProcesses } from "../../support/tier-processes.ts";
-import { codeOf, idsOf, TierUsers } from "../../support/tier-users.ts";
-import { clockSkewEnv, hasFaketime } from "../../support/clock-skew.ts";
+import { codeOf, idsOf, TierUsers } from "./tier-users.ts";
+import { clockSkewEnv, hasFaketime } from "./clock-skew.ts";
 
 /** The default run ends the faults as soon as the sign-out has been checked. */
 const faultMs = 30_000;

@@ -10,7 +10,7 @@ import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
-import { hasValkey, startValkey } from "../../support/valkey-servers.ts";
+import { hasValkey, startValkey } from "../../relief/valkey-servers.ts";
 import { copyExample, startFolder, type StatusProgram } from "../../support/running-folder.ts";
 
 async function startedExample(relief = "{}") {

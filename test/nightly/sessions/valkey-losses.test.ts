@@ -15,14 +15,14 @@ import { SeededRandom } from "../../support/seeded-random.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { TierProcesses } from "../../support/tier-processes.ts";
-import { codeOf, TierUsers } from "../../support/tier-users.ts";
+import { codeOf, TierUsers } from "./tier-users.ts";
 import {
   hasValkey,
   startReplica,
   startSentinel,
   startValkey,
   type ValkeyServer,
-} from "../../support/valkey-servers.ts";
+} from "../../relief/valkey-servers.ts";
 
 const promisedMs = 5_000;
 const busyKeys = ["ann", "bea", "cleo"];

@@ -10,7 +10,7 @@ import express from "express";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { eventually, hangsAfterMs } from "../../support/eventually.ts";
-import { launchChromium } from "../../support/running-shop.ts";
+import { launchChromium } from "../browser/running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { runTool } from "../../tidy/run-tool.ts";

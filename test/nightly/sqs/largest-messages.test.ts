@@ -7,7 +7,7 @@ import { eventually } from "../../support/eventually.ts";
 import { canLimitMemory, limitMemory } from "../../support/memory-cgroup.ts";
 import { reservePort } from "../../support/ports.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
-import { sqsCapability, sqsDemand } from "../../support/sqs-client.ts";
+import { sqsCapability, sqsDemand } from "../../component/sidecar/work/api/sqs/sqs-client.ts";
 import { command, StandaloneNodes } from "../../support/standalone-nodes.ts";
 
 /** The default limit of a pod's sidecar, without the share of its session table. */

@@ -1,7 +1,7 @@
 /** Replaces the sidecars of a shared tier one at a time, while its users read and write. */
 import { sdkOf } from "../../support/releases.ts";
 import { TierProcesses } from "../../support/tier-processes.ts";
-import { idsOf, TierUsers } from "../../support/tier-users.ts";
+import { idsOf, TierUsers } from "../sessions/tier-users.ts";
 
 /**
  * @param releases built folders. Everything starts with the first, whose SDK the programs keep.

@@ -8,7 +8,7 @@ import { eventually } from "../../support/eventually.ts";
 import { buildEdited, sdkOf } from "../../support/releases.ts";
 import { repository } from "../../support/running-folder.ts";
 import { TierProcesses } from "../../support/tier-processes.ts";
-import { idsOf, TierUsers } from "../../support/tier-users.ts";
+import { idsOf, TierUsers } from "../sessions/tier-users.ts";
 
 const releases = { older: repository, newer: mkdtempSync(join(tmpdir(), "spillway-newer-")) };
 const ids = idsOf("ann", 50);

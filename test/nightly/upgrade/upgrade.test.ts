@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { copyWithNextSchema } from "../../support/next-schema.ts";
+import { copyWithNextSchema } from "../../integration/postgres/next-schema.ts";
 import { baseRevision, build, buildEdited, buildRevision } from "../../support/releases.ts";
 import { repository as head } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

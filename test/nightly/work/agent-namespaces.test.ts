@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import type { AgentSecurity } from "../../../sidecar/peers/agent/index.ts";
 import { createTestCluster } from "../../support/certificates.ts";
-import type { DiscoveryLine, DiscoveryProgramOptions } from "../../support/discovery-program.ts";
+import type { DiscoveryLine, DiscoveryProgramOptions } from "./discovery-program.ts";
 import { eventually } from "../../support/eventually.ts";
 import { canMakeNetworkNamespaces, skipUnless } from "../../support/skip-unless.ts";
 
@@ -63,7 +63,7 @@ interface Running {
 
 /** Runs a program in a namespace. */
 function run(ns: string, options: DiscoveryProgramOptions): Running {
-  const program = ["test/support/discovery-program.ts", JSON.stringify(options)];
+  const program = ["test/nightly/work/discovery-program.ts", JSON.stringify(options)];
   const args = ["netns", "exec", ns, process.execPath, ...program];
   const child = spawn("ip", args, { stdio: ["ignore", "pipe", "inherit"] });
   const kill = (): void => {

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { compileProto } from "../../support/compile-proto.ts";
-import { shapes, shapesProto } from "../../support/payload-shapes.ts";
+import { shapes, shapesProto } from "./payload-shapes.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
-const program = join(import.meta.dirname, "../../support/convert-largest-payload.ts");
+const program = join(import.meta.dirname, "./convert-largest-payload.ts");
 const descriptorSet = compileProto({ "p.proto": shapesProto });
 
 /** Half of the default memory limit. The rest is for the process and its queues. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { collectGarbage } from "../../support/collect-garbage.ts";
-import { testApp } from "../../support/test-app.ts";
+import { testApp } from "../../unit/clients/typescript/work/test-app.ts";
 
 test("100,000 sleeps leave a worker's heap level", async () => {
   const { environment, demand, worker } = await testApp();

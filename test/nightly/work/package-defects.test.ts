@@ -23,9 +23,9 @@ import {
   dialBare,
   largeWindows,
   listenBare,
-} from "../../support/raw-webtransport.ts";
+} from "../../integration/transport/raw-webtransport.ts";
 import { eventually } from "../../support/eventually.ts";
-import { openRawPeer } from "../../support/raw-peer.ts";
+import { openRawPeer } from "../../integration/transport/raw-peer.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { CarrierPair } from "../../integration/transport/connection-pair.ts";
 

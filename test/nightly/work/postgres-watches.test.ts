@@ -2,12 +2,12 @@
 import { expect, onTestFinished, test } from "vitest";
 import { maxWatches } from "../../../sidecar/work/window/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { PostgresNodes } from "../../support/postgres-nodes.ts";
+import { PostgresNodes } from "../../integration/postgres/postgres-nodes.ts";
 import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { open } from "../../support/socket-client.ts";
-import { GrpcCall, grpcClient, produce } from "../../support/grpc-client.ts";
-import { adds } from "../../support/stream-rig.ts";
+import { GrpcCall, grpcClient, produce } from "../../integration/streams/grpc-client.ts";
+import { adds } from "../../integration/streams/stream-rig.ts";
 
 const path = "/v1/demands/mails/jobs";
 

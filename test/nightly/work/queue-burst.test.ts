@@ -8,7 +8,7 @@ import { capabilityManifest, demandManifest, type Json } from "../../support/man
 import { sidecarHost } from "../../support/sdk-host.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { socketCall } from "../../support/socket-client.ts";
-import { prepareUp } from "../../support/up-folder.ts";
+import { prepareUp } from "../../integration/up/up-folder.ts";
 import { UpProcess } from "../../support/up-process.ts";
 import { top } from "../../tidy/tree.ts";
 

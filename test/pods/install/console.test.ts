@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { AuditLog } from "../../cluster/audit-log.ts";
-import { type ConsoleClient, startConsole } from "../../support/console-client.ts";
+import { type ConsoleClient, startConsole } from "../../integration/console/console-client.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
 import { runCli } from "../../support/running-folder.ts";

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Json } from "../../../operator/injection/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { badSettings, markRefusals, shapeRefusals } from "../../support/injection-refusals.ts";
+import { badSettings, markRefusals, shapeRefusals } from "../../cluster/injection-refusals.ts";
 import { metricSum, runInside } from "../inside-pod.ts";
 import { installChart, optedInNamespace, rolledOut } from "../installed.ts";
 import { kubectl, read, spillway, systemNamespace } from "../pod-cluster.ts";

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import sharp from "sharp";
 import { drawPlain, samples } from "../../../examples/thumbnails/draw-samples.ts";
 import { eventually } from "../../support/eventually.ts";
-import { skipAfterFailure } from "../../support/skip-after-failure.ts";
+import { skipAfterFailure } from "../skip-after-failure.ts";
 import { allWell } from "../example-pods.ts";
 import { removeResources, uninstallChart } from "../installed.ts";
 import { problemsIn } from "../observed-symptoms.ts";

@@ -5,7 +5,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { skipAfterFailure } from "../../support/skip-after-failure.ts";
+import { skipAfterFailure } from "../skip-after-failure.ts";
 import { demandCounters, type DemandCounters } from "../demand-counters.ts";
 import { type ExamplePod, examplePods } from "../example-pods.ts";
 import { campaign } from "../fault-table.ts";

@@ -1,7 +1,7 @@
 /** Two tiers whose relief pods all began on one node, as after a drain. One has its disks there. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { evictionRefusal } from "../../support/policy-refusals.ts";
+import { evictionRefusal } from "../../cluster/policy-refusals.ts";
 import { installChart, optedInNamespace } from "../installed.ts";
 import { kubectl, kubectlAside, openedRig } from "../pod-cluster.ts";
 import { apply, applyPrograms } from "../program-pods.ts";

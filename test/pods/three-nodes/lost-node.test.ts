@@ -8,7 +8,7 @@ import { ownObjects } from "../../../operator/manifests/index.ts";
 import { settleMs } from "../../../operator/reconcile/survey.ts";
 import { controlLimits } from "../../../sidecar/control/protocol/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { skipAfterFailure } from "../../support/skip-after-failure.ts";
+import { skipAfterFailure } from "../skip-after-failure.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { installChart, optedInNamespace } from "../installed.ts";
 import { installOnControlNode, nodeNames } from "../ordinary-day/workloads.ts";

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { SessionCacheManager } from "../../../clients/typescript/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { type RedisTier, startRedisTier } from "../../support/redis-tier.ts";
+import { type RedisTier, startRedisTier } from "../redis-tier.ts";
 import {
   bulk,
   closed,
@@ -15,7 +15,7 @@ import {
 } from "../../support/resp-client.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
-import { hasValkey, startValkey } from "../../support/valkey-servers.ts";
+import { hasValkey, startValkey } from "../valkey-servers.ts";
 import { RandomCommands } from "./random-commands.ts";
 import { sampleScripts } from "./sample-scripts.ts";
 import { fuzzScale, testSeed } from "../../support/test-seed.ts";

@@ -10,7 +10,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type RedisTier, startRedisTier } from "../../support/redis-tier.ts";
+import { type RedisTier, startRedisTier } from "../redis-tier.ts";
 import { RespClient } from "../../support/resp-client.ts";
 import { scriptSources } from "./random-commands.ts";
 

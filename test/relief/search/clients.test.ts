@@ -8,7 +8,7 @@ import { handleOf } from "../../../sidecar/sessions/keys/session-handles.ts";
 import { SessionKeys } from "../../../sidecar/sessions/keys/session-keys.ts";
 import { parseHex64 } from "../../../sidecar/sessions/table/index.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
-import { type RedisTier, startRedisTier } from "../../support/redis-tier.ts";
+import { type RedisTier, startRedisTier } from "../redis-tier.ts";
 import { RespClient } from "../../support/resp-client.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 

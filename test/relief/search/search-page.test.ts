@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { stringify } from "yaml";
 import { eventually } from "../../support/eventually.ts";
-import { exampleProgram } from "../../support/example-program.ts";
+import { exampleProgram } from "../../integration/up/example-program.ts";
 import { usersFolder } from "../../support/packed-package.ts";
 import { reservePort } from "../../support/ports.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
 import { repository, runCli, startFolder } from "../../support/running-folder.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { factsOf } from "../../support/up-folder.ts";
+import { factsOf } from "../../integration/up/up-folder.ts";
 import { blocksOf } from "../../tidy/page-rules.ts";
 
 const page = readFileSync(join(repository, "docs/sessions/search.md"), "utf8");

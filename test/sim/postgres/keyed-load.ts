@@ -6,7 +6,7 @@ import {
   brokenKeyPromises,
   type KeyedAdd,
   type KeyedRun,
-} from "../../support/unique-key-history.ts";
+} from "../../torture/unique-key-history.ts";
 import { Violation } from "../work/observed.ts";
 import type { PostgresDependencies, PostgresPod } from "./postgres-pod.ts";
 

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Applied, RefusalCode } from "../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { createCertificateRequest } from "../../../runtime/identity/certificate-request.ts";
-import { TestSidecar, tokenOf } from "../../support/control-rig.ts";
-import { shopPaths, shopPod } from "../../support/controller-rig.ts";
+import { TestSidecar, tokenOf } from "../../unit/operator/control/control-rig.ts";
+import { shopPaths, shopPod } from "../../component/operator/controller-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FakeApiServer } from "../../support/fake-api-server.ts";
 import type { Json } from "../../support/manifests.ts";

@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { injectedPod, type Json } from "../../../operator/injection/index.ts";
 import { injectManifests } from "../../../cli/inject-manifests.ts";
-import { injectionSettings as settings, plainPod } from "../../support/injection-settings.ts";
-import { podShapes } from "../../support/pod-shapes.ts";
-import { facts } from "../../support/message-facts.ts";
+import { injectionSettings as settings, plainPod } from "../operator/injection/injection-settings.ts";
+import { podShapes } from "../../cluster/pod-shapes.ts";
+import { facts } from "./message-facts.ts";
 
 const inject = (text: string): string => injectManifests("app.yaml", text, settings).text;
 

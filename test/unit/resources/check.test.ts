@@ -8,7 +8,7 @@ import {
   schemas,
   storedKinds,
 } from "../../../resources/index.ts";
-import { badManifest, badManifests } from "../../support/bad-manifests.ts";
+import { badManifest, badManifests } from "./bad-manifests.ts";
 import {
   capabilityManifest,
   demandManifest,

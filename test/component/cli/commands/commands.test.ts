@@ -8,7 +8,7 @@ import { shmTable } from "../../../support/shm-folder.ts";
 import { spillway } from "../../../support/up-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { writeFolder } from "../../../support/example-folder.ts";
-import { facts, withFacts } from "../../../support/message-facts.ts";
+import { facts, withFacts } from "../../../unit/cli/message-facts.ts";
 
 /** What `spillway` does with these arguments, without a process of its own. */
 async function run(...args: readonly string[]) {

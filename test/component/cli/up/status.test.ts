@@ -11,7 +11,7 @@ import { stateFolderCandidates } from "../../../../cli/up/state/state-folder.ts"
 import { findRun, folderEndpoints, statusOf } from "../../../../cli/up/status.ts";
 import { processStartTime } from "../../../../runtime/process/process-start-time.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { facts, withFacts } from "../../../support/message-facts.ts";
+import { facts, withFacts } from "../../../unit/cli/message-facts.ts";
 
 const self = { pid: process.pid, startTime: processStartTime(process.pid) ?? "" };
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { InjectionSettingsCache } from "../../../../operator/controller/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import { runtimeRig } from "../../../support/runtime-rig.ts";
+import { runtimeRig } from "../runtime-rig.ts";
 
 const collection = "/api/v1/namespaces/spillway-system/configmaps";
 

@@ -6,7 +6,7 @@ import {
   shopPaths,
   shopPod,
   shopTier,
-} from "../../../support/controller-rig.ts";
+} from "../controller-rig.ts";
 
 let rig: ControllerRig;
 beforeEach(async () => {

@@ -9,9 +9,9 @@ import {
   shopPaths,
   shopPod,
   shopTier,
-} from "../../../support/controller-rig.ts";
+} from "../controller-rig.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { seriesOf } from "../../../support/runtime-rig.ts";
+import { seriesOf } from "../runtime-rig.ts";
 
 async function started() {
   const rig = await controllerRig();

@@ -9,8 +9,8 @@ import {
   shopPaths,
   shopPod,
   shopTier,
-} from "../../../support/controller-rig.ts";
-import { injectionSettings } from "../../../support/injection-settings.ts";
+} from "../controller-rig.ts";
+import { injectionSettings } from "../../../unit/operator/injection/injection-settings.ts";
 
 let rig: ControllerRig;
 

@@ -11,7 +11,7 @@ import {
   shopPaths,
   shopPod,
   shopTier,
-} from "../../../support/controller-rig.ts";
+} from "../controller-rig.ts";
 
 let rig: ControllerRig;
 

@@ -3,7 +3,7 @@ import { type ApiClient, ApiError, maxPageBytes } from "../../../../operator/kub
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
 import { reservePort } from "../../../support/ports.ts";
-import { runtimeRig, widget, widgets, widgetsPath } from "../../../support/runtime-rig.ts";
+import { runtimeRig, widget, widgets, widgetsPath } from "../runtime-rig.ts";
 
 let server: FakeApiServer;
 let client: ApiClient;

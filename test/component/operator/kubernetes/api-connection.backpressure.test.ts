@@ -3,7 +3,7 @@ import { Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import { runtimeRig, widget, widgets, widgetsPath } from "../../../support/runtime-rig.ts";
+import { runtimeRig, widget, widgets, widgetsPath } from "../runtime-rig.ts";
 
 test.each(["end", "reset", "abort"] as const)(
   "a busy watch yields to the event loop until its %s",

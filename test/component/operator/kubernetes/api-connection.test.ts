@@ -13,13 +13,13 @@ import {
   kubeconfigCredentials,
   LeaderElection,
 } from "../../../../operator/kubernetes/index.ts";
-import { ConnectProxy } from "../../../support/connect-proxy.ts";
+import { ConnectProxy } from "../../cli/cluster/access/connect-proxy.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
 import { tokenCredentials } from "../../../support/kube-credentials.ts";
-import { facts } from "../../../support/message-facts.ts";
+import { facts } from "../../../unit/cli/message-facts.ts";
 import { reservePort } from "../../../support/ports.ts";
-import { runtimeRig, widget, widgets } from "../../../support/runtime-rig.ts";
+import { runtimeRig, widget, widgets } from "../runtime-rig.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 /** The front of a fake API server. It checks tokens, and can stall its connections. */

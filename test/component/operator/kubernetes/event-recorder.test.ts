@@ -6,7 +6,7 @@ import {
 } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import { runtimeRig, seriesOf } from "../../../support/runtime-rig.ts";
+import { runtimeRig, seriesOf } from "../runtime-rig.ts";
 
 let server: FakeApiServer;
 let client: ApiClient;

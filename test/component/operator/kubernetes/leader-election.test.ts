@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { LeaderElection } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import { runtimeRig, seriesOf } from "../../../support/runtime-rig.ts";
+import { runtimeRig, seriesOf } from "../runtime-rig.ts";
 
 const leasePath = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 let server: FakeApiServer;

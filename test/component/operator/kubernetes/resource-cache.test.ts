@@ -14,7 +14,7 @@ import {
   widget,
   widgets,
   widgetsPath,
-} from "../../../support/runtime-rig.ts";
+} from "../runtime-rig.ts";
 
 let server: FakeApiServer;
 let client: ApiClient;

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type ApiClient, ScopedCache } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import { runtimeRig, seriesOf, type Widget, widgets } from "../../../support/runtime-rig.ts";
+import { runtimeRig, seriesOf, type Widget, widgets } from "../runtime-rig.ts";
 
 let server: FakeApiServer;
 let client: ApiClient;

@@ -19,7 +19,7 @@ import {
 import { callTimeoutMs } from "../../../../sidecar/sessions/protocol/router.ts";
 import { issueLeaf } from "../../../../runtime/identity/certificate.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { FakeOperator } from "../../../support/fake-operator.ts";
+import { FakeOperator } from "../../../integration/control/fake-operator.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 
 const hello = create(AttachRequestSchema, { kind: { case: "hello", value: {} } });

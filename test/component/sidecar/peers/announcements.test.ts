@@ -10,7 +10,7 @@ import {
   createMulticastRig,
   type MulticastRig,
   type MulticastRigOptions,
-} from "../../../support/multicast-rig.ts";
+} from "./multicast-rig.ts";
 import { reservePort } from "../../../support/ports.ts";
 
 const lo: NetworkInterfaceInfo = {

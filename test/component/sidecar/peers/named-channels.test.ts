@@ -3,7 +3,7 @@ import type { ChannelHandler } from "../../../../sidecar/peers/channels.ts";
 import { ReconnectingChannel, NamedChannels } from "../../../../sidecar/peers/named-channels.ts";
 import { realTimers, silentLogger } from "../../../../runtime/index.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { singleNodeNetwork } from "../../../support/single-node-network.ts";
+import { singleNodeNetwork } from "../../../unit/sidecar/peers/single-node-network.ts";
 
 /** A node whose channels lead to itself; it serves `web` unless told. */
 function rig(from = ["lone"], name = "web") {

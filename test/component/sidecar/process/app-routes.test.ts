@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { apiFixture } from "../../../support/api-fixture.ts";
+import { apiFixture } from "../api-fixture.ts";
 
 /** Every route, a path that reaches it, and the pattern that must have handled it. */
 const routes = [

@@ -7,7 +7,7 @@ import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
 import { OpsTokens } from "../../../../sidecar/process/ops-tokens.ts";
 import { apiMetrics } from "../../../../sidecar/http/metrics.ts";
 import { createMetrics, realClock, realTimers, silentLogger } from "../../../../runtime/index.ts";
-import { picturesNode } from "../../../support/api-fixture.ts";
+import { picturesNode } from "../api-fixture.ts";
 import { opsRoutes } from "../../../../tools/pages/http-api-page.ts";
 import { socketCall } from "../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";

@@ -5,7 +5,7 @@ import { createProgramBudget } from "../../../../sidecar/http/server/program-bud
 import { OpsServer } from "../../../../sidecar/process/ops-server.ts";
 import { OpsTokens } from "../../../../sidecar/process/ops-tokens.ts";
 import { opsRoutes } from "../../../../tools/pages/http-api-page.ts";
-import { picturesNode } from "../../../support/api-fixture.ts";
+import { picturesNode } from "../api-fixture.ts";
 import { appServerOf } from "../../../support/app-server.ts";
 import { FakeClock } from "../../../support/fake-clock.ts";
 

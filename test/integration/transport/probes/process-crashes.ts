@@ -5,10 +5,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { createWebTransportFactory } from "../../../../sidecar/peers/transport/webtransport/index.ts";
-import { type BareSession, dialBare, listenBare } from "../../../support/raw-webtransport.ts";
+import { type BareSession, dialBare, listenBare } from "../raw-webtransport.ts";
 import { createTestCluster, type TestCluster } from "../../../support/certificates.ts";
 import { reservePort } from "../../../support/ports.ts";
-import { openRawPeer } from "../../../support/raw-peer.ts";
+import { openRawPeer } from "../raw-peer.ts";
 import { TcpProxy } from "../../../support/tcp-proxy.ts";
 
 const accept = async () => ({ status: 200, path: "/bare" });

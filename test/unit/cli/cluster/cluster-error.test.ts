@@ -5,7 +5,7 @@ import {
   forbiddenError,
 } from "../../../../cli/cluster/cluster-error.ts";
 import { ApiError, type ApiErrorCode } from "../../../../operator/kubernetes/index.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 
 describe("a missing permission", () => {
   test.each([

@@ -4,7 +4,7 @@ import {
   endSessions,
   type SidecarEndpoint,
 } from "../../../../cli/inspect/index.ts";
-import { facts, withFacts } from "../../../support/message-facts.ts";
+import { facts, withFacts } from "../message-facts.ts";
 
 const time = new Date(0).toISOString();
 const times = { createdAt: time, lastUsedAt: time, expiresAt: time };

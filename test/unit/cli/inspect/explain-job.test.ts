@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type OpsResult, explainJob, type SidecarEndpoint } from "../../../../cli/inspect/index.ts";
 import { ClusterError } from "../../../../cli/cluster/index.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 
 const reasons = [
   { code: "TYPE_MISMATCH", message: "type mismatch with uid-b: other", facts: { peer: "uid-b" } },

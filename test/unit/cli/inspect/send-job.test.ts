@@ -5,7 +5,7 @@ import {
   type SidecarEndpoint,
   sendJob,
 } from "../../../../cli/inspect/index.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 
 const request = { demand: "thumbs", json: "{}", waitSeconds: undefined };
 

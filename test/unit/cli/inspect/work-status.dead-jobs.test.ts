@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { deadProblems } from "../../../../cli/inspect/work-status.ts";
 import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
-import { facts } from "../../../support/message-facts.ts";
+import { facts } from "../message-facts.ts";
 
 function told(name: string, id: string): string | undefined {
   const counts = { ready: 0, running: 0, delayed: 0, done: 0, dead: 1 };

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { workStatus } from "../../../../cli/inspect/index.ts";
 import { DemandRig } from "../../../support/demand-rig.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 
 test("failing work is a problem, with its counts and the most common error", () => {
   const rig = new DemandRig({ desiredProviders: 1 });

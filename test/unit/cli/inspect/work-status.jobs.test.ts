@@ -3,7 +3,7 @@ import { workStatus } from "../../../../cli/inspect/index.ts";
 import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
 import { noJobs } from "../../../../sidecar/work/jobs/kinds.ts";
 import { DemandRig } from "../../../support/demand-rig.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 
 function problemsOf(queue: Partial<DemandReport>) {
   const rig = new DemandRig({ desiredProviders: 1 });

@@ -5,7 +5,7 @@ import { ReleaseCause } from "../../../../proto/gen/spillway/work/v1/work_pb.ts"
 import { createWorkService } from "../../../../sidecar/work/node.ts";
 import type { AddOptions, Settlement } from "../../../../sidecar/work/service/work-service.ts";
 import { decodeToDemand } from "../../../../sidecar/work/wire/work-messages.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 import { type ClusterNode, NodeCluster } from "../../../support/node-cluster.ts";
 
 interface Program {

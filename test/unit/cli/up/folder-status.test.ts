@@ -5,7 +5,7 @@ import {
   folderStatus,
   type ObservedProgram,
 } from "../../../../cli/up/folder-status.ts";
-import { withFacts } from "../../../support/message-facts.ts";
+import { withFacts } from "../message-facts.ts";
 
 const route = { request: "a.Q", response: "a.R" };
 const address = { host: "127.0.0.1", port: 1_234 };

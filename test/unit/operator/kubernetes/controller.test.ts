@@ -4,7 +4,7 @@ import {
   realDependencies,
   type ReconcileResult,
 } from "../../../../operator/kubernetes/index.ts";
-import { runtimeRig, seriesOf } from "../../../support/runtime-rig.ts";
+import { runtimeRig, seriesOf } from "../../../component/operator/runtime-rig.ts";
 
 function controllerOf(
   reconcile: (key: string, signal: AbortSignal) => Promise<ReconcileResult>,

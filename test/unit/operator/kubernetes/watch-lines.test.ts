@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ApiError, type WatchEvent } from "../../../../operator/kubernetes/index.ts";
 import { maxLineBytes, WatchLines } from "../../../../operator/kubernetes/watch-lines.ts";
-import { type Widget, widgets } from "../../../support/runtime-rig.ts";
+import { type Widget, widgets } from "../../../component/operator/runtime-rig.ts";
 
 function reader() {
   const events: WatchEvent<Widget>[] = [];

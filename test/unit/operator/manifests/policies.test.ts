@@ -28,7 +28,7 @@ import {
   scaleRefusal,
   secretRefusals,
   unscaledNamespaces,
-} from "../../../support/policy-refusals.ts";
+} from "../../../cluster/policy-refusals.ts";
 
 const operator = { namespace: "spillway-system", serviceAccount: "spillway-operator" };
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { withJobLosses, withSessionLoss } from "../../../../operator/reconcile/losses.ts";
 import type { DemandStatus, JobLoss, SessionTierStatus } from "../../../../resources/index.ts";
-import { withFacts } from "../../../support/message-facts.ts";
-import { queue, reporting } from "../../../support/reconcile-rig.ts";
+import { withFacts } from "../../cli/message-facts.ts";
+import { queue, reporting } from "./reconcile-rig.ts";
 
 const startMs = Date.UTC(2026, 0, 1);
 const quiet = { actions: [], status: { conditions: [] }, events: [], requeueAfterMs: Infinity };

@@ -17,7 +17,7 @@ import {
   startMs,
   storedCapability,
   storedDemand,
-} from "../../../support/reconcile-rig.ts";
+} from "./reconcile-rig.ts";
 
 function scaling(name: string, change: (it: Json) => void = () => {}): StoredCapability {
   const read = storedCapability((it) => {

@@ -6,7 +6,7 @@ import {
   sidecarsMissing,
 } from "../../../../operator/reconcile/sidecar-conditions.ts";
 import { survey } from "../../../../operator/reconcile/survey.ts";
-import { pod, reporting, startMs } from "../../../support/reconcile-rig.ts";
+import { pod, reporting, startMs } from "./reconcile-rig.ts";
 
 const at = { generation: 1, leaderSinceMs: startMs, nowMs: startMs + 15_000 };
 const restart = (name: string): string => `kubectl rollout restart deployment/${name} -n shop`;

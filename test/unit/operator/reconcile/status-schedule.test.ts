@@ -5,8 +5,8 @@ import {
   StatusSchedule,
   type WritableStatus,
 } from "../../../../operator/reconcile/index.ts";
-import { ReferenceStatusSchedule } from "../../../support/reference-status-schedule.ts";
-import { startMs } from "../../../support/reconcile-rig.ts";
+import { ReferenceStatusSchedule } from "./reference-status-schedule.ts";
+import { startMs } from "./reconcile-rig.ts";
 
 interface Counted {
   readonly jobs?: { readonly ready: number };

@@ -13,7 +13,7 @@ import { StateStore } from "../../../../sidecar/control/state-store.ts";
 import { ConfigCache } from "../../../../sidecar/control/protocol/index.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { controlResource } from "../../../support/control-resource.ts";
+import { controlResource } from "./control-resource.ts";
 
 const identity = create(StoredIdentitySchema, { nodeId: "n", privateKeyPem: "KEY" });
 

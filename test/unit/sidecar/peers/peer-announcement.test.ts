@@ -7,7 +7,7 @@ import {
   decodePeerAnnouncement,
   encodePeerAnnouncement,
 } from "../../../../sidecar/peers/peer-announcement.ts";
-import { demand } from "../../../support/announcements.ts";
+import { demand } from "./announcements.ts";
 
 const self = { clusterId: "c", namespace: "ns", nodeId: "b", incarnation: 3 };
 const peer = { ...self, fingerprint: "", address: "10.0.0.2" };

@@ -13,7 +13,7 @@ import {
   routeHash,
   signAnnouncement,
 } from "../../../../sidecar/peers/signed-announcement.ts";
-import { announcement, demand } from "../../../support/announcements.ts";
+import { announcement, demand } from "./announcements.ts";
 
 const clusterKey = new Uint8Array(32).fill(1);
 const key = announcementKey(clusterKey, "c", "ns");

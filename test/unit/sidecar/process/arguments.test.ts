@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { injectedPod, listAt } from "../../../../operator/injection/index.ts";
 import { readArguments } from "../../../../sidecar/process/arguments.ts";
-import { injectionSettings, plainPod } from "../../../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../../operator/injection/injection-settings.ts";
 
 const control = [
   ["--control", "op.spillway-system.svc:17079"],

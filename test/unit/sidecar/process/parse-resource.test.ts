@@ -11,7 +11,7 @@ import {
 } from "../../../../resources/index.ts";
 import { parseResource } from "../../../../sidecar/process/parse-resource.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../../support/manifests.ts";
-import { controlResource, type ControlResourceOptions } from "../../../support/control-resource.ts";
+import { controlResource, type ControlResourceOptions } from "../control/control-resource.ts";
 
 const descriptorSet = "ab".repeat(32);
 

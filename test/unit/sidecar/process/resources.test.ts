@@ -10,7 +10,7 @@ import { Applied } from "../../../../proto/gen/spillway/control/v1/control_pb.ts
 import type { DescriptorSet } from "../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { Resources } from "../../../../sidecar/process/resources.ts";
 import { echoDescriptorSet } from "../../../support/node-cluster.ts";
-import { controlResource, type ControlResourceOptions } from "../../../support/control-resource.ts";
+import { controlResource, type ControlResourceOptions } from "../control/control-resource.ts";
 
 const content = echoDescriptorSet();
 const hashOf = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");

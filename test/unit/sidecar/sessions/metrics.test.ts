@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { geometryOf, layoutOf } from "../../../../sidecar/sessions/table/index.ts";
 import { collectTierMetrics } from "../../../../sidecar/sessions/metrics.ts";
 import { createMetrics } from "../../../../runtime/index.ts";
-import { SharedSessionsRig } from "../../../support/shared-sessions-rig.ts";
-import { tierRig } from "../../../support/tier-rig.ts";
+import { SharedSessionsRig } from "./shared-sessions-rig.ts";
+import { tierRig } from "./tier-rig.ts";
 
 test("taking over a lock counts as a repair, not as a departure", async () => {
   const { tiers, folder, read } = await tierRig();

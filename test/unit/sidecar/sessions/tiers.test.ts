@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { shmTable } from "../../../support/shm-folder.ts";
-import { tierRig } from "../../../support/tier-rig.ts";
+import { tierRig } from "./tier-rig.ts";
 
 describe("tiers", () => {
   test("have a table each", async () => {

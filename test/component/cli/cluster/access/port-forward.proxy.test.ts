@@ -6,10 +6,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openForward } from "../../../../../cli/cluster/access/port-forward.ts";
 import { podEndpoint } from "../../../../../cli/cluster/access/pod-endpoint.ts";
 import type { OpsResult } from "../../../../../cli/inspect/index.ts";
-import { ConnectProxy, type ConnectProxyOptions } from "../../../../support/connect-proxy.ts";
+import { ConnectProxy, type ConnectProxyOptions } from "./connect-proxy.ts";
 import { tokenCredentials } from "../../../../support/kube-credentials.ts";
-import { FakeKubelet } from "../../../../support/fake-kubelet.ts";
-import { facts, withFacts } from "../../../../support/message-facts.ts";
+import { FakeKubelet } from "./fake-kubelet.ts";
+import { facts, withFacts } from "../../../../unit/cli/message-facts.ts";
 
 const name = "api.cluster.internal";
 

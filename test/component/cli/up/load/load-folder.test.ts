@@ -22,7 +22,7 @@ import {
   tierManifest,
 } from "../../../../support/manifests.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { facts, withFacts } from "../../../../support/message-facts.ts";
+import { facts, withFacts } from "../../../../unit/cli/message-facts.ts";
 
 const environment = { PATH: process.env["PATH"] ?? "", HOME: process.env["HOME"] ?? "" };
 

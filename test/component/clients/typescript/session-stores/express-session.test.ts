@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { Browser, startExpress } from "../../../../support/session-apps.ts";
-import { sharedTier } from "../../../../support/tier-sidecar.ts";
+import { Browser, startExpress } from "../../../../conformance/session-apps.ts";
+import { sharedTier } from "../tier-sidecar.ts";
 
 test("a new visitor can sign in while reads and deletes of sessions are unavailable", async () => {
   const { service, sessions } = await sharedTier();

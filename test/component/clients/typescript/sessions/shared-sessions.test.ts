@@ -11,7 +11,7 @@ import type { SessionData } from "../../../../../clients/typescript/session-stor
 import { SharedTable } from "../../../../../sidecar/sessions/shm/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
-import { sharedTier } from "../../../../support/tier-sidecar.ts";
+import { sharedTier } from "../tier-sidecar.ts";
 
 const never = () => new Promise<never>(() => undefined);
 const away = { ok: false, refusal: { code: "SESSIONS_AWAY", detail: "Nobody." } } as const;

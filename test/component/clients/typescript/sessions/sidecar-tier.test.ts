@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { SessionCacheManager } from "../../../../../clients/typescript/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
-import { managerOf, tierSidecar } from "../../../../support/tier-sidecar.ts";
+import { managerOf, tierSidecar } from "../tier-sidecar.ts";
 
 test("a running program picks up a change of the tier's TTL", async () => {
   // The manager's own periods; calls and their bounds take real time.

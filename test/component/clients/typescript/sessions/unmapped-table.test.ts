@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { busy } from "../../../../../sidecar/sessions/table/index.ts";
-import { picturesNode } from "../../../../support/api-fixture.ts";
+import { picturesNode } from "../../../sidecar/api-fixture.ts";
 import { appServerOf } from "../../../../support/app-server.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { tierRig, valueOf } from "../../../../support/tier-rig.ts";
-import { managerOf, tierSidecar } from "../../../../support/tier-sidecar.ts";
+import { tierRig, valueOf } from "../../../../unit/sidecar/sessions/tier-rig.ts";
+import { managerOf, tierSidecar } from "../tier-sidecar.ts";
 
 /** A real tier that is not shared. */
 async function otherLayout() {

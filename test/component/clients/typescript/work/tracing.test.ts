@@ -18,7 +18,7 @@ import {
 } from "../../../../../clients/typescript/index.ts";
 import { sidecarHost, TestSidecar, textNode } from "../../../../support/sdk-host.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { testApp } from "../../../../support/test-app.ts";
+import { testApp } from "../../../../unit/clients/typescript/work/test-app.ts";
 
 const traceId = "0af7651916cd43dd8448eb211c80319c";
 const spanId = "b7ad6b7169203331";

@@ -9,8 +9,8 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
-} from "../../../../support/controller-rig.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+} from "../../controller-rig.ts";
+import { withFacts } from "../../../../unit/cli/message-facts.ts";
 
 let rig: ControllerRig;
 let demandUid = "";

@@ -6,7 +6,7 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
-} from "../../../../support/controller-rig.ts";
+} from "../../controller-rig.ts";
 
 const manyLabels = Object.fromEntries(
   Array.from({ length: 100_000 }, (_, at) => [`l${at.toString(36)}`, ""]),

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { Workloads } from "../../../../../operator/controller/cache/workloads.ts";
 import { transformTier } from "../../../../../operator/controller/cache/cached-resource.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
-import { shopTier } from "../../../../support/controller-rig.ts";
-import { injectionSettings } from "../../../../support/injection-settings.ts";
+import { shopTier } from "../../controller-rig.ts";
+import { injectionSettings } from "../../../../unit/operator/injection/injection-settings.ts";
 import type { Json } from "../../../../support/manifests.ts";
 
 test("less than 1 kB is retained for each StatefulSet that was written", async () => {

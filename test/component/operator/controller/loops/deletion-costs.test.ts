@@ -9,7 +9,7 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
-} from "../../../../support/controller-rig.ts";
+} from "../../controller-rig.ts";
 
 let rig: ControllerRig;
 

@@ -6,8 +6,8 @@ import {
 } from "../../../../../operator/controller/loops/discovery-agents.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeApiServer } from "../../../../support/fake-api-server.ts";
-import { RecordingSidecars } from "../../../../support/controller-rig.ts";
-import { runtimeRig } from "../../../../support/runtime-rig.ts";
+import { RecordingSidecars } from "../../controller-rig.ts";
+import { runtimeRig } from "../../runtime-rig.ts";
 
 const namespace = "spillway-discovery";
 const collection = `/api/v1/namespaces/${namespace}/pods`;

@@ -13,7 +13,7 @@ import {
   widget,
   widgets,
   widgetsPath,
-} from "../../../../support/runtime-rig.ts";
+} from "../../runtime-rig.ts";
 
 /** It has room for a and b, and has left out c. */
 async function fullCache() {

@@ -6,7 +6,7 @@ import {
   maxServedBytes,
   ServedSets,
 } from "../../../../../operator/controller/quota/served-sets.ts";
-import { controllerRig, shopDemand, shopPaths } from "../../../../support/controller-rig.ts";
+import { controllerRig, shopDemand, shopPaths } from "../../controller-rig.ts";
 
 const setOf = (hash: string) => ({ hash, content: new Uint8Array(256 * 1_024) });
 const sizeOf = (hash: string) => ({ hash, sizeBytes: 256 * 1_024 });

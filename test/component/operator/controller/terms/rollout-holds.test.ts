@@ -11,7 +11,7 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
-} from "../../../../support/controller-rig.ts";
+} from "../../controller-rig.ts";
 
 let rig: ControllerRig;
 let demandUid = "";

@@ -10,7 +10,7 @@ import {
   shopDemand,
   shopPaths,
   shopPod,
-} from "../../../../support/controller-rig.ts";
+} from "../../controller-rig.ts";
 
 type Member = StoredTerm["primary"];
 

@@ -17,7 +17,7 @@ import {
   shopPaths,
   shopPod,
   shopTier,
-} from "../../../../support/controller-rig.ts";
+} from "../../controller-rig.ts";
 import { eventually } from "../../../../support/eventually.ts";
 
 let rig: ControllerRig;

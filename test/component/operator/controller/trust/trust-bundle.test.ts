@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { TrustBundle, type TrustTarget } from "../../../../../operator/controller/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { runtimeRig } from "../../../../support/runtime-rig.ts";
+import { runtimeRig } from "../../runtime-rig.ts";
 
 /** A place that keeps what it is given, and fails as often as it is told. */
 class NotedPlace implements TrustTarget {

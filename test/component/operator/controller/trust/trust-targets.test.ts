@@ -8,7 +8,7 @@ import {
 } from "../../../../../operator/controller/index.ts";
 import type { ApiClient, ApiObject } from "../../../../../operator/kubernetes/index.ts";
 import { FakeApiServer } from "../../../../support/fake-api-server.ts";
-import { runtimeRig } from "../../../../support/runtime-rig.ts";
+import { runtimeRig } from "../../runtime-rig.ts";
 
 let server: FakeApiServer;
 let client: ApiClient;

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { webhookLimits } from "../../../../../operator/injection/webhook/webhook-limits.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { IdleConnections } from "../../../../support/idle-connections.ts";
-import { podReview, webhookRig } from "../../../../support/webhook-rig.ts";
+import { podReview, webhookRig } from "./webhook-rig.ts";
 
 let rig: Awaited<ReturnType<typeof webhookRig>>;
 

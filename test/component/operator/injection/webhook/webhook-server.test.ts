@@ -8,7 +8,7 @@ import {
   realTimers,
   silentLogger,
 } from "../../../../../runtime/index.ts";
-import { podReview, webhookRig } from "../../../../support/webhook-rig.ts";
+import { podReview, webhookRig } from "./webhook-rig.ts";
 
 let rig: Awaited<ReturnType<typeof webhookRig>>;
 

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { ByteBudget } from "../../../../../runtime/byte-budget.ts";
 import { apiLimits } from "../../../../../sidecar/http/limits.ts";
-import { apiFixture } from "../../../../support/api-fixture.ts";
+import { apiFixture } from "../../api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 import { socketCall } from "../../../../support/socket-client.ts";

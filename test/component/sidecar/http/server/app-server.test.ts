@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { onTestFinished, describe, expect, test, vi } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import { apiLimits } from "../../../../../sidecar/http/limits.ts";
-import { apiFixture, type ApiFixture } from "../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture } from "../../api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 import { open, openStream, socketCall } from "../../../../support/socket-client.ts";

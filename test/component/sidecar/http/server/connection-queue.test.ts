@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { longPoll, queueConnections } from "../../../../../sidecar/http/server/connection-queue.ts";
 import { apiLimits } from "../../../../../sidecar/http/limits.ts";
 import { socketCall, type SocketCall } from "../../../../support/socket-client.ts";
-import { apiFixture } from "../../../../support/api-fixture.ts";
+import { apiFixture } from "../../api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 import type { NodeRig } from "../../../../support/node-rig.ts";

@@ -3,7 +3,7 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ByteBudget } from "../../../../../runtime/byte-budget.ts";
 import { apiLimits } from "../../../../../sidecar/http/limits.ts";
-import { apiFixture } from "../../../../support/api-fixture.ts";
+import { apiFixture } from "../../api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 import { open, socketCall, type SocketCall } from "../../../../support/socket-client.ts";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { apiFixture } from "../../../../support/api-fixture.ts";
+import { apiFixture } from "../../api-fixture.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const add =

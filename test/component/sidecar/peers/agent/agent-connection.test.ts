@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { AgentRig, seriesOf } from "../../../../support/agent-rig.ts";
+import { AgentRig, seriesOf } from "./agent-rig.ts";
 import { createTestCluster } from "../../../../support/certificates.ts";
 import { eventually } from "../../../../support/eventually.ts";
 

@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { issueLeaf } from "../../../../../runtime/identity/certificate.ts";
 import { AgentError, agentLimits } from "../../../../../sidecar/peers/agent/index.ts";
 import { packetFrame } from "../../../../../sidecar/peers/agent/packet-frames.ts";
-import { AgentRig } from "../../../../support/agent-rig.ts";
+import { AgentRig } from "./agent-rig.ts";
 import { createTestCluster, selfSignedLeaf } from "../../../../support/certificates.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { IdleConnections } from "../../../../support/idle-connections.ts";

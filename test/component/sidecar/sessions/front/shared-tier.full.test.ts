@@ -1,6 +1,6 @@
 import { statfsSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { SharedSessionsRig } from "../../../../unit/sidecar/sessions/shared-sessions-rig.ts";
 import { smallVolume } from "../../../../support/small-volume.ts";
 
 describe.skipIf(process.getuid?.() !== 0)("a shared session on a small volume", () => {

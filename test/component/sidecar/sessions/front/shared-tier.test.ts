@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ListedSession } from "../../../../../sidecar/sessions/service/session-values.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
-import { valueOf } from "../../../../support/tier-rig.ts";
+import { SharedSessionsRig } from "../../../../unit/sidecar/sessions/shared-sessions-rig.ts";
+import { valueOf } from "../../../../unit/sidecar/sessions/tier-rig.ts";
 
 describe("a session that pods share", () => {
   test("is visible to all pods once its write is acknowledged, and then read from the cache", async () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { formatHex64 } from "../../../../../sidecar/sessions/table/index.ts";
 import { SharedTable } from "../../../../../sidecar/sessions/shm/index.ts";
-import { tierRig, valueOf } from "../../../../support/tier-rig.ts";
+import { tierRig, valueOf } from "../../../../unit/sidecar/sessions/tier-rig.ts";
 
 const kinds = [
   ["each pod has", false],

@@ -17,7 +17,7 @@ import { eventually } from "../../../../support/eventually.ts";
 import { shmTable } from "../../../../support/shm-folder.ts";
 import { smallVolume } from "../../../../support/small-volume.ts";
 import { isRoot, skipUnless } from "../../../../support/skip-unless.ts";
-import { tierRig } from "../../../../support/tier-rig.ts";
+import { tierRig } from "../../../../unit/sidecar/sessions/tier-rig.ts";
 
 /** More than any machine has. */
 const huge = { entryCount: 67_108_864, entrySizeBytes: 1_048_576 };

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createMetrics } from "../../../../../runtime/index.ts";
 import { collectTierMetrics } from "../../../../../sidecar/sessions/metrics.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { SharedSessionsRig } from "../../../../unit/sidecar/sessions/shared-sessions-rig.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const all = ["relief-0", "relief-1", "relief-2"];

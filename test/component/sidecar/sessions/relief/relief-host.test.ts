@@ -7,7 +7,7 @@ import {
 } from "../../../../../sidecar/sessions/wire/peer-codec.ts";
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { SharedSessionsRig } from "../../../../unit/sidecar/sessions/shared-sessions-rig.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 test("a front cannot use the protocol between relief pods", async () => {

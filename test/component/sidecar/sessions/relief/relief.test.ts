@@ -6,7 +6,7 @@ import { collectTierMetrics } from "../../../../../sidecar/sessions/metrics.ts";
 import { Primary } from "../../../../../sidecar/sessions/protocol/primary.ts";
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { SharedSessionsRig } from "../../../../unit/sidecar/sessions/shared-sessions-rig.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const ids = Array.from({ length: 20 }, (_, id) => `${id}`);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { opsPortOf } from "../../../../../cli/cluster/access/pod-endpoint.ts";
 import { injectedPod, type Json } from "../../../../../operator/injection/index.ts";
-import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../../../operator/injection/injection-settings.ts";
 
 type Pod = Parameters<typeof opsPortOf>[0];
 

@@ -3,7 +3,7 @@ import {
   type BudgetObjects,
   checkBudgets,
 } from "../../../../../cli/cluster/check/budget-checks.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 const metadata = { namespace: "shop", name: "web" };
 const selector = { matchLabels: { app: "web" } };

@@ -12,9 +12,9 @@ import {
 } from "../../../../../cli/cluster/check/checks.ts";
 import type { InstalledDefinition, Pod } from "../../../../../cli/cluster/resources.ts";
 import { customResourceDefinition } from "../../../../../resources/index.ts";
-import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../../../operator/injection/injection-settings.ts";
 import { createCa } from "../../../../../runtime/identity/certificate.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21);
 

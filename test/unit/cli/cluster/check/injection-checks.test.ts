@@ -7,7 +7,7 @@ import {
   effectiveMode,
 } from "../../../../../cli/cluster/check/injection-checks.ts";
 import type { InstalledWebhook } from "../../../../../cli/cluster/resources.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 const config = (data: Record<string, string>) => ({ metadata: { name: "x" }, data });
 

@@ -3,7 +3,7 @@ import {
   checkNamespaces,
   checkPodMetadata,
 } from "../../../../../cli/cluster/check/metadata-checks.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 type Marks = Readonly<Record<string, string>>;
 

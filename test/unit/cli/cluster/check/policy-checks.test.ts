@@ -13,7 +13,7 @@ import {
   type Manifest,
   operatorPodPolicy,
 } from "../../../../../operator/manifests/index.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 const identity = { namespace: "sys", serviceAccount: "spillway-operator" };
 const inSys = new OperatorPolicies("sys");

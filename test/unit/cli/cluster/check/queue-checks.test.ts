@@ -4,7 +4,7 @@ import {
   type QueueObjects,
   routeOf,
 } from "../../../../../cli/cluster/check/queue-checks.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 const labels = { app: "web" };
 const metadata = { namespace: "shop", name: "web" };

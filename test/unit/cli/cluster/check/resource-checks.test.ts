@@ -5,7 +5,7 @@ import {
   type FoundResource,
 } from "../../../../../cli/cluster/check/resource-checks.ts";
 import type { Condition } from "../../../../../resources/index.ts";
-import { withFacts } from "../../../../support/message-facts.ts";
+import { withFacts } from "../../message-facts.ts";
 
 const lastTransitionTime = "2026-01-01T00:00:00Z";
 

@@ -21,7 +21,7 @@ import {
   type Json,
   tierManifest,
 } from "../../../../support/manifests.ts";
-import { facts, withFacts } from "../../../../support/message-facts.ts";
+import { facts, withFacts } from "../../message-facts.ts";
 
 const nowEpochMs = Date.UTC(2026, 10, 21, 12);
 const route = { request: "a.Q", response: "a.R" };

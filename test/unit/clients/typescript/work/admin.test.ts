@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { describe, expect, test } from "vitest";
 import { type JobFilter, RejectError } from "../../../../../clients/typescript/index.ts";
-import { testApp } from "../../../../support/test-app.ts";
+import { testApp } from "./test-app.ts";
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const zero = { ready: 0, running: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };

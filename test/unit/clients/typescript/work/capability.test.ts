@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { BytesValueSchema, StringValueSchema as Text } from "@bufbuild/protobuf/wkt";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Capability, RejectError } from "../../../../../clients/typescript/index.ts";
-import { type FakeCapabilityEndpoint, FakeHost } from "../../../../support/fake-work-backend.ts";
+import { type FakeCapabilityEndpoint, FakeHost } from "./fake-work-backend.ts";
 
 function open(work: unknown, options: object = { json: "mail" }) {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });

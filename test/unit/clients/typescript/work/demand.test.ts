@@ -8,7 +8,7 @@ import {
   WorkerError,
 } from "../../../../../clients/typescript/index.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
-import { type FakeDemandEndpoint, FakeHost } from "../../../../support/fake-work-backend.ts";
+import { type FakeDemandEndpoint, FakeHost } from "./fake-work-backend.ts";
 
 const tick = () => new Promise(setImmediate);
 const result = { case: "result", value: Buffer.from("7") } as const;

@@ -9,7 +9,7 @@ import {
   type SqlClient,
   type WorkContext,
 } from "../../../../../clients/typescript/index.ts";
-import { testApp } from "../../../../support/test-app.ts";
+import { testApp } from "./test-app.ts";
 
 const functions = {
   resize: async ({ width }: { id: string; width: number }) => ({ height: width / 2 }),

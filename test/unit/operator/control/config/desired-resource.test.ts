@@ -11,9 +11,9 @@ import {
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ParticipantsSchema } from "../../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/index.ts";
-import { testCapability, testDemand, testPod, testTier } from "../../../../support/control-rig.ts";
-import { HubRig } from "../../../../support/hub-rig.ts";
-import { readable, storedDemand } from "../../../../support/reconcile-rig.ts";
+import { testCapability, testDemand, testPod, testTier } from "../control-rig.ts";
+import { HubRig } from "../hub-rig.ts";
+import { readable, storedDemand } from "../../reconcile/reconcile-rig.ts";
 
 function take(held: ConfigCache, told: readonly ResponseKind[]): void {
   for (const it of told) {

@@ -7,7 +7,7 @@ import {
   PeerAddressSchema,
   PeersDeltaSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testDemand } from "../../../../support/control-rig.ts";
+import { testDemand } from "../control-rig.ts";
 
 const contract = { response: "x.X", schema: { descriptorSet: "aGk=" } };
 const demands = ["a.A", "b.B", "c.C"].map((request) =>

@@ -24,15 +24,15 @@ import {
   RefusalCode,
   type ReportSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testCapability, testDemand, testTier } from "../../../../support/control-rig.ts";
-import { HubRig, only } from "../../../../support/hub-rig.ts";
+import { testCapability, testDemand, testTier } from "../control-rig.ts";
+import { HubRig, only } from "../hub-rig.ts";
 import {
   pod,
   startMs,
   storedCapability,
   storedDemand,
   storedTier,
-} from "../../../../support/reconcile-rig.ts";
+} from "../../reconcile/reconcile-rig.ts";
 
 type ReportInit = MessageInitShape<typeof ReportSchema>;
 

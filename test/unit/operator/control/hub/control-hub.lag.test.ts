@@ -4,8 +4,8 @@ import {
   AcknowledgementSchema,
   AttachRequestSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testCapability, testDemand, testPod, testTier } from "../../../../support/control-rig.ts";
-import { HubRig } from "../../../../support/hub-rig.ts";
+import { testCapability, testDemand, testPod, testTier } from "../control-rig.ts";
+import { HubRig } from "../hub-rig.ts";
 
 const pod = testPod();
 const none = { resources: 0, generations: 0 };

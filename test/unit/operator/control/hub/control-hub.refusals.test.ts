@@ -4,8 +4,8 @@ import {
   RefusalCode,
   RefusalSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testPod } from "../../../../support/control-rig.ts";
-import { HubRig, only } from "../../../../support/hub-rig.ts";
+import { testPod } from "../control-rig.ts";
+import { HubRig, only } from "../hub-rig.ts";
 
 const digest = new Uint8Array(32);
 

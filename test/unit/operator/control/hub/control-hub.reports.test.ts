@@ -5,8 +5,8 @@ import {
   CertificateSchema,
   RefusalCode,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testCapability, testDemand, testPod, testTier } from "../../../../support/control-rig.ts";
-import { HubRig, kinds, only } from "../../../../support/hub-rig.ts";
+import { testCapability, testDemand, testPod, testTier } from "../control-rig.ts";
+import { HubRig, kinds, only } from "../hub-rig.ts";
 
 describe("messages from a sidecar", () => {
   test("reports are stored only for resources that select the pod, and others are refused", () => {

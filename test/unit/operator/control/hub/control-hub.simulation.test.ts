@@ -12,8 +12,8 @@ import {
   testDemand,
   testPod,
   type TestPod,
-} from "../../../../support/control-rig.ts";
-import { HubRig } from "../../../../support/hub-rig.ts";
+} from "../control-rig.ts";
+import { HubRig } from "../hub-rig.ts";
 
 const contracts = ["a.A", "b.B"].map((request) => ({
   request,

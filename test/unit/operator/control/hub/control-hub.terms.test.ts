@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RefusalCode } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testCapability, testDemand, testPod } from "../../../../support/control-rig.ts";
-import { HubRig, kinds, only } from "../../../../support/hub-rig.ts";
+import { testCapability, testDemand, testPod } from "../control-rig.ts";
+import { HubRig, kinds, only } from "../hub-rig.ts";
 
 const replicated = () => testDemand();
 

@@ -8,8 +8,8 @@ import {
 import { ResourceSchema } from "../../../../../proto/gen/spillway/control/v1/node_config_pb.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/config-cache.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
-import { testCapability, testDemand, testPod, testTier } from "../../../../support/control-rig.ts";
-import { HubRig, kinds, only } from "../../../../support/hub-rig.ts";
+import { testCapability, testDemand, testPod, testTier } from "../control-rig.ts";
+import { HubRig, kinds, only } from "../hub-rig.ts";
 
 const digest = new Uint8Array(32).fill(1);
 

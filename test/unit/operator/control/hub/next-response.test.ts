@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { DesiredDemand } from "../../../../../operator/control/index.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/config-cache.ts";
-import { testDemand, testPod } from "../../../../support/control-rig.ts";
-import { HubRig, only } from "../../../../support/hub-rig.ts";
+import { testDemand, testPod } from "../control-rig.ts";
+import { HubRig, only } from "../hub-rig.ts";
 
 /** A Demand of one of a few contracts: which one, its descriptor set's first character says. */
 function demandOf(uid: string, contract: string): DesiredDemand {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { StreamId } from "../../../../../operator/control/hub/hub-messages.ts";
-import { testCapability, testPod } from "../../../../support/control-rig.ts";
-import { HubRig } from "../../../../support/hub-rig.ts";
+import { testCapability, testPod } from "../control-rig.ts";
+import { HubRig } from "../hub-rig.ts";
 
 const capability = testCapability();
 const capabilityUids = [capability.uid];

@@ -7,8 +7,8 @@ import {
   RefusalCode,
   ReportSchema,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { testDemand } from "../../../../support/control-rig.ts";
-import { HubRig } from "../../../../support/hub-rig.ts";
+import { testDemand } from "../control-rig.ts";
+import { HubRig } from "../hub-rig.ts";
 
 const resource = { uid: "u", generation: 1n };
 const latency = { count: 3n, p50Us: 4n, p99Us: 5n };

@@ -8,7 +8,7 @@ import {
 import { createCertificateRequest } from "../../../../../runtime/identity/certificate-request.ts";
 import { readLeaf } from "../../../../../runtime/identity/certificate.ts";
 import { FakeClock } from "../../../../support/fake-clock.ts";
-import { MemorySecret } from "../../../../support/control-rig.ts";
+import { MemorySecret } from "../control-rig.ts";
 
 const hourMs = 3_600_000;
 const policy: RotationPolicy = {

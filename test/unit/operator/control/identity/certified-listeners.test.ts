@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { CertificateAuthority } from "../../../../../operator/control/index.ts";
 import { CertifiedListeners } from "../../../../../operator/control/identity/certified-listeners.ts";
-import { MemorySecret } from "../../../../support/control-rig.ts";
+import { MemorySecret } from "../control-rig.ts";
 import { FakeClock } from "../../../../support/fake-clock.ts";
 
 const hourMs = 3_600_000;

@@ -3,7 +3,7 @@ import {
   isIdentityOf,
   podIdentityOf,
 } from "../../../../../operator/control/identity/pod-identity.ts";
-import { reviewedAs, testPod } from "../../../../support/control-rig.ts";
+import { reviewedAs, testPod } from "../control-rig.ts";
 
 const pod = testPod("web-0", "shop");
 

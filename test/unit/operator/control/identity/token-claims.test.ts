@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseToken } from "../../../../../operator/control/identity/token-claims.ts";
-import { testPod, tokenOf } from "../../../../support/control-rig.ts";
+import { testPod, tokenOf } from "../control-rig.ts";
 
 const nowMs = 1_800_000_000_000;
 const pod = testPod();

@@ -6,7 +6,7 @@ import {
 import type { TokenReviewStatus } from "../../../../../operator/control/ports.ts";
 import { RefusalCode } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
-import { reviewedAs, testPod, tokenOf } from "../../../../support/control-rig.ts";
+import { reviewedAs, testPod, tokenOf } from "../control-rig.ts";
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 const epochMs = 1_800_000_000_000;

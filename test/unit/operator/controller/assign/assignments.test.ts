@@ -7,7 +7,7 @@ import {
   cachedCapability,
   cachedDemand,
   cachedTier,
-} from "../../../../support/cached-resources.ts";
+} from "../cached-resources.ts";
 
 const noRelays = { running: [], active: [], ready: [] };
 

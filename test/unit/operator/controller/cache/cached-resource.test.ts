@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { readCached } from "../../../../../operator/controller/cache/cached-resource.ts";
-import { cachedCapability, cachedDemand } from "../../../../support/cached-resources.ts";
+import { cachedCapability, cachedDemand } from "../cached-resources.ts";
 import { type Json } from "../../../../support/manifests.ts";
-import { storedCapability, storedDemand } from "../../../../support/reconcile-rig.ts";
+import { storedCapability, storedDemand } from "../../reconcile/reconcile-rig.ts";
 
 const status: Json = {
   observedGeneration: 1,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ScaleClient } from "../../../../../operator/controller/cache/scale-client.ts";
-import { pod } from "../../../../support/reconcile-rig.ts";
+import { pod } from "../../reconcile/reconcile-rig.ts";
 
 const place = { kind: "Deployment", namespace: "shop", name: "worker" } as const;
 

@@ -6,7 +6,7 @@ import {
   withSlowRetry,
 } from "../../../../../operator/controller/loops/rejections.ts";
 import { ApiError, type ApiErrorCode } from "../../../../../operator/kubernetes/index.ts";
-import { runtimeRig } from "../../../../support/runtime-rig.ts";
+import { runtimeRig } from "../../../../component/operator/runtime-rig.ts";
 
 const context = { signal: new AbortController().signal };
 

@@ -9,7 +9,7 @@ import type { ObjectError } from "../../../../../operator/controller/error-log.t
 import { ApiError, type ApiObject, silentLog } from "../../../../../operator/kubernetes/index.ts";
 import type { StoredMetadata } from "../../../../../resources/index.ts";
 import { FakeClock } from "../../../../support/fake-clock.ts";
-import { readable, storedDemand } from "../../../../support/reconcile-rig.ts";
+import { readable, storedDemand } from "../../reconcile/reconcile-rig.ts";
 
 interface Told {
   readonly ready: number;

@@ -5,7 +5,7 @@ import {
   injectedTrust,
   type InjectedPod,
 } from "../../../../../operator/controller/trust/injected-trust.ts";
-import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../../injection/injection-settings.ts";
 
 const certificate = (body: string): string =>
   `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;

@@ -4,7 +4,7 @@ import {
   lacksSidecar,
   type ObservedPod,
 } from "../../../../../operator/injection/index.ts";
-import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../injection-settings.ts";
 
 const inject = (value: string) => ({ "spillway.dev/inject": value });
 const injected = { "spillway.dev/injected": "true" };

@@ -13,8 +13,8 @@ import {
   markRefusals,
   settingRefusals,
   shapeRefusals,
-} from "../../../../support/injection-refusals.ts";
-import { injectionSettings as settings, plainPod } from "../../../../support/injection-settings.ts";
+} from "../../../../cluster/injection-refusals.ts";
+import { injectionSettings as settings, plainPod } from "../injection-settings.ts";
 
 describe("a pod is refused with the policy's message, or with a suggested name", () => {
   test.each([...markRefusals, ...shapeRefusals, ...settingRefusals])("$name", (row) => {

@@ -9,8 +9,8 @@ import {
   refusalsOf,
   stringsAt,
 } from "../../../../../operator/injection/index.ts";
-import { injectionSettings as settings, plainPod } from "../../../../support/injection-settings.ts";
-import { podShapes } from "../../../../support/pod-shapes.ts";
+import { injectionSettings as settings, plainPod } from "../injection-settings.ts";
+import { podShapes } from "../../../../cluster/pod-shapes.ts";
 
 const mounts = [
   { name: "spillway-shm", mountPath: "/dev/shm" },

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { injectionPatch, type JsonObject } from "../../../../../operator/injection/index.ts";
 import { podAnnotations } from "../../../../../operator/injection/metadata-keys.ts";
 import { decideAdmission } from "../../../../../operator/injection/webhook/index.ts";
-import { injectionSettings, plainPod } from "../../../../support/injection-settings.ts";
+import { injectionSettings, plainPod } from "../injection-settings.ts";
 
 const settings = injectionSettings;
 const pod = plainPod() as JsonObject;

@@ -4,7 +4,7 @@ import {
   parseReview,
   encodeReviewResponse,
 } from "../../../../../operator/injection/webhook/admission-review.ts";
-import { podReview } from "../../../../support/webhook-rig.ts";
+import { podReview } from "../../../../component/operator/injection/webhook/webhook-rig.ts";
 
 const bytesOf = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 const { uid } = podReview().request;

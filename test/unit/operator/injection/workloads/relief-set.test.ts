@@ -9,7 +9,7 @@ import {
 } from "../../../../../operator/injection/index.ts";
 import type { ReliefPodOptions } from "../../../../../resources/index.ts";
 import { quantityBytes } from "../../../../../resources/settings/index.ts";
-import { injectionSettings } from "../../../../support/injection-settings.ts";
+import { injectionSettings } from "../injection-settings.ts";
 
 const room = {
   memory: "160Mi",

@@ -13,7 +13,7 @@ import {
   reporting,
   startMs,
   storedDemand,
-} from "../../../../support/reconcile-rig.ts";
+} from "../reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
 

@@ -18,7 +18,7 @@ import {
   reporting,
   startMs,
   storedCapability,
-} from "../../../../support/reconcile-rig.ts";
+} from "../reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
 

@@ -8,7 +8,7 @@ import {
   scaleInStep,
 } from "../../../../../operator/reconcile/scaling/scale-in.ts";
 import { rolesOf } from "../../../../../operator/reconcile/scaling/kept-queues.ts";
-import { pod, pool, report, startMs } from "../../../../support/reconcile-rig.ts";
+import { pod, pool, report, startMs } from "../reconcile-rig.ts";
 
 type Pod = SelectedPod<PoolReport>;
 

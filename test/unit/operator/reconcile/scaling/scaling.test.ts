@@ -23,7 +23,7 @@ import {
   report,
   startMs,
   storedCapability,
-} from "../../../../support/reconcile-rig.ts";
+} from "../reconcile-rig.ts";
 import { SeededRandom } from "../../../../support/seeded-random.ts";
 
 interface Worker {

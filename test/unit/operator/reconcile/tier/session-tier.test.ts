@@ -6,7 +6,7 @@ import {
 } from "../../../../../operator/reconcile/index.ts";
 import type { SessionTierStatus } from "../../../../../resources/index.ts";
 import type { Json } from "../../../../support/manifests.ts";
-import { pod, reporting, startMs, storedTier } from "../../../../support/reconcile-rig.ts";
+import { pod, reporting, startMs, storedTier } from "../reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
 const table: FrontReport = {

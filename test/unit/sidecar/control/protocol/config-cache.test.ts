@@ -8,7 +8,7 @@ import {
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/index.ts";
 import { controlLimits } from "../../../../../sidecar/control/protocol/control-limits.ts";
-import { controlResource } from "../../../../support/control-resource.ts";
+import { controlResource } from "../control-resource.ts";
 
 function version(number: number) {
   return { number: BigInt(number), digest: new Uint8Array([number & 255, number >> 8]) };

@@ -5,9 +5,9 @@ import {
   ConfigDeltaSchema,
   RefusalCode,
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import { ControlEngineRig, version } from "../../../../support/control-engine-rig.ts";
-import { capabilityStatus, nodeStatus, tierState } from "../../../../support/node-status.ts";
-import { controlResource } from "../../../../support/control-resource.ts";
+import { ControlEngineRig, version } from "../control-engine-rig.ts";
+import { capabilityStatus, nodeStatus, tierState } from "../node-status.ts";
+import { controlResource } from "../control-resource.ts";
 
 const work = {
   resources: [

@@ -8,7 +8,7 @@ import {
 } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { TierState } from "../../../../../sidecar/sessions/service/tier-state.ts";
 import { acknowledgeWithTiers } from "../../../../../sidecar/control/protocol/provisioner.ts";
-import { tierState } from "../../../../support/node-status.ts";
+import { tierState } from "../node-status.ts";
 
 const resourceOf = (uid: string): ResourceVersion =>
   create(ResourceVersionSchema, { uid, generation: 2n });

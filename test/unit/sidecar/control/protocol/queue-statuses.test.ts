@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ControlEngineRig } from "../../../../support/control-engine-rig.ts";
-import { controlResource } from "../../../../support/control-resource.ts";
+import { ControlEngineRig } from "../control-engine-rig.ts";
+import { controlResource } from "../control-resource.ts";
 
 const resources = [controlResource({ kind: "Demand", uid: "uid-mails", name: "mails" })];
 const primary = { nodeId: "uid-1", incarnation: 3 };

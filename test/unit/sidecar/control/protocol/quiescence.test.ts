@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, it } from "vitest";
 import { QuiesceSchema } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { Quiescence } from "../../../../../sidecar/control/protocol/quiescence.ts";
-import { capabilityStatus, nodeStatus } from "../../../../support/node-status.ts";
+import { capabilityStatus, nodeStatus } from "../node-status.ts";
 
 const nameOf = (uid: string) => (uid === "uid-work" ? "work" : undefined);
 

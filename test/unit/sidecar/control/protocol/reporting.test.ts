@@ -6,7 +6,7 @@ import {
   demandStatus,
   nodeStatus,
   tierState,
-} from "../../../../support/node-status.ts";
+} from "../node-status.ts";
 
 const pace = { intervalMs: 10_000, minIntervalMs: 200 };
 const none: ReadonlySet<string> = new Set();

@@ -5,7 +5,7 @@ import {
   AnnouncementIntake,
   type IntakeResult,
 } from "../../../../../sidecar/peers/discovery/announcement-intake.ts";
-import { announcement, demand } from "../../../../support/announcements.ts";
+import { announcement, demand } from "../announcements.ts";
 
 type Fields = MessageInitShape<typeof AnnouncementSchema>;
 

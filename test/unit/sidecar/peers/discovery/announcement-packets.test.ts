@@ -10,7 +10,7 @@ import {
   announcementKey,
   signAnnouncement,
 } from "../../../../../sidecar/peers/signed-announcement.ts";
-import { announcedNode, demand } from "../../../../support/announcements.ts";
+import { announcedNode, demand } from "../announcements.ts";
 
 const key = announcementKey(new Uint8Array(32), "c", "ns");
 

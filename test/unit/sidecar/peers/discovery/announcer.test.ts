@@ -6,7 +6,7 @@ import {
   DiscoveryError,
 } from "../../../../../sidecar/peers/discovery/announcer.ts";
 import type { AnnouncementSource } from "../../../../../sidecar/peers/discovery/sighting.ts";
-import { announcedNode, announcement, demand } from "../../../../support/announcements.ts";
+import { announcedNode, announcement, demand } from "../announcements.ts";
 
 function announcer(chance = 0.5, options: Partial<AnnouncerOptions> = {}): Announcer {
   return new Announcer({ ...announcedNode(), ...options }, { next: () => chance });

@@ -10,7 +10,7 @@ import {
   discoverySources,
   type Sighting,
 } from "../../../../../sidecar/peers/discovery/sighting.ts";
-import { demand } from "../../../../support/announcements.ts";
+import { demand } from "../announcements.ts";
 
 const at = (host: string, port = 7000) => ({ host, port });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { sameDemands, sameEndpoints } from "../../../../../sidecar/peers/discovery/sighting.ts";
-import { demand } from "../../../../support/announcements.ts";
+import { demand } from "../announcements.ts";
 
 describe("sameDemands", () => {
   test.each([

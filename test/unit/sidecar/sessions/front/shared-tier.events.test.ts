@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { Subscribers } from "../../../../../sidecar/sessions/protocol/events.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
-import { valueOf } from "../../../../support/tier-rig.ts";
+import { SharedSessionsRig } from "../shared-sessions-rig.ts";
+import { valueOf } from "../tier-rig.ts";
 
 /** Subscribes at `web-0`. `take` lets time pass, and returns the new events. */
 function listen(rig: SharedSessionsRig) {

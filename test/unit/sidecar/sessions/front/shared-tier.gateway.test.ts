@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Call } from "../../../../../sidecar/sessions/protocol/messages.ts";
 import { FrontHost } from "../../../../../sidecar/sessions/front/front-host.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
-import { valueOf } from "../../../../support/tier-rig.ts";
+import { SharedSessionsRig } from "../shared-sessions-rig.ts";
+import { valueOf } from "../tier-rig.ts";
 
 /** A tier whose gateway has every session. Its tag is the id's first word. */
 async function tierWithGateway(createdAt: Readonly<Record<string, string>> = {}) {

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { createMetrics } from "../../../../../runtime/index.ts";
 import { collectTierMetrics } from "../../../../../sidecar/sessions/metrics.ts";
-import { startRedisFronts } from "../../../../support/redis-connections.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { startRedisFronts } from "../api/redis/redis-connections.ts";
+import { SharedSessionsRig } from "../shared-sessions-rig.ts";
 
 const largest = "a".repeat(262_144);
 /** With the id `ann` and 32 bytes more, it fills a slot. */

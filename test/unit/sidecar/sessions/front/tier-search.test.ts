@@ -2,8 +2,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { searchLimits } from "../../../../../sidecar/sessions/search/engine/index.ts";
 import type { TierSearch } from "../../../../../sidecar/sessions/front/tier-search.ts";
 import { RecordFile } from "../../../../../sidecar/sessions/store/record-file.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
-import { valueOf } from "../../../../support/tier-rig.ts";
+import { SharedSessionsRig } from "../shared-sessions-rig.ts";
+import { valueOf } from "../tier-rig.ts";
 
 const wordsOf = (text: string) => text.split(" ").map((word) => Buffer.from(word));
 const definition = wordsOf("ON JSON PREFIX 1 s: SCHEMA $.user AS user TAG $.n AS n NUMERIC");

@@ -1,10 +1,10 @@
 /** A store of the user's, behind relief pods. */
 import { expect, test, vi } from "vitest";
 import type { ReliefStore, StoreStatus } from "../../../../../cli/relief.ts";
-import { MapStore } from "../../../../support/map-store.ts";
-import { startRedisFronts } from "../../../../support/redis-connections.ts";
-import { type RigOptions, SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
-import { valueOf } from "../../../../support/tier-rig.ts";
+import { MapStore } from "../map-store.ts";
+import { startRedisFronts } from "../api/redis/redis-connections.ts";
+import { type RigOptions, SharedSessionsRig } from "../shared-sessions-rig.ts";
+import { valueOf } from "../tier-rig.ts";
 
 function start(openStore: () => ReliefStore | undefined, reliefs = 1, options: RigOptions = {}) {
   return SharedSessionsRig.start(reliefs, undefined, { ...options, openStore });

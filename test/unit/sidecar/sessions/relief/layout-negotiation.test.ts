@@ -4,7 +4,7 @@ import {
   type RecordLayout,
   recordLayouts,
 } from "../../../../../sidecar/sessions/store/record-bytes.ts";
-import { SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { SharedSessionsRig } from "../shared-sessions-rig.ts";
 
 const [baseline] = recordLayouts;
 /** It writes the baseline's bytes, so that the real decoder reads them. */

@@ -6,9 +6,9 @@ import {
   relayService,
 } from "../../../../../sidecar/sessions/wire/channel-codec.ts";
 import { relayDrainMs } from "../../../../../sidecar/sessions/relief/relays.ts";
-import { type RigOptions, SharedSessionsRig } from "../../../../support/shared-sessions-rig.ts";
+import { type RigOptions, SharedSessionsRig } from "../shared-sessions-rig.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { valueOf } from "../../../../support/tier-rig.ts";
+import { valueOf } from "../tier-rig.ts";
 
 const renewal = encodeFrontMessages([{ type: "request", id: 1 }]);
 

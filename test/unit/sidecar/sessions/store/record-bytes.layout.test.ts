@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { stampAfter, noStamp } from "../../../../../runtime/pure/stamp.ts";
 import { decodeRecord, encodeRecord } from "../../../../../sidecar/sessions/store/record-bytes.ts";
 import type { SessionRecord } from "../../../../../sidecar/sessions/store/records/index.ts";
-import { goldenBytes } from "../../../../support/golden-bytes.ts";
+import { goldenBytes } from "./golden-bytes.ts";
 
 const startMs = 1_700_000_000_000;
 

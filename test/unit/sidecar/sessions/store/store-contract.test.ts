@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { type ReliefStore, storeContract } from "../../../../../cli/relief.ts";
-import { MapStore } from "../../../../support/map-store.ts";
+import { MapStore } from "../map-store.ts";
 
 /** @returns the names of the checks that fail. */
 async function failuresOf(changes: (db: MapStore) => Partial<ReliefStore>): Promise<string[]> {

@@ -3,7 +3,7 @@ import { noStamp, stampAfter } from "../../../../../runtime/pure/stamp.ts";
 import { full, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";
 import { counterBytes } from "../../../../../sidecar/sessions/table/sizes.ts";
 import { TableKey } from "../../../../../sidecar/sessions/table/table-key.ts";
-import { entryOf, Killed, tableRig } from "../../../../support/table-rig.ts";
+import { entryOf, Killed, tableRig } from "./table-rig.ts";
 
 type Rig = ReturnType<typeof tableRig>;
 const hourMs = 3_600_000;

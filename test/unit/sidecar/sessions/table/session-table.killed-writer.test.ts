@@ -10,7 +10,7 @@ import {
   snapshots,
   tableScenarios,
   valueOf,
-} from "../../../../support/table-scenarios.ts";
+} from "./table-scenarios.ts";
 
 /** More than a read makes; one that finds a set locked goes on to look at the same word. */
 const maxLooks = 12;

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { conflict, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";
 import { noStamp, type Stamp } from "../../../../../runtime/pure/stamp.ts";
-import { tableRig } from "../../../../support/table-rig.ts";
+import { tableRig } from "./table-rig.ts";
 
 interface Kept {
   readonly value: Uint8Array;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { busy, full, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";
 import { compareStamps, noStamp, type Stamp } from "../../../../../runtime/pure/stamp.ts";
-import { entryOf, tableRig } from "../../../../support/table-rig.ts";
+import { entryOf, tableRig } from "./table-rig.ts";
 
 const text = (value: string) => Uint8Array.from(value, (it) => it.charCodeAt(0));
 

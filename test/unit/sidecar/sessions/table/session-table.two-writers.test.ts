@@ -11,7 +11,7 @@ import {
   type TableRig,
   type TableScenario,
   tableScenarios,
-} from "../../../../support/table-scenarios.ts";
+} from "./table-scenarios.ts";
 
 const pairs = tableScenarios.flatMap((first) =>
   tableScenarios.filter(({ base }) => base === first.base).map((second) => ({ first, second })),

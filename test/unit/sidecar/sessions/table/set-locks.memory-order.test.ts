@@ -6,7 +6,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { controlBytes } from "../../../../../sidecar/sessions/table/sizes.ts";
 import { SessionTable, TableMemory } from "../../../../../sidecar/sessions/table/index.ts";
-import { tableRig } from "../../../../support/table-rig.ts";
+import { tableRig } from "./table-rig.ts";
 
 /** A process with arm64's barriers that reads a table with the session "ann". */
 function recordingReader() {

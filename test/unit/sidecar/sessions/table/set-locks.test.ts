@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/geometry.ts";
 import { control, isLocked, SetLocks } from "../../../../../sidecar/sessions/table/set-locks.ts";
 import { TableMemory } from "../../../../../sidecar/sessions/table/table-memory.ts";
-import { CrashingMemory, Killed } from "../../../../support/table-rig.ts";
+import { CrashingMemory, Killed } from "./table-rig.ts";
 
 function locksOf(
   slot: number,

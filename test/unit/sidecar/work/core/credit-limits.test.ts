@@ -5,7 +5,7 @@ import { ToDemandSchema } from "../../../../../proto/gen/spillway/work/v1/work_p
 import { capabilitySettings } from "../../../../../resources/settings/index.ts";
 import { maxChannelCredit } from "../../../../../sidecar/work/core/credit-limits.ts";
 import { decodeToDemand, encodeToDemand } from "../../../../../sidecar/work/wire/work-messages.ts";
-import { CapabilityRig } from "../../../../support/capability-rig.ts";
+import { CapabilityRig } from "../capability-rig.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
 const field = capabilitySettings.fields.find(({ name }) => name === "concurrency");

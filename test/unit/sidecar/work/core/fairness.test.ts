@@ -7,7 +7,7 @@ import {
   type SeenJob,
   stepsOf,
   unblockedJobs,
-} from "../../../../support/queue-steps.ts";
+} from "../queue-steps.ts";
 
 const priorityOf = ({ options }: SeenJob): number => options.priority ?? 4;
 const laneOf = (job: SeenJob): string => `${priorityOf(job)}/${job.options.fairnessKey ?? ""}`;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { leaseOf } from "../../../../../sidecar/work/core/messages.ts";
 import { leaseKey } from "../../../../../sidecar/work/worker/held-lease.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
+import { recordsOf, restoreAtOnce } from "../queue-steps.ts";
 
 const most = 2 ** 30;
 

@@ -6,7 +6,7 @@ import {
   ToWorkerSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { leaseOf } from "../../../../../sidecar/work/core/messages.ts";
-import { CapabilityRig } from "../../../../support/capability-rig.ts";
+import { CapabilityRig } from "../capability-rig.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 
 test("every message from a demand round-trips through the wire format", () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { createMetrics } from "../../../../../runtime/index.ts";
 import { collectNodeMetrics, nodeMetrics } from "../../../../../sidecar/work/metrics.ts";
 import { introducePeers } from "../../../../support/node-cluster.ts";
-import { echoResult, type Pod, ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { echoResult, type Pod, ReplicatedPods } from "../replicated-pods.ts";
 
 const noBytes = new Uint8Array();
 

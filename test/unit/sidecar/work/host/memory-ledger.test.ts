@@ -4,7 +4,7 @@ import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { chargeLimit } from "../../../../../sidecar/work/host/memory-ledger.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
-import { type Pod, ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { type Pod, ReplicatedPods } from "../replicated-pods.ts";
 
 const mib = 1_048_576;
 

@@ -6,7 +6,7 @@ import { ReconnectingChannel } from "../../../../../sidecar/peers/named-channels
 import { encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { replicationService } from "../../../../../sidecar/work/host/pod-channels.ts";
 import type { ClusterNode } from "../../../../support/node-cluster.ts";
-import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../replicated-pods.ts";
 
 test("only a pod of the Demand gets a response", async () => {
   const pods = await ReplicatedPods.start();

@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from "vitest";
 import type { JobInfo } from "../../../../../sidecar/work/service/work-service.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
-import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../replicated-pods.ts";
 
 /** A text of a little less than 2 MiB in field 1. Eight fit into a queue's part of the budget. */
 const result = Buffer.concat([Buffer.from([10, 128, 128, 127]), Buffer.alloc(127 * 2 ** 14, "a")]);

@@ -6,9 +6,9 @@ import {
   mayNeedEviction,
   noCharge,
 } from "../../../../../sidecar/work/core/memory-charge.ts";
-import { addPage, callBatch } from "../../../../support/batch-pages.ts";
+import { addPage, callBatch } from "../batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { FailingOver, recordsOf, restoreAtOnce } from "../../../../support/queue-steps.ts";
+import { FailingOver, recordsOf, restoreAtOnce } from "../queue-steps.ts";
 
 const id = "1.parent.0.mails";
 const minuteMs = 60_000;

@@ -7,7 +7,7 @@ import {
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { rigLease } from "../../../../support/demand-rig.ts";
 import type { PartialDemandOptions } from "../../../../support/engine-options.ts";
-import { FailingOver } from "../../../../support/queue-steps.ts";
+import { FailingOver } from "../queue-steps.ts";
 
 const mebibyte = 2 ** 20;
 const atOnce = { backoff: { initialMs: 0 } };

@@ -5,7 +5,7 @@ import { JobSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb
 import { searchJobs } from "../../../../../sidecar/work/queue/job-search.ts";
 import { jobCodec } from "../../../../../proto/gen/codecs/queues-queues.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreAtOnce, recordsOf } from "../../../../support/queue-steps.ts";
+import { restoreAtOnce, recordsOf } from "../queue-steps.ts";
 
 const options = {
   retry: { maxAttempts: 1 },

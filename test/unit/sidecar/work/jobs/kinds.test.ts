@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { ReleaseCause } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { FailingOver } from "../../../../support/queue-steps.ts";
+import { FailingOver } from "../queue-steps.ts";
 
 const reportOf = ({ queue, nowMs }: DemandRig) => queue.report(nowMs);
 

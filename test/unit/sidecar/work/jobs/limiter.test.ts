@@ -12,7 +12,7 @@ import {
   type SeenJob,
   stepsOf,
   unblockedJobs,
-} from "../../../../support/queue-steps.ts";
+} from "../queue-steps.ts";
 import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts";
 
 const keyOf = ({ options }: SeenJob): string => options.fairnessKey ?? "";

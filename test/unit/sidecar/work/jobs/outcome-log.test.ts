@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreQueue } from "../queue-steps.ts";
 
 const request = Uint8Array.from({ length: 50_000 }, (_, index) => index);
 const keys = { fairnessKey: "customer-7", uniqueKey: "cart-7" };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FailingOver } from "../../../../support/queue-steps.ts";
+import { FailingOver } from "../queue-steps.ts";
 
 const setPaused = ({ rig }: FailingOver, isPaused: boolean) =>
   rig.call({ type: "admin", request: { case: "setPaused", value: isPaused } });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { AddOrigin } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { receiptLimits, Receipts } from "../../../../../sidecar/work/jobs/receipts.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreQueue } from "../queue-steps.ts";
 
 function first(number: number, fields: Partial<AddOrigin> = {}): { origin: AddOrigin } {
   return { origin: { producerId: "p", number, confirmedThrough: 0, isRepeat: false, ...fields } };

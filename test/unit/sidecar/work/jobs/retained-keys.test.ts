@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { QueuePlayer, restoreQueue, stepsOf } from "../../../../support/queue-steps.ts";
+import { QueuePlayer, restoreQueue, stepsOf } from "../queue-steps.ts";
 
 const keys = { maxJobs: 100_000, maxAgeMs: 86_400_000 };
 const options = { retention: { maxJobs: 0, keys }, deadLetter: { maxJobs: 0 } };

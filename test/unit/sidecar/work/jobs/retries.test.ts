@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { JobFilter } from "../../../../../sidecar/work/jobs/job-filter.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreAtOnce, recordsOf, restoreQueue } from "../queue-steps.ts";
 
 const hourMs = 3_600_000;
 

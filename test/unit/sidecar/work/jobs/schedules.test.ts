@@ -4,7 +4,7 @@ import { nextCronEpochMs } from "../../../../../runtime/calendar.ts";
 import type { Calendar } from "../../../../../sidecar/work/core/ports.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
-import { restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreQueue } from "../queue-steps.ts";
 
 const minuteMs = 60_000;
 const schedule = { name: "tick", cron: "1", timeZone: "UTC", request: Uint8Array.of(5) };

@@ -8,7 +8,7 @@ import {
   restoreQueue,
   type Step,
   stepsOf,
-} from "../../../../support/queue-steps.ts";
+} from "../queue-steps.ts";
 import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts";
 
 const keys: AddOptions[] = [

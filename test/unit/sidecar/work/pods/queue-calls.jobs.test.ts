@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Settlement } from "../../../../../sidecar/work/service/work-service.ts";
-import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../replicated-pods.ts";
 
 const batchId = "1.parent.0.mails";
 const page = create(BatchCallSchema, {

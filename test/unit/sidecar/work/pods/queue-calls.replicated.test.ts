@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { cursorAfter } from "../../../../../sidecar/work/service/job-pages.ts";
 import type { JobPage } from "../../../../../sidecar/work/service/work-service.ts";
-import { echoResult, ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { echoResult, ReplicatedPods } from "../replicated-pods.ts";
 
 const error = { code: "BAD", message: "it is bad", retryable: false, details: "" };
 

@@ -12,7 +12,7 @@ import {
   introducePeers,
   type NodeCluster,
 } from "../../../../support/node-cluster.ts";
-import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../replicated-pods.ts";
 
 const demands = [{ name: "echo" }];
 const capabilities = [{ name: "echo" }];

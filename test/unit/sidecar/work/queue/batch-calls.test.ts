@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { addPage, callBatch, type Child } from "../../../../support/batch-pages.ts";
+import { addPage, callBatch, type Child } from "../batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { FailingOver } from "../../../../support/queue-steps.ts";
+import { FailingOver } from "../queue-steps.ts";
 
 const mebibyte = 2 ** 20;
 const idOf = (level: number, name = "mails") => `${level}.parent.0.${name}`;

@@ -1,7 +1,7 @@
 /** Tests backpressure on producers, idempotency keys, and the limits on an add. */
 import { describe, expect, test } from "vitest";
 import { DemandRig, rigIdIssuer } from "../../../../support/demand-rig.ts";
-import { restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreQueue } from "../queue-steps.ts";
 
 describe("a full queue", () => {
   test("refuses with QUEUE_FULL, the value, the limit and when to retry", () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Lease } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { DemandRig, type RigWorker, sentTo } from "../../../../support/demand-rig.ts";
-import { restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreQueue } from "../queue-steps.ts";
 
 const atOnce = { delayMs: 0 };
 

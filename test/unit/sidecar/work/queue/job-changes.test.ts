@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { type JobFilter, maxScannedJobs } from "../../../../../sidecar/work/jobs/job-filter.ts";
 import type { Bulk } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { validateBulk } from "../../../../../sidecar/work/queue/job-changes.ts";
-import { addPage } from "../../../../support/batch-pages.ts";
+import { addPage } from "../batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { FailingOver } from "../../../../support/queue-steps.ts";
+import { FailingOver } from "../queue-steps.ts";
 
 const batch = "1.parent.0.mails";
 

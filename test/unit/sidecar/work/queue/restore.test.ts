@@ -1,7 +1,7 @@
 /** Tests the guarantees that still hold after a queue is rebuilt from a replica. */
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreAtOnce, recordsOf, restoreQueue } from "../../../../support/queue-steps.ts";
+import { restoreAtOnce, recordsOf, restoreQueue } from "../queue-steps.ts";
 
 const failOver = (from: DemandRig): DemandRig => restoreQueue(from, new DemandRig());
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { DemandPod, Term } from "../../../../../sidecar/terms/queue-term.ts";
 import { Spread } from "../../../../../sidecar/work/replication/spread.ts";
-import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../replicated-pods.ts";
 
 /** Three pods that start one after the other, so that the first gets every queue. */
 async function start(count: number) {

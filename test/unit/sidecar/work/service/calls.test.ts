@@ -6,7 +6,7 @@ import { silentLogger } from "../../../../../runtime/index.ts";
 import { createWorkService } from "../../../../../sidecar/work/node.ts";
 import { QueueClient } from "../../../../../sidecar/work/pods/queue-client.ts";
 import type { Call } from "../../../../../sidecar/work/service/calls.ts";
-import { ReplicatedPods } from "../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../replicated-pods.ts";
 
 const fields = [...CallSchema.fields, ...ToQueueSchema.fields].filter(
   ({ oneof, message }) => oneof !== undefined && message !== CallSchema,

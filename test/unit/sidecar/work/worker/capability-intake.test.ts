@@ -1,6 +1,6 @@
 /** Tests pulls, that only free slots give credit, and that STARTED is sent before a job runs. */
 import { describe, expect, test } from "vitest";
-import { CapabilityRig } from "../../../../support/capability-rig.ts";
+import { CapabilityRig } from "../capability-rig.ts";
 
 describe("a worker's credit", () => {
   test("is zero without a pull", () => {

@@ -1,6 +1,6 @@
 /** After the operator sends QUIESCE, a capability takes no new jobs for a while. */
 import { describe, expect, test } from "vitest";
-import { CapabilityRig } from "../../../../support/capability-rig.ts";
+import { CapabilityRig } from "../capability-rig.ts";
 
 function quiesced() {
   const rig = new CapabilityRig({ concurrency: 2 });

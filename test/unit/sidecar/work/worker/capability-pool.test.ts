@@ -5,7 +5,7 @@ import {
   CapabilityRig,
   firstDelivery,
   type RigDemand,
-} from "../../../../support/capability-rig.ts";
+} from "../capability-rig.ts";
 import { rigContract } from "../../../../support/demand-rig.ts";
 import { poolOptions } from "../../../../support/engine-options.ts";
 

@@ -6,7 +6,7 @@ import type {
   CapabilityEffect,
   Settlement,
 } from "../../../../../sidecar/work/worker/capability-events.ts";
-import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
+import { CapabilityRig, type RigDemand } from "../capability-rig.ts";
 
 /** What was said to each channel in a tick: the message, and how many leases it names. */
 function saidTo(effects: readonly CapabilityEffect[], { channel }: RigDemand): string[] {

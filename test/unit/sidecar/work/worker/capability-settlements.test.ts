@@ -7,7 +7,7 @@ import {
   CapabilityRig,
   firstDelivery,
   type RigDemand,
-} from "../../../../support/capability-rig.ts";
+} from "../capability-rig.ts";
 
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
 const complete: Settlement = { kind: "complete", result: new Uint8Array([1]) };

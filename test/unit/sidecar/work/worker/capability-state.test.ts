@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { CapabilityState } from "../../../../../sidecar/work/worker/capability-state.ts";
 import type { HeldLease } from "../../../../../sidecar/work/worker/held-lease.ts";
-import { firstDelivery } from "../../../../support/capability-rig.ts";
+import { firstDelivery } from "../capability-rig.ts";
 import { rigContract } from "../../../../support/demand-rig.ts";
 import { poolOptions } from "../../../../support/engine-options.ts";
 

@@ -1,6 +1,6 @@
 /** Credit that a demand keeps while jobs wait elsewhere. */
 import { describe, expect, test } from "vitest";
-import { CapabilityRig, type RigDemand } from "../../../../support/capability-rig.ts";
+import { CapabilityRig, type RigDemand } from "../capability-rig.ts";
 
 interface Scene {
   readonly rig: CapabilityRig;

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CreditSplit } from "../../../../../sidecar/work/worker/credit-split.ts";
 import { outstandingOf, type PoolChannel } from "../../../../../sidecar/work/worker/held-lease.ts";
-import { CapabilityRig } from "../../../../support/capability-rig.ts";
+import { CapabilityRig } from "../capability-rig.ts";
 
 describe("splitting credit", () => {
   test("serves channels with a backlog first, round-robin", () => {

@@ -1,6 +1,6 @@
 /** Tests which demands a capability joins, and when it retries. */
 import { describe, expect, test } from "vitest";
-import { CapabilityRig } from "../../../../support/capability-rig.ts";
+import { CapabilityRig } from "../capability-rig.ts";
 import { rigContract } from "../../../../support/demand-rig.ts";
 
 function wanted(rig: CapabilityRig): readonly string[] {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { apiLimits } from "../../../../../../sidecar/http/limits.ts";
-import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 import { socketCall } from "../../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 
 const sessions = "/v1/tiers/web/sessions";
 

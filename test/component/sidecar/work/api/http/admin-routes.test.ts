@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { describe, expect, test, vi } from "vitest";
 import { BatchCallSchema } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { maxChangedJobs } from "../../../../../../sidecar/work/queue/job-changes.ts";
-import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 
 /** More jobs than one slice changes. */
 const twoSlices = maxChangedJobs + 3;

@@ -5,7 +5,7 @@ import { apiLimits } from "../../../../../../sidecar/http/limits.ts";
 import { appServerOf, nodeServiceOf } from "../../../../../support/app-server.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 import { FakeTime } from "../../../../../support/fake-time.ts";
-import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../../../../../unit/sidecar/work/replicated-pods.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
 
 const url = "/v1/demands/echo/jobs/bulk";

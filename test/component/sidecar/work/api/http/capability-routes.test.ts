@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, test, vi } from "vitest";
-import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 import { open, openStream, socketCall } from "../../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
@@ -10,7 +10,7 @@ import {
   escapedPayload,
   longPayload,
   recordDecodeTicks,
-} from "../../../../../support/json-decode-ticks.ts";
+} from "../json-decode-ticks.ts";
 
 const json = { "content-type": "application/json" };
 

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { apiFixture, type ApiFixture } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 
 /** Adds a job and completes it. @returns its id. */
 async function finish({ node }: ApiFixture): Promise<string> {

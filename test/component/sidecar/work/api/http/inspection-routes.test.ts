@@ -27,7 +27,7 @@ import { createWorkService } from "../../../../../../sidecar/work/node.ts";
 import { nodeServiceOf } from "../../../../../support/app-server.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 import { type ClusterNode, NodeCluster } from "../../../../../support/node-cluster.ts";
-import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../../../../../unit/sidecar/work/replicated-pods.ts";
 
 const demands = [{ name: "echo" }];
 const request = Uint8Array.of(0x10, 7);

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { apiFixture, type ApiFixture, picturesNode } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture, picturesNode } from "../../../api-fixture.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 
 const longKey = "x".repeat(257);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ReleaseCause } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { apiFixture, type ApiFixture, picturesNode } from "../../../../../support/api-fixture.ts";
+import { apiFixture, type ApiFixture, picturesNode } from "../../../api-fixture.ts";
 
 /** Adds a job and leases it. */
 async function leased({ app, node }: ApiFixture): Promise<string> {

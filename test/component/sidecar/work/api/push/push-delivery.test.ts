@@ -16,12 +16,12 @@ import {
   silentLogger,
   type Timers,
 } from "../../../../../../runtime/index.ts";
-import { picturesNode } from "../../../../../support/api-fixture.ts";
+import { picturesNode } from "../../../api-fixture.ts";
 import { eventually } from "../../../../../support/eventually.ts";
-import { escapedPayload } from "../../../../../support/json-decode-ticks.ts";
+import { escapedPayload } from "../json-decode-ticks.ts";
 import type { NodeRig } from "../../../../../support/node-rig.ts";
 import { SeededRandom } from "../../../../../support/seeded-random.ts";
-import { longPayload, recordDecodeTicks } from "../../../../../support/json-decode-ticks.ts";
+import { longPayload, recordDecodeTicks } from "../json-decode-ticks.ts";
 
 type Handle = (request: IncomingMessage, response: ServerResponse, body: string) => void;
 

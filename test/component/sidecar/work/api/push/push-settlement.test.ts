@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { FinishedResponse } from "../../../../../../sidecar/work/api/push/push-settlement.ts";
 import { settlementOfResponse } from "../../../../../../sidecar/work/api/push/push-settlement.ts";
-import { picturesNode } from "../../../../../support/api-fixture.ts";
+import { picturesNode } from "../../../api-fixture.ts";
 
 const node = picturesNode();
 const contract = node.work.contractOf("capability", "resizer");

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { SqsRig } from "../../../../../support/sqs-rig.ts";
+import { SqsRig } from "./sqs-rig.ts";
 
 const uuid = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
 const base64 = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64");

@@ -3,8 +3,8 @@ import { connect } from "node:net";
 import { describe, expect, test, vi } from "vitest";
 import type { Receiver } from "../../../../../../sidecar/work/api/sqs/receiver.ts";
 import { eventually } from "../../../../../support/eventually.ts";
-import { queueUrl, sqsCapability, sqsDemand } from "../../../../../support/sqs-client.ts";
-import { backoffMs, queueManifests, SqsRig } from "../../../../../support/sqs-rig.ts";
+import { queueUrl, sqsCapability, sqsDemand } from "./sqs-client.ts";
+import { backoffMs, queueManifests, SqsRig } from "./sqs-rig.ts";
 
 async function withMessage(demandSpec: object = {}) {
   const rig = await SqsRig.start("mails", demandSpec);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Reserve } from "../../../../../../sidecar/work/api/sqs/reserve.ts";
-import { sqsDemand } from "../../../../../support/sqs-client.ts";
-import { queueManifests, SqsRig } from "../../../../../support/sqs-rig.ts";
+import { sqsDemand } from "./sqs-client.ts";
+import { queueManifests, SqsRig } from "./sqs-rig.ts";
 
 const queue = { maxJobs: 1 };
 const base64 = (json: object) => Buffer.from(JSON.stringify(json)).toString("base64");

@@ -19,7 +19,7 @@ import {
   BatchSchema,
   JobSchema,
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { testApp } from "../../../../../support/test-app.ts";
+import { testApp } from "../test-app.ts";
 
 const minuteMs = 60_000;
 const hourMs = 3_600_000;

@@ -6,8 +6,8 @@ import {
   RetryableError,
   StepError,
 } from "../../../../../../clients/typescript/index.ts";
-import { deliver, type Job, later, start, turns } from "../../../../../support/step-jobs.ts";
-import { testApp } from "../../../../../support/test-app.ts";
+import { deliver, type Job, later, start, turns } from "./step-jobs.ts";
+import { testApp } from "../test-app.ts";
 
 const hourMs = 3_600_000;
 const fail = () => Promise.reject(later());

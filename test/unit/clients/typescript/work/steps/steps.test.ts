@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, expectTypeOf, test } from "vitest";
 import { RejectError, type WorkContext } from "../../../../../../clients/typescript/index.ts";
-import { deliver, type Job, later, start } from "../../../../../support/step-jobs.ts";
-import { testApp } from "../../../../../support/test-app.ts";
+import { deliver, type Job, later, start } from "./step-jobs.ts";
+import { testApp } from "../test-app.ts";
 
 const minuteMs = 60_000;
 const hourMs = 3_600_000;

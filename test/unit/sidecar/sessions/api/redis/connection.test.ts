@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, test, vi } from "vitest";
 import { Connection } from "../../../../../../sidecar/sessions/api/redis/connection.ts";
-import { startRedisFronts } from "../../../../../support/redis-connections.ts";
+import { startRedisFronts } from "./redis-connections.ts";
 import { encodeRequest } from "../../../../../support/resp-client.ts";
 
 /** A connection whose client reads every reply at once. */

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { startRedisFronts } from "../../../../../support/redis-connections.ts";
+import { startRedisFronts } from "./redis-connections.ts";
 
 test.for([
   "DEL lock",

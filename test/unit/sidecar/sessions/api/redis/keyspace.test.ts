@@ -7,8 +7,8 @@ import {
   ReadFailure,
 } from "../../../../../../sidecar/sessions/api/redis/keyspace.ts";
 import { FrontHost } from "../../../../../../sidecar/sessions/front/front-host.ts";
-import { SharedSessionsRig } from "../../../../../support/shared-sessions-rig.ts";
-import { valueOf } from "../../../../../support/tier-rig.ts";
+import { SharedSessionsRig } from "../../shared-sessions-rig.ts";
+import { valueOf } from "../../tier-rig.ts";
 
 const set = (text: string, ttlMs?: number): Operation => ({
   type: "set",

@@ -1,6 +1,6 @@
 /** test/relief/redis compares the replies of scripts with those of Redis. */
 import { expect, test, vi } from "vitest";
-import { startRedisFronts } from "../../../../../support/redis-connections.ts";
+import { startRedisFronts } from "./redis-connections.ts";
 
 const add = "return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1, 'GET')";
 const write = "redis.call('SET', KEYS[1], 'written')";

@@ -7,7 +7,7 @@ import {
 } from "../../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { produceHandler } from "../../../../../../sidecar/work/api/grpc/produce-stream.ts";
 import { NodeCluster } from "../../../../../support/node-cluster.ts";
-import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../../replicated-pods.ts";
 
 type CallKind = MessageInitShape<typeof CallSchema>["kind"];
 

@@ -7,7 +7,7 @@ import {
 import { workHandler } from "../../../../../../sidecar/work/api/grpc/work-stream.ts";
 import { encodeJobJson } from "../../../../../../sidecar/work/api/http/job-json.ts";
 import type { Json } from "../../../../../support/manifests.ts";
-import { ReplicatedPods } from "../../../../../support/replicated-pods.ts";
+import { ReplicatedPods } from "../../replicated-pods.ts";
 
 /** A worker's stream, and a pod that is not the primary. */
 async function rig() {
