@@ -1,14 +1,15 @@
-/** A test's folder chooses its project, and the scripts of package.json choose among projects. */
+/** A test's path chooses its project, and the scripts of package.json choose among projects. */
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { SuiteReporter } from "./test/ci/suite-reporter.ts";
 
 type Options = TestProjectInlineConfiguration["test"];
 
-function project(name: string, folders: readonly string[], options: Options) {
-  const include = folders.map((folder) => `test/${folder}/**/*.test.ts`);
+function project(name: string, folders: readonly string[], options: Options, more: string[] = []) {
+  const include = [...folders.map((folder) => `test/${folder}/**/*.test.ts`), ...more];
   return { extends: true, test: { name, include, ...options } } as const;
 }
 
+const slowUnitTests = "test/unit/**/*.slow.test.ts";
 const built = { globalSetup: ["test/support/build-once.ts"] };
 /** One process takes many files, because a process for each would triple their CPU time. */
 const sharingProcesses = { isolate: false };
@@ -20,14 +21,14 @@ export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
     setupFiles: ["test/support/property-setup.ts"],
-    tags: [{ name: "slow", description: "`npm test` skips it, and `npm run test:full` runs it." }],
     // The tests are written for two cores. More workers make them time out.
     maxWorkers: 2,
     // These limits only stop tests that hang.
     testTimeout: 180_000,
     hookTimeout: 120_000,
     projects: [
-      project("unit", ["unit", "sim", "conformance"], sharingProcesses),
+      project("unit", ["unit"], { ...sharingProcesses, exclude: [slowUnitTests] }),
+      project("slow", ["sim", "conformance"], sharingProcesses, [slowUnitTests]),
       // Projects begin in the order of their names, so these two long ones do not end the run.
       project("scenarios", ["scenarios"], sharingProcesses),
       project("story", ["story"], built),

@@ -44,7 +44,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
   frameworks: ["npm run test:frameworks"],
   "python-servers": [...files("servers"), "SLEEPS=100000 npm run test:python -- -k heap_level"],
   seeds: [
-    `SEED=${seed} npx vitest run --project unit --project component`,
+    `SEED=${seed} npx vitest run --project unit --project slow --project component`,
     `SEED=${seed} npm run test:programs -- redis/listener streams/bad-input`,
     `SEED=${seed} npm run test:python -- -k test_replay`,
     simulate("sessions", 1_000),

@@ -90,9 +90,7 @@ export function testRevocationRaces(
   setUp: () => RaceSetting,
   numRuns: number,
 ): void {
-  test("no descendant of a revoked session has its tag, and a later sign-in works", {
-    tags: "slow",
-  }, async () => {
+  test("no descendant of a revoked session has its tag, and a later sign-in works", async () => {
     const { url, interleaving, revoke, sessions } = await startShop(start, setUp());
     const tabs = fc.array(fc.array(anyRoute, { minLength: 1, maxLength: 2 }), {
       minLength: 1,
@@ -232,9 +230,7 @@ function testLateRequests(start: StartApp, setUp: () => RaceSetting): void {
     ...idioms,
   ];
 
-  test("no slow request takes its user back to an id that has signed out", {
-    tags: "slow",
-  }, async () => {
+  test("no slow request takes its user back to an id that has signed out", async () => {
     for (const route of lateRoutes) {
       const { request, signOut, revoke, me } = await signedIn(start, setUp());
       const slow = request(async (session) => {

@@ -2,7 +2,10 @@
  * Runs a node of `multicast-rig.ts` as a process. Its only argument is the options as JSON. It
  * prints each change of its neighbours as a JSON line, and announces its departure on SIGTERM.
  */
-import { createMulticastRig, type MulticastRigOptions } from "../component/sidecar/peers/multicast-rig.ts";
+import {
+  createMulticastRig,
+  type MulticastRigOptions,
+} from "../component/sidecar/peers/multicast-rig.ts";
 
 /** One line of the program's output. */
 export interface MulticastProgramLine {

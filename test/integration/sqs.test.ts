@@ -14,7 +14,12 @@ import { hasPostgres, needsPostgres, PostgresServer } from "../support/postgres-
 import { repository } from "../support/running-folder.ts";
 import { isRoot, skipUnless } from "../support/skip-unless.ts";
 import { socketCall } from "../support/socket-client.ts";
-import { queueUrl, sqsCapability, sqsClient, sqsDemand } from "../component/sidecar/work/api/sqs/sqs-client.ts";
+import {
+  queueUrl,
+  sqsCapability,
+  sqsClient,
+  sqsDemand,
+} from "../component/sidecar/work/api/sqs/sqs-client.ts";
 import { command, StandaloneNodes } from "../support/standalone-nodes.ts";
 import { factsOf, prepareUp, type UpFolders } from "./up/up-folder.ts";
 import { spillway, UpProcess } from "../support/up-process.ts";

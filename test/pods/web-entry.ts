@@ -31,6 +31,10 @@ export async function openWebEntry(namespace: string): Promise<string> {
   kubectl(["-n", namespace, "apply", "-f", "-"], { input: JSON.stringify(service) });
   const url = `http://${openedRig().nodePortHost}:${String(nodePort)}`;
   const get = async () => (await fetch(url, { signal: AbortSignal.timeout(5_000) })).text();
-  await eventually(get, { timeoutMs: 300_000, intervalMs: 100, what: "a response at the node port" });
+  await eventually(get, {
+    timeoutMs: 300_000,
+    intervalMs: 100,
+    what: "a response at the node port",
+  });
   return url;
 }

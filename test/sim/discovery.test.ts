@@ -196,7 +196,7 @@ function expectAllKnown(network: Network): void {
 const seeds = Array.from({ length: 20 }, (_, i) => i + 1);
 
 describe.each(seeds.slice(0, 3))("seed %i", testSeed);
-describe.each(seeds.slice(3))("seed %i", { tags: "slow" }, testSeed);
+describe.each(seeds.slice(3))("seed %i", testSeed);
 
 function testSeed(seed: number): void {
   test("on a healthy network all nodes discover each other within 50 ms of the last start", () => {
@@ -259,7 +259,7 @@ function testSeed(seed: number): void {
   });
 }
 
-test("60 nodes that start at once cause no storm of responses", { tags: "slow" }, () => {
+test("60 nodes that start at once cause no storm of responses", () => {
   const network = new Network(1, { loss: 0, duplication: 0, maxDelayMs: 5 });
   const nodes = Array.from({ length: 60 }, (_, i) => network.boot(`n${i}`));
   network.run(2_000);

@@ -125,9 +125,7 @@ class Network {
   }
 }
 
-test("200 nodes learn of a new one within 10 s, and forget a dead one within 30 s", {
-  tags: "slow",
-}, () => {
+test("200 nodes learn of a new one within 10 s, and forget a dead one within 30 s", () => {
   const network = new Network();
   network.startMany(200);
   const bytesPerSecond = (network.nodes.get("n0")?.sentBytes ?? Infinity) / 10;

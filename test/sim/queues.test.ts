@@ -15,9 +15,7 @@ test.each([26, 27, 28, 29, 30, 31])("a replicated queue keeps its promises in se
   expect(runReplicationSimulation(seed).violation).toBeUndefined();
 });
 
-test("own queues keep their promises through the stops and faults of 12 seeds", {
-  tags: "slow",
-}, () => {
+test("own queues keep their promises through the stops and faults of 12 seeds", () => {
   const totals = { runs: 0, stops: 0, crashes: 0 };
   for (let seed = 1; seed <= 12; seed++) {
     const { violation, facts } = runOwnQueueSimulation(seed);
@@ -28,9 +26,7 @@ test("own queues keep their promises through the stops and faults of 12 seeds", 
   for (const [name, count] of Object.entries(totals)) expect(count, name).toBeGreaterThan(5);
 });
 
-test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", {
-  tags: "slow",
-}, () => {
+test("a replicated queue keeps its promises through the rollouts and faults of 25 seeds", () => {
   const totals = {
     adds: 0,
     stops: 0,
@@ -78,9 +74,7 @@ test("a lease may lapse at a worker that is cut off with a backup that was just 
   expect(runReplicationSimulation(731_341).violation).toBeUndefined();
 });
 
-test("many Demands on a slow connection are copied once, the small ones first", {
-  tags: "slow",
-}, () => {
+test("many Demands on a slow connection are copied once, the small ones first", () => {
   for (const seed of [1, 4]) expect(runManyDemandsSimulation(seed).violation).toBeUndefined();
 });
 

@@ -9,9 +9,7 @@ test.each([13, 14])("no add is duplicated or lost in seed %i", (seed) => {
   expect(runRepeatsSimulation(seed).violation).toBeUndefined();
 });
 
-test("no add is duplicated or lost across lost connections, in 12 seeds", {
-  tags: "slow",
-}, () => {
+test("no add is duplicated or lost across lost connections, in 12 seeds", () => {
   const results = Array.from({ length: 12 }, (_, index) => runRepeatsSimulation(index + 1));
   for (const { seed, violation, facts } of results) {
     expect(violation, `seed ${seed}`).toBeUndefined();

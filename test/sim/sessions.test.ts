@@ -10,7 +10,7 @@ test.each([21, 22, 72, 204, 504, 6_007, 6_072, 7_003])(
   },
 );
 
-test("sessions stay linearizable through the random faults of 16 seeds", { tags: "slow" }, () => {
+test("sessions stay linearizable through the random faults of 16 seeds", () => {
   const sums = { hits: 0, unknown: 0, epochs: 0 };
   for (let seed = 1; seed < 20; seed += 1) {
     if (seed % 5 === 0) continue;
@@ -33,35 +33,31 @@ test.each(
   expect(violation).toBeUndefined();
 });
 
-test("a subscribed front gets each event, or `missed` after it", { tags: "slow" }, () => {
+test("a subscribed front gets each event, or `missed` after it", () => {
   for (const seed of [501, 502, 503, 506]) {
     expect(runSessionsSimulation(seed).violation, `seed ${seed}`).toBeUndefined();
   }
 });
 
-test("sessions stay linearizable while members move to other hosts and zones", {
-  tags: "slow",
-}, () => {
+test("sessions stay linearizable while members move to other hosts and zones", () => {
   const runs = [7_001, 7_002, 7_006, 7_007, 7_030, 7_090].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
   expect(runs.reduce((sum, { facts }) => sum + facts.epochs, 0)).toBeGreaterThan(6);
 });
 
-test("five members on three hosts serve every session after one host has died", {
-  tags: "slow",
-}, () => {
+test("five members on three hosts serve every session after one host has died", () => {
   const runs = [7_035, 7_095, 7_155, 7_215].map(runSessionsSimulation);
   expect(runs.map(({ facts }) => facts.single?.fault)).toEqual(runs.map(() => "podKilled"));
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
 });
 
-test("the operations of the Redis listener are linearizable", { tags: "slow" }, () => {
+test("the operations of the Redis listener are linearizable", () => {
   const runs = [6_001, 6_002, 6_003, 6_004, 6_006].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
   expect(runs.reduce((sum, { facts }) => sum + facts.unknown, 0)).toBeGreaterThan(0);
 });
 
-test("renewals and the bars of revocations are linearizable", { tags: "slow" }, () => {
+test("renewals and the bars of revocations are linearizable", () => {
   const runs = [201, 202, 203].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
   const saves = runs.flatMap(({ facts }) => facts.registers).filter((it) => it.kind === "save");
@@ -69,9 +65,7 @@ test("renewals and the bars of revocations are linearizable", { tags: "slow" }, 
   expect(saves.filter((it) => it.endMs !== null && !it.succeeded).length).toBeGreaterThan(20);
 });
 
-test("a power cut loses only the last writes, only with two owners, and is reported then", {
-  tags: "slow",
-}, () => {
+test("a power cut loses only the last writes, only with two owners, and is reported then", () => {
   const runs = [11, 16, 36, 116, 2_236].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
   expect(runs.flatMap(({ facts }) => facts.powerCuts)).toEqual(
@@ -83,9 +77,7 @@ test("the same seed gives the same run", () => {
   expect(runSessionsSimulation(7)).toEqual(runSessionsSimulation(7));
 });
 
-test("a burst on slow processors makes writes wait or refuses them, and deposes nobody", {
-  tags: "slow",
-}, () => {
+test("a burst on slow processors makes writes wait or refuses them, and deposes nobody", () => {
   const { violation, facts } = runSessionsSimulation(835);
   expect(violation).toBeUndefined();
   expect(facts.burst?.refused).toBeGreaterThan(0);

@@ -6,9 +6,7 @@ test.each([7, 9])("sessions in a Valkey keep their promises in seed %i", (seed) 
   expect(runValkeySimulation(seed).violation).toBeUndefined();
 });
 
-test("with a Valkey, sessions are linearizable except for 5 s after it has lost data", {
-  tags: "slow",
-}, () => {
+test("with a Valkey, sessions are linearizable except for 5 s after it has lost data", () => {
   for (const seed of [1, 2, 3, 4, 6, 8, 13]) {
     const { violation, facts } = runValkeySimulation(seed);
     expect(violation, `seed ${seed}`).toBeUndefined();

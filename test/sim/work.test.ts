@@ -10,9 +10,7 @@ test.each([41, 42, 43, 44, 45, 46])(
   },
 );
 
-test("queues and workers violate no invariant through the faults of 40 seeds", {
-  tags: "slow",
-}, () => {
+test("queues and workers violate no invariant through the faults of 40 seeds", () => {
   const facts = { kills: 0, breaks: 0, crashes: 0, shared: 0, late: 0 };
   for (let seed = 1; seed <= 40; seed++) {
     const result = runWorkSimulation(seed);
@@ -32,7 +30,7 @@ test("queues and workers violate no invariant through the faults of 40 seeds", {
 });
 
 // Without the cap on a worker's credit, this seed stalls.
-test("work goes on with settings at the ends of their ranges", { tags: "slow" }, () => {
+test("work goes on with settings at the ends of their ranges", () => {
   expect(runExtremesSimulation(31).violation).toBeUndefined();
 });
 

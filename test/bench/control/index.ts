@@ -12,7 +12,12 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { setTimeout as delay } from "node:timers/promises";
-import { type TestPod, testPod, TestSidecar, tokenOf } from "../../unit/operator/control/control-rig.ts";
+import {
+  type TestPod,
+  testPod,
+  TestSidecar,
+  tokenOf,
+} from "../../unit/operator/control/control-rig.ts";
 import { eventually } from "../../support/eventually.ts";
 import { partsOf } from "../parts.ts";
 import { type BenchOutcome, type BenchSize, ratio, summarise } from "../report.ts";

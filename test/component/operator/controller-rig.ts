@@ -15,7 +15,12 @@ import { createMetrics } from "../../../runtime/index.ts";
 import type { TermNotice } from "../../../sidecar/terms/term-authority.ts";
 import { eventually } from "../../support/eventually.ts";
 import { FakeApiServer } from "../../support/fake-api-server.ts";
-import { capabilityManifest, demandManifest, type Json, tierManifest } from "../../support/manifests.ts";
+import {
+  capabilityManifest,
+  demandManifest,
+  type Json,
+  tierManifest,
+} from "../../support/manifests.ts";
 import { runtimeRig } from "./runtime-rig.ts";
 
 const shop = "namespaces/shop";

@@ -9,9 +9,18 @@ import { stringify } from "yaml";
 import { ConsoleClient } from "./console-client.ts";
 import { eventually } from "../../support/eventually.ts";
 import { writeFolder } from "../../support/example-folder.ts";
-import { capabilityManifest, demandManifest, type Json, tierManifest } from "../../support/manifests.ts";
+import {
+  capabilityManifest,
+  demandManifest,
+  type Json,
+  tierManifest,
+} from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";
-import { type RunningFolder, startFolder, type StatusProgram } from "../../support/running-folder.ts";
+import {
+  type RunningFolder,
+  startFolder,
+  type StatusProgram,
+} from "../../support/running-folder.ts";
 import { socketCall } from "../../support/socket-client.ts";
 
 const program = `import { createServer } from "node:http";

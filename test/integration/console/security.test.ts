@@ -4,11 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import {
-  type ConsoleCall,
-  type ConsoleClient,
-  startConsole,
-} from "./console-client.ts";
+import { type ConsoleCall, type ConsoleClient, startConsole } from "./console-client.ts";
 import { type ConsoleFolder, startConsoleFolder } from "./console-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { repository } from "../../support/running-folder.ts";

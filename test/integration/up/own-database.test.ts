@@ -21,10 +21,7 @@ import { followPage, runIn } from "../../support/page-reader.ts";
 import { reservePort } from "../../support/ports.ts";
 import { hasPostgres, needsPostgres } from "../../support/postgres-server.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
-import {
-  type UnprivilegedTerminal,
-  unprivilegedTerminal,
-} from "./unprivileged-terminal.ts";
+import { type UnprivilegedTerminal, unprivilegedTerminal } from "./unprivileged-terminal.ts";
 import { isAlive } from "./up-folder.ts";
 import { processesOf } from "../../support/up-process.ts";
 import { top } from "../../tidy/tree.ts";

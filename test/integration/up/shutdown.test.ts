@@ -5,13 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
 import { twoApps } from "../../support/example-folder.ts";
 import { reservePort } from "../../support/ports.ts";
-import {
-  factsOf,
-  isAlive,
-  sharedMemoryFolderOf,
-  prepareUp,
-  startUp,
-} from "./up-folder.ts";
+import { factsOf, isAlive, sharedMemoryFolderOf, prepareUp, startUp } from "./up-folder.ts";
 import { processesOf, spillway, UpProcess } from "../../support/up-process.ts";
 
 describe("stopping spillway up", () => {

@@ -31,7 +31,6 @@ export default defineConfig({
   ],
   test: {
     include: mutations.map(({ checker }) => checker),
-    tags: [{ name: "slow" }],
     setupFiles: ["test/support/property-setup.ts"],
     // The cache goes by the file on disk, so it would mix up mutated and unmutated modules.
     fsModuleCache: false,

@@ -4,7 +4,7 @@ import type { SourceBreak } from "../../sim/breaks/install-break.ts";
 const flushedFile = "sidecar/sessions/store/flushed-file.ts";
 const flushTest = "test/unit/sidecar/sessions/store/flushed-file.power-cut.test.ts";
 const execution = "clients/typescript/work/steps/execution.ts";
-const replayTest = "test/unit/clients/typescript/work/steps/execution.replay.test.ts";
+const replayTest = "test/unit/clients/typescript/work/steps/execution.replay.slow.test.ts";
 const sql = "sidecar/work/postgres/sql";
 const pgliteTest = "test/scenarios/pglite.test.ts";
 
@@ -212,7 +212,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "owners-ignore-hosts",
-    checker: "test/unit/sidecar/sessions/ring/owners.test.ts",
+    checker: "test/unit/sidecar/sessions/ring/owners.slow.test.ts",
     file: "sidecar/sessions/ring/owners.ts",
     from: "Number(isNewZone) + Number(isNewHost)",
     to: "Number(isNewZone)",
@@ -226,7 +226,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "spread-ignores-hosts",
-    checker: "test/unit/sidecar/work/replication/spread.test.ts",
+    checker: "test/unit/sidecar/work/replication/spread.slow.test.ts",
     file: "sidecar/work/replication/spread.ts",
     from: "({ host }) => host !== self.host",
     to: "(it) => it !== self",
@@ -247,42 +247,42 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "redrive-undoes-a-newer-request",
-    checker: "test/unit/sidecar/work/jobs/unique-keys.test.ts",
+    checker: "test/unit/sidecar/work/jobs/unique-keys.slow.test.ts",
     file: "sidecar/work/jobs/unique-keys.ts",
     from: "dead.isSuperseded = true;",
     to: "",
   },
   {
     name: "script-commits-over-a-change",
-    checker: "test/unit/sidecar/sessions/api/redis/scripts.test.ts",
+    checker: "test/unit/sidecar/sessions/api/redis/scripts.slow.test.ts",
     file: "sidecar/sessions/protocol/operations.ts",
     from: "if (hasChanged) break;",
     to: "",
   },
   {
     name: "script-misses-a-longer-ttl",
-    checker: "test/unit/sidecar/sessions/api/redis/scripts.test.ts",
+    checker: "test/unit/sidecar/sessions/api/redis/scripts.slow.test.ts",
     file: "sidecar/sessions/protocol/operations.ts",
     from: "live?.ownTtlMs === undefined ? 0 : live.expiresAtMs",
     to: "0",
   },
   {
     name: "deletion-overtakes-writes",
-    checker: "test/unit/sidecar/sessions/api/redis/dispatcher.test.ts",
+    checker: "test/unit/sidecar/sessions/api/redis/dispatcher.slow.test.ts",
     file: "sidecar/sessions/api/redis/dispatcher.ts",
     from: "mustWait && this.#lastOfKey.size > 0",
     to: "false",
   },
   {
     name: "deleting-script-overtakes-writes",
-    checker: "test/unit/sidecar/sessions/api/redis/dispatcher.test.ts",
+    checker: "test/unit/sidecar/sessions/api/redis/dispatcher.slow.test.ts",
     file: "sidecar/sessions/api/redis/dispatcher.ts",
     from: "!operations.some(deletes)",
     to: "true",
   },
   {
     name: "script-mixes-in-a-second-key",
-    checker: "test/unit/sidecar/sessions/api/redis/scripts.test.ts",
+    checker: "test/unit/sidecar/sessions/api/redis/scripts.slow.test.ts",
     file: "sidecar/sessions/api/redis/scripts.ts",
     from: "plan.keys.some(",
     to: "plan.keys.every(",

@@ -10,7 +10,12 @@ import { stringify } from "yaml";
 import { ownObjects } from "../../../operator/manifests/index.ts";
 import { ServerProcess } from "../../cluster/server-process.ts";
 import { FakeTokenReviews } from "../../unit/operator/control/control-rig.ts";
-import { shopCapability, shopDemand, shopPaths, shopTier } from "../../component/operator/controller-rig.ts";
+import {
+  shopCapability,
+  shopDemand,
+  shopPaths,
+  shopTier,
+} from "../../component/operator/controller-rig.ts";
 import { FakeApiServer } from "../../support/fake-api-server.ts";
 import type { Json } from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";

@@ -7,14 +7,7 @@ import {
 } from "../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { FakeApiServer } from "../../../support/fake-api-server.ts";
-import {
-  runtimeRig,
-  seriesOf,
-  type Widget,
-  widget,
-  widgets,
-  widgetsPath,
-} from "../runtime-rig.ts";
+import { runtimeRig, seriesOf, type Widget, widget, widgets, widgetsPath } from "../runtime-rig.ts";
 
 let server: FakeApiServer;
 let client: ApiClient;

@@ -11,7 +11,10 @@ import {
   multicastMetrics,
   type MulticastSettings,
 } from "../../../../sidecar/peers/multicast/index.ts";
-import { Announcements, type AnnouncementsOptions } from "../../../../sidecar/peers/announcements.ts";
+import {
+  Announcements,
+  type AnnouncementsOptions,
+} from "../../../../sidecar/peers/announcements.ts";
 import { EnginePump } from "../../../../runtime/engine/engine-pump.ts";
 import {
   createMetrics,

@@ -29,7 +29,12 @@ import {
   RefusalSchema,
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import { ConnectError } from "@connectrpc/connect";
-import { capabilityManifest, demandManifest, type Json, tierManifest } from "../../../support/manifests.ts";
+import {
+  capabilityManifest,
+  demandManifest,
+  type Json,
+  tierManifest,
+} from "../../../support/manifests.ts";
 
 /** A Secret in memory, with the API server's optimistic concurrency. */
 export class MemorySecret implements SecretStore {

@@ -1,7 +1,11 @@
 /** Runs the ControlHub without sockets. The test acts as its sidecars. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { ControlHub } from "../../../../operator/control/hub/control-hub.ts";
-import type { HubEffect, HubInput, StreamId } from "../../../../operator/control/hub/hub-messages.ts";
+import type {
+  HubEffect,
+  HubInput,
+  StreamId,
+} from "../../../../operator/control/hub/hub-messages.ts";
 import type { HubOptions } from "../../../../operator/control/hub/hub-options.ts";
 import type { PodAssignment } from "../../../../operator/control/config/pod-assignment.ts";
 import type { ResponseKind } from "../../../../operator/control/hub/attachment.ts";

@@ -7,7 +7,12 @@ import {
   transformDemand,
   transformTier,
 } from "../../../../operator/controller/cache/cached-resource.ts";
-import { capabilityManifest, demandManifest, type Json, tierManifest } from "../../../support/manifests.ts";
+import {
+  capabilityManifest,
+  demandManifest,
+  type Json,
+  tierManifest,
+} from "../../../support/manifests.ts";
 
 function metadata(name: string): Json {
   return {

@@ -13,7 +13,12 @@ import {
   storedKinds,
   type StoredSessionTier,
 } from "../../../../resources/index.ts";
-import { capabilityManifest, demandManifest, type Json, tierManifest } from "../../../support/manifests.ts";
+import {
+  capabilityManifest,
+  demandManifest,
+  type Json,
+  tierManifest,
+} from "../../../support/manifests.ts";
 
 /** When the leader of every test started. */
 export const startMs = Date.parse("2026-01-01T00:00:00Z");

@@ -1,5 +1,9 @@
 /** A reference implementation of `StatusSchedule`. It sorts and searches all entries each time. */
-import { type DueWrite, statusRates, type WritableStatus } from "../../../../operator/reconcile/index.ts";
+import {
+  type DueWrite,
+  statusRates,
+  type WritableStatus,
+} from "../../../../operator/reconcile/index.ts";
 import { differenceOf } from "../../../../operator/reconcile/status-difference.ts";
 
 interface ReferenceEntry<Status> {

@@ -4,7 +4,11 @@ import {
   MulticastReachability,
 } from "../../../../proto/gen/spillway/control/v1/control_pb.ts";
 import type { TierState } from "../../../../sidecar/sessions/service/tier-state.ts";
-import type { CapabilitySnapshot, DemandSample, NodeStatus } from "../../../../sidecar/node/ports.ts";
+import type {
+  CapabilitySnapshot,
+  DemandSample,
+  NodeStatus,
+} from "../../../../sidecar/node/ports.ts";
 
 const noJobs = { ready: 0, running: 0, delayed: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
 

@@ -3,7 +3,11 @@ import type { Logger } from "../../../../runtime/index.ts";
 import { silentLogger } from "../../../../runtime/index.ts";
 import type { Result } from "../../../../sidecar/refusals/refusal.ts";
 import type { OutcomeEvent, Settlement } from "../../../../sidecar/work/service/work-service.ts";
-import { type ClusterNode, type ClusterNodeSpec, NodeCluster } from "../../../support/node-cluster.ts";
+import {
+  type ClusterNode,
+  type ClusterNodeSpec,
+  NodeCluster,
+} from "../../../support/node-cluster.ts";
 import { splitAdd, type TestAdd } from "../../../support/split-add.ts";
 
 export type Pod = ClusterNode;

@@ -12,7 +12,10 @@ import {
 } from "../../../../../clients/typescript/index.ts";
 import type { CapabilityFunction } from "../../../../../clients/typescript/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { FakeHost, type FakeCapabilityEndpoint } from "../../../../unit/clients/typescript/work/fake-work-backend.ts";
+import {
+  FakeHost,
+  type FakeCapabilityEndpoint,
+} from "../../../../unit/clients/typescript/work/fake-work-backend.ts";
 
 function bytes(value: string): Uint8Array {
   return toBinary(Text, create(Text, { value }));

@@ -8,7 +8,10 @@ import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from "vit
 import { Demand, type Outcome } from "../../../../../clients/typescript/index.ts";
 import type { JobOptions } from "../../../../../clients/typescript/work/job-options.ts";
 import { eventually } from "../../../../support/eventually.ts";
-import { FakeHost, type FakeDemandEndpoint } from "../../../../unit/clients/typescript/work/fake-work-backend.ts";
+import {
+  FakeHost,
+  type FakeDemandEndpoint,
+} from "../../../../unit/clients/typescript/work/fake-work-backend.ts";
 
 function bytes(value: string): Uint8Array {
   return toBinary(Text, create(Text, { value }));

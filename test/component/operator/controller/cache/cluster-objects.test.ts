@@ -1,12 +1,7 @@
 /** A user who can create pods must not be able to exhaust the operator's memory with them. */
 import { expect, test } from "vitest";
 import { slimPod } from "../../../../../operator/controller/cache/cluster-objects.ts";
-import {
-  controllerRig,
-  shopDemand,
-  shopPaths,
-  shopPod,
-} from "../../controller-rig.ts";
+import { controllerRig, shopDemand, shopPaths, shopPod } from "../../controller-rig.ts";
 
 const manyLabels = Object.fromEntries(
   Array.from({ length: 100_000 }, (_, at) => [`l${at.toString(36)}`, ""]),

@@ -6,7 +6,10 @@ import { EventRecorder } from "../../../../../operator/kubernetes/index.ts";
 import { createMetrics } from "../../../../../runtime/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeApiServer } from "../../../../support/fake-api-server.ts";
-import { injectionSettings, plainPod } from "../../../../unit/operator/injection/injection-settings.ts";
+import {
+  injectionSettings,
+  plainPod,
+} from "../../../../unit/operator/injection/injection-settings.ts";
 import { runtimeRig } from "../../runtime-rig.ts";
 
 const inject = { "spillway.dev/inject": "true" };

@@ -7,13 +7,7 @@ import {
 import { ApiError } from "../../../../../operator/kubernetes/index.ts";
 import { eventually } from "../../../../support/eventually.ts";
 import { FakeApiServer } from "../../../../support/fake-api-server.ts";
-import {
-  runtimeRig,
-  type Widget,
-  widget,
-  widgets,
-  widgetsPath,
-} from "../../runtime-rig.ts";
+import { runtimeRig, type Widget, widget, widgets, widgetsPath } from "../../runtime-rig.ts";
 
 /** It has room for a and b, and has left out c. */
 async function fullCache() {

@@ -1,7 +1,12 @@
 /** Runs the webhook's server on loopback, and sends it requests as an API server does. */
 import { Agent, request as httpsRequest } from "node:https";
 import { connect, type TLSSocket } from "node:tls";
-import { realClock, realTimers, createMetrics, silentLogger } from "../../../../../runtime/index.ts";
+import {
+  realClock,
+  realTimers,
+  createMetrics,
+  silentLogger,
+} from "../../../../../runtime/index.ts";
 import { issueServer } from "../../../../../runtime/identity/certificate-for-request.ts";
 import { createCa, type IssuedCertificate } from "../../../../../runtime/identity/certificate.ts";
 import {

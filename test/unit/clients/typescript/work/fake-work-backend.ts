@@ -21,7 +21,10 @@ import type {
 } from "../../../../../clients/typescript/client-stream.ts";
 import { Program } from "../../../../../clients/typescript/program.ts";
 import type { SdkWarning } from "../../../../../clients/typescript/warning.ts";
-import type { CapabilitySpec, WorkBackend } from "../../../../../clients/typescript/work/work-backend.ts";
+import type {
+  CapabilitySpec,
+  WorkBackend,
+} from "../../../../../clients/typescript/work/work-backend.ts";
 
 abstract class FakeEndpoint<Command, Event> implements Endpoint<Command, Event> {
   closed = false;

@@ -7,7 +7,10 @@ import {
   type WorkerOptions,
 } from "../../../../../clients/typescript/index.ts";
 import { Program } from "../../../../../clients/typescript/program.ts";
-import { TestEnvironment, type TestOptions } from "../../../../../clients/typescript/testing/index.ts";
+import {
+  TestEnvironment,
+  type TestOptions,
+} from "../../../../../clients/typescript/testing/index.ts";
 
 const start = new Date("2030-01-01T00:00:00Z");
 

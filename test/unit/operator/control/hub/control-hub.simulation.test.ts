@@ -7,12 +7,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ResponseKind } from "../../../../../operator/control/hub/attachment.ts";
 import type { Version } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
-import {
-  testCapability,
-  testDemand,
-  testPod,
-  type TestPod,
-} from "../control-rig.ts";
+import { testCapability, testDemand, testPod, type TestPod } from "../control-rig.ts";
 import { HubRig } from "../hub-rig.ts";
 
 const contracts = ["a.A", "b.B"].map((request) => ({

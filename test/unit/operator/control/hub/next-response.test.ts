@@ -73,9 +73,7 @@ test("a descriptor set that stays in use is not sent again", () => {
   expect(pair.read()).toEqual(["configDelta"]);
 });
 
-test("every contract has its descriptor set, in any order of assignments and reads", {
-  tags: "slow",
-}, () => {
+test("every contract has its descriptor set, in any order of assignments and reads", () => {
   const contracts = fc.array(fc.constantFrom("a", "b", "c", undefined), { maxLength: 3 });
   const step = fc.oneof(
     contracts.map((chosen) => (pair: Pair) => {

@@ -3,11 +3,7 @@ import { Assignments } from "../../../../../operator/controller/assign/assignmen
 import type { CachedTier } from "../../../../../operator/controller/cache/cached-resource.ts";
 import { participantsOf } from "../../../../../operator/controller/assign/participants.ts";
 import { noDescriptors, type PodAssignment } from "../../../../../operator/control/index.ts";
-import {
-  cachedCapability,
-  cachedDemand,
-  cachedTier,
-} from "../cached-resources.ts";
+import { cachedCapability, cachedDemand, cachedTier } from "../cached-resources.ts";
 
 const noRelays = { running: [], active: [], ready: [] };
 

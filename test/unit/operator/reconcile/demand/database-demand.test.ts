@@ -1,12 +1,6 @@
 import { expect, test } from "vitest";
 import { type QueueReport, reconcileDemand } from "../../../../../operator/reconcile/index.ts";
-import {
-  jobs,
-  queue,
-  reporting,
-  startMs,
-  storedDemand,
-} from "../reconcile-rig.ts";
+import { jobs, queue, reporting, startMs, storedDemand } from "../reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
 const database = { problem: undefined, queueId: 7 };

@@ -6,14 +6,7 @@ import {
 } from "../../../../../operator/reconcile/index.ts";
 import type { DemandStatus } from "../../../../../resources/index.ts";
 import type { Json } from "../../../../support/manifests.ts";
-import {
-  jobs,
-  pod,
-  queue,
-  reporting,
-  startMs,
-  storedDemand,
-} from "../reconcile-rig.ts";
+import { jobs, pod, queue, reporting, startMs, storedDemand } from "../reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
 

@@ -6,14 +6,7 @@ import {
   type SelectedPod,
 } from "../../../../../operator/reconcile/index.ts";
 import type { DemandStatus } from "../../../../../resources/index.ts";
-import {
-  jobs,
-  pod,
-  queue,
-  reporting,
-  startMs,
-  storedDemand,
-} from "../reconcile-rig.ts";
+import { jobs, pod, queue, reporting, startMs, storedDemand } from "../reconcile-rig.ts";
 
 const nowMs = startMs + 60_000;
 const member = (name: string) => ({ pod: name, uid: `uid-${name}`, incarnation: 1 });

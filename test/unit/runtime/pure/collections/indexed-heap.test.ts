@@ -7,9 +7,7 @@ interface Member {
   index: number;
 }
 
-test("an indexed heap matches a sorted list for any puts, moves and removals", {
-  tags: "slow",
-}, () => {
+test("an indexed heap matches a sorted list for any puts, moves and removals", () => {
   const step = fc.record({
     kind: fc.constantFrom("put", "move", "remove", "pop"),
     which: fc.nat(20),

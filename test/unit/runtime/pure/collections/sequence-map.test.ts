@@ -13,7 +13,7 @@ const key = fc.oneof(
 );
 const step = fc.record({ what: fc.constantFrom("set", "delete", "get"), key });
 
-test("SequenceMap behaves like a Map", { tags: "slow" }, () => {
+test("SequenceMap behaves like a Map", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const subject = new SequenceMap<Member>();

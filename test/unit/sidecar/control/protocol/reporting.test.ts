@@ -1,12 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { NodeStatus } from "../../../../../sidecar/node/ports.ts";
 import { Reporting, reportOf } from "../../../../../sidecar/control/protocol/reporting.ts";
-import {
-  capabilityStatus,
-  demandStatus,
-  nodeStatus,
-  tierState,
-} from "../node-status.ts";
+import { capabilityStatus, demandStatus, nodeStatus, tierState } from "../node-status.ts";
 
 const pace = { intervalMs: 10_000, minIntervalMs: 200 };
 const none: ReadonlySet<string> = new Set();

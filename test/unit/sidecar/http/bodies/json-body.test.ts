@@ -14,9 +14,7 @@ test("the requests of a batch are preserved byte for byte", () => {
   });
 });
 
-test("the requests of a batch may have as many values together as one payload", {
-  tags: "slow",
-}, () => {
+test("the requests of a batch may have as many values together as one payload", () => {
   const batchOf = (values: number) => {
     const job = `{"request":[${"0,".repeat(values / 2)}0]}`;
     return Buffer.from(`{"jobs":[${job},${job}]}`);

@@ -76,9 +76,7 @@ class Tier {
   }
 }
 
-test("in any order of their calls, no successor has the tag once a revocation has returned", {
-  tags: "slow",
-}, async () => {
+test("in any order of their calls, no successor has the tag once a revocation has returned", async () => {
   const keys = fc.shuffledSubarray(["a", "b", "c", "x", "y"], { minLength: 1 });
   const delays = fc.array(fc.nat(12), { minLength: 1, maxLength: 2 });
   const property = fc.asyncProperty(

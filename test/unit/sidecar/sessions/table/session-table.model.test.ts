@@ -181,9 +181,7 @@ const steps = fc.oneof(
   },
 );
 
-test("the table behaves like a Map with expiry, versions, tags and revoked ids", {
-  tags: "slow",
-}, () => {
+test("the table behaves like a Map with expiry, versions, tags and revoked ids", () => {
   fc.assert(
     fc.property(fc.array(steps, { minLength: 40, maxLength: 80 }), (all) => {
       const both = new Both();

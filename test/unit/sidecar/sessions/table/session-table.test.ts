@@ -41,7 +41,7 @@ describe("an entry", () => {
   });
 });
 
-test("is rarely evicted when the table is filled to its nominal capacity", { tags: "slow" }, () => {
+test("is rarely evicted when the table is filled to its nominal capacity", () => {
   const entryCount = 100_000;
   const rig = tableRig({ entryCount, entrySizeBytes: 64 });
   const value = new Uint8Array(1);

@@ -50,7 +50,7 @@ describe("a key", () => {
   });
 });
 
-test("a key's two sets differ, and keys spread evenly over all sets", { tags: "slow" }, () => {
+test("a key's two sets differ, and keys spread evenly over all sets", () => {
   const sets = 50;
   const homes = new Array<number>(sets).fill(0);
   const others = new Array<number>(sets).fill(0);

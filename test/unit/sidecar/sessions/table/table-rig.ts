@@ -1,6 +1,13 @@
 /** A session table in ordinary memory, with simulated processes that can crash at any store. */
-import { geometryOf, layoutOf, type TableRequest } from "../../../../../sidecar/sessions/table/geometry.ts";
-import { type NewEntry, SessionTable } from "../../../../../sidecar/sessions/table/session-table.ts";
+import {
+  geometryOf,
+  layoutOf,
+  type TableRequest,
+} from "../../../../../sidecar/sessions/table/geometry.ts";
+import {
+  type NewEntry,
+  SessionTable,
+} from "../../../../../sidecar/sessions/table/session-table.ts";
 import { TableKey } from "../../../../../sidecar/sessions/table/table-key.ts";
 import { TableMemory } from "../../../../../sidecar/sessions/table/table-memory.ts";
 

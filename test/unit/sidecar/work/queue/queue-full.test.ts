@@ -89,7 +89,7 @@ test.for([0, 1 / 2])("an add that waited for the reserve passes one with the sha
 test.for([
   { limit: "maxJobs", maxJobs: 1, sizeBytes: 1, atLeast: 4_001 },
   { limit: "the memory limit", maxJobs: 100_000, sizeBytes: 100_000, atLeast: 170 },
-])("a full reserve beyond $limit survives two failovers", { tags: "slow" }, (given) => {
+])("a full reserve beyond $limit survives two failovers", (given) => {
   const rig = new PodsRig({ queue: { maxJobs: given.maxJobs } });
   for (const pod of "abc") rig.limits.set(pod, chargeOf(16 * mib, 0));
   const add = () => rig.addInput({ reserveShare: 1 }, given.sizeBytes);

@@ -22,9 +22,7 @@ function rigWithJob() {
 
 const steps = fc.constantFrom("add", "watch", "leave", "tick", "deliver", "reconnect");
 
-test("an outcome is sent if and only if a waiter is left, however they came and went", {
-  tags: "slow",
-}, () => {
+test("an outcome is sent if and only if a waiter is left, however they came and went", () => {
   const property = fc.property(
     fc.array(steps, { maxLength: 16, size: "max" }),
     fc.constantFrom("a", "b"),

@@ -1,11 +1,7 @@
 /** Tests the worker's side of presence, lease renewal, reconnection and draining. */
 import { describe, expect, test } from "vitest";
 import { NotReadyKind, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import {
-  CapabilityRig,
-  firstDelivery,
-  type RigDemand,
-} from "../capability-rig.ts";
+import { CapabilityRig, firstDelivery, type RigDemand } from "../capability-rig.ts";
 import { rigContract } from "../../../../support/demand-rig.ts";
 import { poolOptions } from "../../../../support/engine-options.ts";
 

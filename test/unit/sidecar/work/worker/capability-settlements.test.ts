@@ -3,11 +3,7 @@ import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Settlement } from "../../../../../sidecar/work/worker/capability-events.ts";
 import { LeaseTokenWriter } from "../../../../../sidecar/work/core/job-id.ts";
-import {
-  CapabilityRig,
-  firstDelivery,
-  type RigDemand,
-} from "../capability-rig.ts";
+import { CapabilityRig, firstDelivery, type RigDemand } from "../capability-rig.ts";
 
 const error = { code: "BAD", message: "no", retryable: true, details: "" };
 const complete: Settlement = { kind: "complete", result: new Uint8Array([1]) };

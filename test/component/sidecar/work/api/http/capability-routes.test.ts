@@ -6,11 +6,7 @@ import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 import { open, openStream, socketCall } from "../../../../../support/socket-client.ts";
 import { temporaryFolder } from "../../../../../support/temporary-folder.ts";
-import {
-  escapedPayload,
-  longPayload,
-  recordDecodeTicks,
-} from "../json-decode-ticks.ts";
+import { escapedPayload, longPayload, recordDecodeTicks } from "../json-decode-ticks.ts";
 
 const json = { "content-type": "application/json" };
 

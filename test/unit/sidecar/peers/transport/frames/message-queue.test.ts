@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { MessageQueue } from "../../../../../../sidecar/peers/transport/frames/message-queue.ts";
 
-test("MessageQueue behaves like an array under any pushes and shifts", { tags: "slow" }, () => {
+test("MessageQueue behaves like an array under any pushes and shifts", () => {
   fc.assert(
     fc.property(fc.array(fc.option(fc.nat()), { maxLength: 5_000, size: "max" }), (steps) => {
       const queue = new MessageQueue<number>();
