@@ -10,8 +10,8 @@ import { kubectl, openedRig } from "./pod-cluster.ts";
 const nodePort = 30_080;
 
 /**
- * Creates the Service of a node port for the web pods of a namespace, and waits until a pod responds
- * there. The port refuses connections until kube-proxy has seen the Service and a ready pod.
+ * Creates a node port for the web pods of a namespace, and waits until a pod responds there. The
+ * port refuses connections until kube-proxy has seen the Service and a ready pod.
  * @returns its URL.
  */
 export async function openWebEntry(namespace: string): Promise<string> {
