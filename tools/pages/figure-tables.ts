@@ -104,6 +104,15 @@ function workloads(title: string, systems: Record<string, string>, cases: Record
   );
 }
 
+function pickupCases(prefix: string, perSecond: number): Record<string, string> {
+  const name = `${prefix}, ${perSecond} a second: pickup latency`;
+  return {
+    [`pickup latency at ${perSecond} jobs/s, median`]: `${name}, p50`,
+    "pickup latency, p99": `${name}, p99`,
+    "CPU per job at that rate": `${name}, CPU`,
+  };
+}
+
 function jobWorkloads(): string {
   const inMemory = workloads(
     "jobs of 128 bytes",
@@ -112,21 +121,20 @@ function jobWorkloads(): string {
       "throughput of bulk adds": "bulk add of 128 bytes",
       "throughput of 16 slots": "drain of 128 bytes",
       "the same with jobs of 50 KB": "drain of 50 KB",
-      "pickup latency at 300 jobs/s, median": "+1 ms: add to start, p50",
-      "pickup latency, p99": "+1 ms: add to start, p99",
-      "CPU per job at that rate": "+1 ms: add to start, CPU",
+      ...pickupCases("+1 ms", 150),
     },
   );
   const inPostgres = workloads(
     "jobs of 128 bytes",
     {
       "`Postgres`": "spillway",
+      "pg-boss, defaults": "pg-boss",
       "pg-boss, batches": "pg-boss, batches",
     },
     {
       "throughput of bulk adds": "PostgreSQL: bulk add",
       "throughput of 64 slots": "PostgreSQL: drain",
-      "CPU per job": "PostgreSQL: drain, CPU",
+      ...pickupCases("PostgreSQL, +1 ms", 25),
     },
   );
   return `${inMemory}\n\n${inPostgres}`;
@@ -134,7 +142,7 @@ function jobWorkloads(): string {
 
 function expressWorkloads(): string {
   const systems = { Spillway: "spillway", "connect-redis": "connect-redis" };
-  return workloads("Express at 500 requests/s", systems, {
+  return workloads("Express at 200 requests/s", systems, {
     "latency if 1 request in 20 writes, median": "+0.5 ms: Express, 1 request in 20 writes, p50",
     "latency, p99": "+0.5 ms: Express, 1 request in 20 writes, p99",
     "CPU per request": "+0.5 ms: Express, 1 request in 20 writes, CPU",
