@@ -28,7 +28,11 @@ function formatJobs(demand: string, { sidecars, deadOfClosed }: LastReports): st
   const reports = sidecars.flatMap((it) => it ?? []).filter(({ name }) => name === demand);
   const counts = queueOf(reports)?.counts;
   const dead = counts?.dead ?? deadOfClosed.get(demand);
-  if (dead === undefined) return sidecars.includes(undefined) ? "number unknown" : "";
+  if (dead === undefined) {
+    // In a switchover both pods are backups, and neither has the numbers. A closed queue has none.
+    const isMoving = reports.some(({ replication }) => replication?.role === "backup");
+    return isMoving || sidecars.includes(undefined) ? "number unknown" : "";
+  }
   const unfinished = counts === undefined ? 0 : counts.ready + counts.delayed + counts.running;
   return [
     ...(unfinished > 0 ? [`${unfinished} unfinished`] : []),
