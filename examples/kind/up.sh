@@ -29,6 +29,7 @@ for target in operator sidecar example; do
 done
 
 echo "== Creating the cluster"
+trap 'echo "That failed. Before you try again, remove the cluster: $remove" >&2' ERR
 kind create cluster --name "$cluster" --config examples/kind/cluster.yaml --wait 5m
 kind load docker-image --name "$cluster" "${images[@]}"
 
