@@ -1,8 +1,10 @@
-import { dirname } from "node:path";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { nightlyParts } from "../ci/parts.ts";
+import manifest from "../../package.json" with { type: "json" };
+import { nightlyParts, runSteps } from "../ci/parts.ts";
 import { timeLimitFindings, unitTestFindings, withHelpers } from "./test-rules.ts";
-import { asLines, readFiles } from "./tree.ts";
+import { asLines, readFiles, top } from "./tree.ts";
 
 /** Benchmarks measure time, and support.test.ts tests the deadline of `eventually`. */
 const checked = /^test\/(?!bench\/|integration\/support\.test\.ts).*\.ts$/;
@@ -58,6 +60,15 @@ test("every test file is in a folder that a script runs", () => {
     "test/linearizability/porcupine.test.ts",
     "test/pods/audit.test.ts",
   ]);
+});
+
+test("CI runs every project of vitest.config.ts, except the nightly one", () => {
+  const scripts: Readonly<Record<string, string>> = manifest.scripts;
+  const commands = runSteps.map((step) => scripts[step.replace("npm run ", "")] ?? step);
+  const run = commands.flatMap((it) => it.match(/(?<=--project )\w+/g) ?? []);
+  const config = readFileSync(join(top, "vitest.config.ts"), "utf8");
+  const projects = config.match(/(?<=project\(")\w+/g) ?? [];
+  expect(projects.filter((it) => !run.includes(it))).toEqual(["nightly"]);
 });
 
 test("every folder of nightly files and of pod tests is run by a nightly part", () => {

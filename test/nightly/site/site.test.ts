@@ -154,10 +154,10 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     await screenshot(page, "keyboard");
   });
 
-  test("shows the pages of a folder when its entry in the sidebar is opened", async () => {
+  test("shows the runbooks when their index in the sidebar is opened", async () => {
     const page = await open("");
     await screenshot(page, "home");
-    await page.getByRole("link", { name: "All alerts" }).click();
+    await page.locator("aside").getByRole("link", { name: "Troubleshooting" }).click();
     await page.locator("aside").getByRole("link", { name: "SpillwayNoWorkers" }).click();
     await page.getByRole("heading", { name: "SpillwayNoWorkers" }).waitFor();
     expect((await page.reload())?.status(), "a plain server knows the address").toBe(200);
