@@ -119,7 +119,7 @@ function jobWorkloads(): string {
     { "`Memory`": "spillway", BullMQ: "bullmq" },
     {
       "throughput of bulk adds": "bulk add of 128 bytes",
-      "throughput of 16 slots": "drain of 128 bytes",
+      "throughput, 16 jobs at once": "drain of 128 bytes",
       "the same with jobs of 50 KB": "drain of 50 KB",
       ...pickupCases("+1 ms", 150),
     },
@@ -129,11 +129,11 @@ function jobWorkloads(): string {
     {
       "`Postgres`": "spillway",
       "pg-boss, defaults": "pg-boss",
-      "pg-boss, batches": "pg-boss, batches",
+      "pg-boss, batches and `NOTIFY`": "pg-boss, batches",
     },
     {
       "throughput of bulk adds": "PostgreSQL: bulk add",
-      "throughput of 64 slots": "PostgreSQL: drain",
+      "throughput, 64 jobs at once": "PostgreSQL: drain",
       ...pickupCases("PostgreSQL, +1 ms", 25),
     },
   );

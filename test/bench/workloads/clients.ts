@@ -63,10 +63,11 @@ async function graphile({ address, queues }: ClientSetup, worker = {}): Promise<
 async function boss(
   { address, queues: [queue = ""] }: ClientSetup,
   optionsOf = (slots: number): WorkOptions => ({ localConcurrency: slots }),
+  notify = false,
 ): Promise<Client> {
   const { PgBoss } = await import("pg-boss");
-  const client = await new PgBoss(address).start();
-  await client.createQueue(queue);
+  const client = await new PgBoss({ connectionString: address, useListenNotify: notify }).start();
+  await client.createQueue(queue, { notify });
   return {
     add: (name, jobs) =>
       client.insert(
@@ -107,11 +108,16 @@ export const clients = {
     graphile(setup, { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }),
   "pg-boss": boss,
   "pg-boss, batches": (setup: ClientSetup) =>
-    boss(setup, (batchSize) => ({
-      batchSize,
-      pollingIntervalSeconds: 0.5,
-      burstWhenBatchFull: true,
-    })),
+    boss(
+      setup,
+      (batchSize) => ({
+        batchSize,
+        notifyPollingIntervalSeconds: 0.5,
+        pollingIntervalSeconds: 0.5,
+        burstWhenBatchFull: true,
+      }),
+      true,
+    ),
 };
 
 export type ClientName = keyof typeof clients;
