@@ -1,4 +1,4 @@
-/** The script runs with stand-ins for its four programs. The pod tests run its last part for real. */
+/** The script runs with stand-ins for its four programs. Pod tests run its last part for real. */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
