@@ -75,7 +75,8 @@ test("kubectl apply gives every pod a sidecar, and kubectl get lists the Demand"
   next("kubectl label namespace thumbnails spillway.dev/inject=true");
   next("kubectl apply");
   const early = kubectl(["-n", namespace, "get", "demands"]);
-  expect(early).toMatch(/thumbnails +(False|Unknown|\d+s$)/m);
+  // Until the operator has written a status, the column READY is empty, and the store comes first.
+  expect(early).toMatch(/thumbnails +(False|Unknown|Memory)/);
   next("kubectl rollout status");
   const pods = read<Listed<PodObject>>(["pods", "-n", namespace]).items;
   expect(pods.map(({ metadata }) => metadata.labels["spillway.dev/injected"])).toEqual(
