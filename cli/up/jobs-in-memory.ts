@@ -29,9 +29,9 @@ function formatJobs(demand: string, { sidecars, deadOfClosed }: LastReports): st
   const counts = queueOf(reports)?.counts;
   const dead = counts?.dead ?? deadOfClosed.get(demand);
   if (dead === undefined) {
-    // In a switchover both pods are backups, and neither has the numbers. A closed queue has none.
-    const isMoving = reports.some(({ replication }) => replication?.role === "backup");
-    return isMoving || sidecars.includes(undefined) ? "number unknown" : "";
+    // In a switchover no pod reports counts. A queue that has closed has no backup any more.
+    const isSwitchover = reports.some(({ replication }) => replication?.role === "backup");
+    return isSwitchover || sidecars.includes(undefined) ? "number unknown" : "";
   }
   const unfinished = counts === undefined ? 0 : counts.ready + counts.delayed + counts.running;
   return [

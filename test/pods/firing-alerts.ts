@@ -33,7 +33,7 @@ export async function firingAlerts(before: Scrape, now: Scrape): Promise<readonl
     const earlier = new Map(samplesOf(before.get(pod) ?? ""));
     return samplesOf(text).map(([series, value]) => {
       const growth = growthOf(series, value - (earlier.get(series) ?? 0), text);
-      if (growth < 0) throw new Error(`${pod} has restarted, because ${series} has fallen`);
+      if (growth < 0) throw new Error(`the counter ${series} has fallen. Did ${pod} restart?`);
       const values = `${String(value)}+${String(growth)}x${String(minutes)}`;
       return { series: labelled(series, pod), values };
     });
