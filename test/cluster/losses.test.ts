@@ -94,6 +94,11 @@ function warningsOf(namespace: string, reason: string): Promise<string[]> {
   }, patient);
 }
 
+/** Waits until the operator exports a sample. It caches its metrics for a second. */
+async function exported(sample: string): Promise<void> {
+  await eventually(async () => (await operator.metrics()).includes(sample), patient);
+}
+
 /** The problems of `spillway status` with a code, once there is one. */
 async function problemsOf(namespace: string, code: string): Promise<string[]> {
   const kubeconfig = { path: cluster.admin.kubeconfig };
@@ -119,7 +124,7 @@ test(
     const told = [withFacts("jobs", "about 30", "web-1")];
     expect(await warningsOf("crash", "QueueLost")).toEqual(told);
     expect(await problemsOf("crash", "JOBS_LOST")).toEqual(told);
-    expect(await operator.metrics()).toContain('jobs_lost{namespace="crash",demand="jobs"} 30');
+    await exported('jobs_lost{namespace="crash",demand="jobs"} 30');
   },
 );
 
@@ -165,7 +170,7 @@ test(
     const told = [withFacts("jobs", "about 3", "another store", "web-1")];
     expect(await warningsOf(namespace, "QueueLost")).toEqual(told);
     expect(await problemsOf(namespace, "JOBS_LOST")).toEqual(told);
-    expect(await operator.metrics()).toContain('jobs_lost{namespace="recreated",demand="jobs"} 3');
+    await exported('jobs_lost{namespace="recreated",demand="jobs"} 3');
   },
 );
 
@@ -197,5 +202,5 @@ test("SessionsLost is reported when all relief pods are lost at once", options, 
   const told = [withFacts("carts", "lost its sessions", "about 3")];
   expect(await warningsOf(namespace, "SessionsLost")).toEqual(told);
   expect(await problemsOf(namespace, "SESSIONS_LOST")).toEqual(told);
-  expect(await operator.metrics()).toContain('sessions_lost{namespace="sessions",tier="carts"} 3');
+  await exported('sessions_lost{namespace="sessions",tier="carts"} 3');
 });

@@ -252,14 +252,21 @@ export class TierProcesses {
     return this.#publish();
   }
 
-  /** All metrics of a pod, as Prometheus reads them. */
+  /**
+   * All metrics of a pod, rendered after this call began. A sidecar caches them for a second, and
+   * its CPU time makes each rendering differ from the one before.
+   */
   async metricsOf(name: string): Promise<string> {
-    return (await this.#get(name, "/metrics")).text;
+    const { text: earlier } = await this.#get(name, "/metrics");
+    return eventually(async () => {
+      const { text } = await this.#get(name, "/metrics");
+      return text !== earlier && text;
+    });
   }
 
-  /** The value of a metric of the tier at a pod, or NaN. */
+  /** The value of a metric of the tier at a pod, or NaN. It may be a second old, so poll it. */
   async metricOf(name: string, metric: string): Promise<number> {
-    const text = await this.metricsOf(name);
+    const { text } = await this.#get(name, "/metrics");
     return Number(new RegExp(`^${metric}\\{tier="${tier}"\\} (.+)$`, "m").exec(text)?.[1]);
   }
 

@@ -55,8 +55,9 @@ test("a superseded store deletes its sessions and does not rejoin the ring", asy
   await eventually(async () => (await stored()) === 0);
   await users.write("web-0", ids);
   expect(await users.check("web-1", ids)).toEqual([]);
-  expect(await stored()).toBe(0);
-  expect(await tier.metricOf("relief-2", "spillway_relief_whole")).toBe(0);
+  const metrics = await tier.metricsOf("relief-2");
+  expect(metrics).toContain('spillway_relief_sessions{tier="web"} 0\n');
+  expect(metrics).toContain('spillway_relief_whole{tier="web"} 0\n');
 
   // A new pod on the same volume is the member's successor.
   await tier.end("relief-2", "SIGKILL");
