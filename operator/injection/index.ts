@@ -24,7 +24,7 @@ export { type PodLocation, podLocations } from "./rules/pod-locations.ts";
 export { sidecarPolicy } from "./policies/sidecar-policy.ts";
 export { metadataPolicies } from "./policies/metadata-policies.ts";
 export { controlledPodLabels, namespaceLabels, podAnnotations } from "./metadata-keys.ts";
-export { paramKeeper } from "./policies/param-keeper.ts";
+export { noopPolicy } from "./policies/noop-policy.ts";
 export { refusalsOf } from "./rules/refusals.ts";
 export {
   operatorBudgetPolicy,

@@ -20,7 +20,7 @@ import {
 import { sidecarPolicy } from "./policies/sidecar-policy.ts";
 import { metadataPolicies } from "./policies/metadata-policies.ts";
 import type { InjectionScope } from "./injection-scope.ts";
-import { paramKeeper } from "./policies/param-keeper.ts";
+import { noopPolicy } from "./policies/noop-policy.ts";
 import { mutatingWebhook } from "./webhook.ts";
 
 /** The admission policies of every installation, each followed by its binding. */
@@ -54,6 +54,6 @@ export function admissionManifests(mode: InjectionMode, scope: InjectionScope): 
   return [
     ...metadataPolicies(scope),
     ...(mode === "webhook" ? [...sidecarPolicy(scope), mutatingWebhook(scope)] : []),
-    ...paramKeeper(scope.operatorNamespace),
+    ...noopPolicy(scope.operatorNamespace),
   ];
 }

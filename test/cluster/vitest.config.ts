@@ -8,7 +8,7 @@ const sharing = [
   "injection",
   "injection-guards",
   "injection-refusals",
-  "param-keeper",
+  "noop-policy",
 ].map((name) => `test/cluster/${name}.test.ts`);
 
 export default defineConfig({

@@ -19,7 +19,7 @@ import {
   installedPolicies,
   metadataPolicies,
   mutatingWebhook,
-  paramKeeper,
+  noopPolicy,
   sidecarPolicy,
 } from "../../operator/injection/index.ts";
 import {
@@ -134,7 +134,7 @@ function admissionTemplates(): Record<string, string> {
     [`${generated}/policies.yaml`]: madeTemplate + made(always),
     [`${generated}/sidecar-policy.yaml`]:
       madeTemplate + onlyWhere(hasWebhook, made(sidecarPolicy(scope))),
-    [`${generated}/param-keeper.yaml`]: madeTemplate + made(paramKeeper(namespace).map(kept)),
+    [`${generated}/noop-policy.yaml`]: madeTemplate + made(noopPolicy(namespace).map(kept)),
     [`${generated}/injection-webhook.yaml`]:
       madeTemplate + onlyWhere(hasWebhook, made([mutatingWebhook(scope)])),
   };

@@ -86,7 +86,7 @@ export const sessionSituations: readonly Situation[] = [
     reproducedBy: "folder",
   },
   {
-    name: "keepers-away",
+    name: "relief-away",
     what: "A pod cannot reach the relief pods. Its reads and writes of sessions fail, and nobody is signed out. The condition reports it only if no pod can reach them.",
     says: { condition: "Ready=False ReliefUnreachable", alert: "SpillwaySessionsAway" },
     next: "Check whether these pods run, and whether the network policies allow port 17077.",

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { admissionManifests, type Json } from "../../../../operator/injection/index.ts";
 
 const scope = { operatorNamespace: "spillway-system" };
-/** Those that look at something; the others are in param-keeper.test.ts. */
+/** Those that look at something; the others are in noop-policy.test.ts. */
 const looking = (...of: Parameters<typeof admissionManifests>) =>
   admissionManifests(...of).filter(({ metadata }) => metadata.name !== "parameters.spillway.dev");
 const manifests = looking("webhook", scope);

@@ -20,7 +20,7 @@ const matchConstraints = {
 };
 
 /** The policy and its binding. */
-export function paramKeeper(namespace: string): Manifest[] {
+export function noopPolicy(namespace: string): Manifest[] {
   const metadata = { name: `parameters.${apiGroup}` };
   const validations = [{ expression: "true" }];
   const paramRef = { name: ownObjects.injection, namespace, parameterNotFoundAction: "Allow" };

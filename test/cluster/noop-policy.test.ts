@@ -1,7 +1,7 @@
 /** After an uninstall and a reinstall on the same API server, policies read the new settings. */
 import { setTimeout as delay } from "node:timers/promises";
 import { beforeAll, expect, test } from "vitest";
-import { admissionManifests, paramKeeper, sidecarPolicy } from "../../operator/injection/index.ts";
+import { admissionManifests, noopPolicy, sidecarPolicy } from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { badSettings } from "./injection-refusals.ts";
 import { plainPod } from "../unit/operator/injection/injection-settings.ts";
@@ -22,7 +22,7 @@ const listOf = (items: readonly object[]): object => ({ apiVersion: "v1", kind: 
 
 test("policies read the new settings after an uninstall and a reinstall", async () => {
   const { admin } = injecting.cluster;
-  const kept = new Set(paramKeeper(operatorNamespace).map(({ metadata }) => metadata.name));
+  const kept = new Set(noopPolicy(operatorNamespace).map(({ metadata }) => metadata.name));
   const all = admissionManifests("webhook", { operatorNamespace });
   const uninstalled = all.filter(({ metadata }) => !kept.has(metadata.name));
   await injecting.removeSettings();
