@@ -13,6 +13,8 @@ const slowUnitTests = "test/unit/**/*.slow.test.ts";
 const built = { globalSetup: ["test/support/build-once.ts"] };
 /** One process takes many files, because a process for each would triple their CPU time. */
 const sharingProcesses = { isolate: false };
+/** Node loads the files itself, which is faster than Vite with a cold cache. `vi.mock` fails. */
+const quick = { ...sharingProcesses, experimental: { viteModuleRunner: false, nodeLoader: false } };
 const parallel = { env: { TEST_FILES_RUN_IN_PARALLEL: "1" } };
 /** These files run one at a time, after all others. */
 const alone = { fileParallelism: false };
@@ -27,10 +29,10 @@ export default defineConfig({
     testTimeout: 180_000,
     hookTimeout: 120_000,
     projects: [
-      project("unit", ["unit"], { ...sharingProcesses, exclude: [slowUnitTests] }),
+      project("unit", ["unit"], { ...quick, exclude: [slowUnitTests] }),
       project("slow", ["sim", "conformance"], sharingProcesses, [slowUnitTests]),
       // Projects begin in the order of their names, so these two long ones do not end the run.
-      project("scenarios", ["scenarios"], sharingProcesses),
+      project("scenarios", ["scenarios"], quick),
       project("story", ["story"], built),
       project("tidy", ["tidy"], { ...built, ...sharingProcesses }),
       project("component", ["component"], { ...built, ...parallel, ...sharingProcesses }),
