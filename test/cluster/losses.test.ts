@@ -96,7 +96,8 @@ function warningsOf(namespace: string, reason: string): Promise<string[]> {
 
 /** Waits until the operator exports a sample. It caches its metrics for a second. */
 async function exported(sample: string): Promise<void> {
-  await eventually(async () => (await operator.metrics()).includes(sample), patient);
+  const isExported = async () => (await operator.metrics()).includes(sample);
+  await eventually(isExported, { ...patient, what: sample });
 }
 
 /** The problems of `spillway status` with a code, once there is one. */
