@@ -1,7 +1,7 @@
 /** Plans the PostgreSQL that `up` starts if a Demand needs a database and apps.yaml names none. */
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, realpathSync } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { oldestServer } from "../../../sidecar/work/postgres/index.ts";
 import type { LocatedApp } from "../load/apps-file.ts";
 import { LocalError } from "../local-error.ts";
@@ -42,11 +42,14 @@ const nameDatabase =
   "write the address of a database into a file, and name that in apps.yaml: " +
   "`postgres: { uriFile: db.uri }`.";
 
-/** Debian and Ubuntu do not put the programs of the server into PATH. */
+/**
+ * Debian and Ubuntu do not put the programs of the server into PATH. An empty or relative entry of
+ * PATH is skipped, because it would run a file of the working folder, which may be another user's.
+ */
 export function databaseHost(searchPath: string): DatabaseHost {
   const ofDebian = globSync("/usr/lib/postgresql/*/bin").toSorted().toReversed();
   return {
-    searchFolders: [...searchPath.split(delimiter), ...ofDebian],
+    searchFolders: [...searchPath.split(delimiter).filter(isAbsolute), ...ofDebian],
     isRoot: process.getuid?.() === 0,
   };
 }

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { maxSocketPathBytes } from "../../../../../cli/up/state/socket-path.ts";
-import { planDatabase } from "../../../../../cli/up/supervise/database-plan.ts";
+import { databaseHost, planDatabase } from "../../../../../cli/up/supervise/database-plan.ts";
 import { readAddress } from "../../../../../sidecar/work/postgres/address.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
@@ -34,6 +34,12 @@ test("a new database gets the first server of version 15 or later", () => {
   const wanted = installed("15.4 (Debian 15.4-1)");
   const folders = ["/no-such-folder", clientsOnly, installed("14.9"), wanted, installed("17.1")];
   expect(plan(folders).programsFolder).toBe(wanted);
+});
+
+test("no server is looked for in the working folder", () => {
+  const { searchFolders } = databaseHost(":.:bin:/opt/postgres/bin:");
+  expect(searchFolders[0]).toBe("/opt/postgres/bin");
+  expect(searchFolders.filter((it) => !it.startsWith("/"))).toEqual([]);
 });
 
 test("the server is found beside the target of a link to initdb", () => {
