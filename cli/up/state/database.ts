@@ -41,8 +41,15 @@ interface Ownership {
   readonly wouldGainRights: boolean;
 }
 
-/** @throws {LocalError} `APPS_INVALID` if the database that apps.yaml names cannot be used. */
-export async function prepareDatabase({ postgres, folder, demands }: LoadedFolder): Promise<void> {
+/**
+ * @param isOwn `up` has started this database. It serves only this project, so its Demands follow
+ *   when the project or its folder gets another name.
+ * @throws {LocalError} `APPS_INVALID` if the database that apps.yaml names cannot be used.
+ */
+export async function prepareDatabase(
+  { postgres, folder, demands }: LoadedFolder,
+  { isOwn = false } = {},
+): Promise<void> {
   if (postgres === undefined) return;
   const database = new Database(postgres, folder.namespace, {
     clock: realClock,
@@ -50,6 +57,8 @@ export async function prepareDatabase({ postgres, folder, demands }: LoadedFolde
   });
   try {
     await ensureSchema(database);
+    if (isOwn)
+      await database.rows.query("update spillway.demands set owner = $1", [folder.namespace]);
     for (const { resource } of demands) {
       if (resource.spec.store !== "Postgres") continue;
       const { deadline } = resource.spec.queue;

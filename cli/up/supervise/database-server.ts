@@ -79,9 +79,10 @@ export class DatabaseServer {
       unix_socket_directories: `"${socketFolder.replaceAll('"', '""')}"`,
       unix_socket_permissions: "0700",
       port: databasePort,
-      log_line_prefix: "",
-      // A statement may contain a payload.
+      log_line_prefix: "%e ",
+      // A statement may contain a payload, and so may the detail and the context of an error.
       log_min_error_statement: "panic",
+      log_error_verbosity: "terse",
     };
     const flags = Object.entries(settings).map(([key, value]) => `--${key}=${value}`);
     const server = this.#run("postgres", ["-D", dataFolder, ...flags], "always");
@@ -142,7 +143,8 @@ export class DatabaseServer {
         onLine: (stream, line) => {
           if (stream === "stdout") return;
           this.#lastLines = [...this.#lastLines, line].slice(-retainedLines);
-          if (this.#hasStarted && !line.startsWith("LOG:")) output.line({ name, stream }, line);
+          const shown = this.#hasStarted ? shownPartOf(line) : undefined;
+          if (shown !== undefined) output.line({ name, stream }, shown);
         },
         onEnded: (how, restartInMs) => {
           if (this.#hasStarted && restartInMs !== undefined) {
@@ -170,6 +172,15 @@ export class DatabaseServer {
     const remedy = ["Its last lines say why:", ...new Set(this.#lastLines)].join("\n  ");
     return new LocalError("DATABASE_FAILED", [{ text, remedy }]);
   }
+}
+
+/**
+ * An entry of the server's log begins with its SQLSTATE and its severity. Errors about data (class
+ * 22) and about syntax quote their input, which may be a payload and may go on in further lines.
+ */
+function shownPartOf(line: string): string | undefined {
+  const [, sqlState = "", entry] = /^(\w{5}) ((?:WARNING|ERROR|FATAL|PANIC):.*)/.exec(line) ?? [];
+  return /^(22|42601)/.test(sqlState) ? entry?.replace(/".*/, "…") : entry;
 }
 
 function lockFileOf(dataFolder: string): string {

@@ -6,6 +6,7 @@ import {
   existsSync,
   globSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -195,6 +196,37 @@ skipUnless(hasPostgres(), needsPostgres)("the database of spillway up", () => {
     for (const it of [stateFolder, `${stateFolder}/.s.PGSQL.5432`, project.dataFolder]) {
       expect(statSync(it).mode & 0o77).toBe(0);
     }
+  });
+
+  test("follows a project that gets another name, with its jobs", async () => {
+    const project = shop();
+    const first = new Up(project);
+    await first.ready();
+    await project.send("ann");
+    await first.end("SIGINT");
+    project.addWorker();
+    const apps = readFileSync(join(project.folder, "apps.yaml"), "utf8");
+    project.write("apps.yaml", apps.replace(/^name: shop/, "name: store"));
+    renameSync(dirname(project.dataFolder), join(project.stateHome, "spillway/store"));
+    const second = new Up(project);
+    await second.ready();
+    await second.prints("mail to ann");
+  });
+
+  test("has its errors printed, but not the payloads in them", async () => {
+    const up = new Up(shop());
+    const client = await connect(await up.ready());
+    const failing = [
+      `select spillway.add('mails', '{"card": "payload", ')`,
+      `select spillway.add('mails', '{"card": "payload"\npayload`,
+      "select 'payload\npayload'::int",
+      "create table cards (number text unique); insert into cards values ('payload'), ('payload')",
+      "select from last_statement where 'payload' = ''",
+    ];
+    for (const text of failing) await expect(client.query(text)).rejects.toThrow();
+    await up.prints("last_statement");
+    expect(up.output.match(/ERROR:/g)).toHaveLength(failing.length);
+    expect(up.output).not.toContain("payload");
   });
 
   test("is in DATABASE_URL of the programs, unless that is set, of which up warns", async () => {
