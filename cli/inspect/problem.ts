@@ -27,7 +27,7 @@ export const problemCodes = [
   "DATABASE_AWAY",
   /** The primary of such a Demand has lately needed a second or more to find new rows. */
   "DATABASE_SLOW",
-  /** Every role of the database may call routines of the schema, and so read and change jobs. */
+  /** Every role may call routines of the schema, or some role may write to its tables. */
   "DATABASE_OPEN",
   /** A Demand has unfinished jobs in the database, but no primary, as after a rename. */
   "DEMAND_UNSERVED",

@@ -143,8 +143,21 @@ export function auditProblems(
     .filter(({ name }) => resourceNamePattern.test(name));
   return [
     ...(open.length === 0 ? [] : [problem("DATABASE_OPEN", openText)]),
+    ...writerProblems(reports),
     ...new Map(unserved.map((it) => [it.name, unservedProblem(it)])).values(),
   ];
+}
+
+function writerProblems(reports: readonly Pick<DemandReport, "name" | "database">[]): Problem[] {
+  const byRoles = Map.groupBy(reports, ({ database }) => database?.audit?.writerRoles.join(", "));
+  return [...byRoles].flatMap(([roles, demands]) => {
+    if (!roles) return [];
+    const text =
+      `In the database of ${demands.map(({ name }) => name).toSorted()[0]}, these roles may write to ` +
+      `the tables of the schema spillway, and so change or delete jobs: ${roles}. They need no such ` +
+      `right. Run \`revoke all on all tables in schema spillway from ${roles} cascade\` as the schema's owner`;
+    return problem("DATABASE_OPEN", text);
+  });
 }
 
 function unservedProblem({

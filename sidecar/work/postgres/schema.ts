@@ -2,13 +2,19 @@
  * The SQL that a person, or `spillway up`, runs. Sidecars run no DDL.
  *
  * **Versions.** Each version has a migration in sql/migrations/, which changes the tables and is
- * never edited. The routines and the view exist only in their present form, and each run replaces
- * them. So any change of the SQL needs a new version, even if its migration is empty.
+ * never edited. The routines and the view exist only in their present form, and a new version
+ * replaces them. So any change of the SQL needs one, even if its migration is empty. A run on the
+ * present version repairs routines and grants, and takes no lock that adds or sidecars wait for.
  *
  * A migration runs under load, and the sidecars of the last release go on after it. So it only
  * adds, and a new argument of a routine comes last and has a default. It says `drop function if
- * exists` for each routine whose arguments change, and `create index if not exists`, so that a user
- * can build the index beforehand. It cannot use a value that it adds to an enum.
+ * exists` for each routine whose arguments change. It says `add column if not exists` and `create
+ * index if not exists`, so that a user can build an index beforehand, also on a new column. It
+ * cannot use a value that it adds to an enum.
+ *
+ * **Pasting.** People paste the SQL into the strings of their migrations. So it has no backslash,
+ * backtick or `${`, which a language would consume, and no `?` or `:name`, which Knex and
+ * SQLAlchemy take for parameters even within strings.
  *
  * **Names.** No name may resolve through the `search_path` of a connection. The application's role
  * usually owns the database, so it can put its own functions, operators and types before those of
@@ -28,22 +34,13 @@ import { join } from "node:path";
 import { batchLimits } from "../core/batch-id.ts";
 
 /** The number of the last migration. A sidecar needs a schema that serves this version. */
-export const schemaVersion = 1;
+export const schemaVersion = 2;
 
 /** The schema serves sidecars from this version on. It is never later than the last release's. */
-const oldestServed = 1;
+const oldestServed = 2;
 
-/** The files of sql/ that have the routines, in their order. */
-const routineFiles = [
-  "terms",
-  "adds",
-  "batches",
-  "window",
-  "unique-keys",
-  "filters",
-  "upkeep",
-  "settings",
-];
+/** The files of sql/ that have the routines, in their order. They follow `terms` and `view`. */
+const routineFiles = ["adds", "batches", "window", "unique-keys", "filters", "upkeep", "settings"];
 
 export interface SchemaOptions {
   /** The roles that may call `spillway.add`, and those of the sidecars. The owner needs neither. */
@@ -64,6 +61,8 @@ export function schemaSql(options: SchemaOptions = {}): string {
     (version) => `if installed < ${version} then\n${execute(`migrations/${version}`)}end if;\n`,
   );
   const migrate = read("migrate")
+    .replace(":terms", () => execute("terms"))
+    .replace(":view", () => execute("view"))
     .replace(":routines", () => routineFiles.map(execute).join(""))
     .replace(":migrations", () => migrations.join(""));
   const grant = (what: string) => (role: string) =>
@@ -89,8 +88,7 @@ export function dropSql(demand: string, owner?: string): string {
 
 /**
  * A single statement is atomic both in psql and within the transaction of a migration, so nothing
- * can run without the path, or after the check of the owner has failed. It must contain no `?` and
- * no `:name`, which Knex and SQLAlchemy take for parameters even within strings.
+ * can run without the path, or after the check of the owner has failed.
  */
 function block(owner: string | undefined, statements: readonly string[]): string {
   const settings = ["role", "lock_timeout", "search_path"];
@@ -113,22 +111,32 @@ function block(owner: string | undefined, statements: readonly string[]): string
 }
 
 function dollarQuoted(text: string, tag: string): string {
-  return text.includes(`$${tag}$`) ? dollarQuoted(text, `${tag}_`) : `$${tag}$\n${text}$${tag}$`;
+  return `$${tag}$\n${text}$${tag}$`;
 }
 
 function read(name: string): string {
   // A build copies the folder beside the chunks.
   const sql = readFileSync(join(import.meta.dirname, `sql/${name}.sql`), "utf8");
   return sql
+    .replaceAll("`", '"')
     .replaceAll(":max_batch_size", String(batchLimits.size))
     .replaceAll(":oldest_served", String(oldestServed))
     .replaceAll(":version", String(schemaVersion));
 }
 
 function literal(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
+  return quoted(text, "'");
 }
 
 function identifier(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
+  return quoted(name, '"');
+}
+
+/** A character that could end a quote, or would not survive pasting, is written as its number. */
+function quoted(text: string, quote: string): string {
+  const escaped = text.replaceAll(
+    /["'$\\`?:!]/g,
+    (it) => `!${it.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  return escaped === text ? quote + text + quote : `U&${quote}${escaped}${quote} uescape '!'`;
 }

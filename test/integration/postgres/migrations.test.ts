@@ -8,7 +8,8 @@ import { Database, schemaSql, schemaVersion } from "../../../sidecar/work/postgr
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
-import { copyWithNextSchema, nextIndex } from "./next-schema.ts";
+import { PostgresNodes } from "./postgres-nodes.ts";
+import { copyWithNextSchema, nextColumn, nextIndex } from "./next-schema.ts";
 import {
   hasPostgres,
   needsPostgres,
@@ -85,6 +86,41 @@ skipUnless(hasPostgres(), needsPostgres)("the SQL of the schema", () => {
     expect(await dump(name)).toBe(before);
   });
 
+  test("stops no sidecar and no add before its commit, if the schema is up to date", async () => {
+    const { name, run, begin } = await newDatabase();
+    await begin(schemaSql({ ...roles, owner: "admin" }));
+    const nodes = await PostgresNodes.start({
+      nodes: { a: server.uriOf(name, "sidecars") },
+      demands: { mails: {} },
+      concurrency: 1,
+      producersWork: true,
+    });
+    onTestFinished(() => nodes.remove());
+    await run("set lock_timeout = 1; select spillway.add('mails', '1')", "shop");
+    const keyed = { "idempotency-key": "a" };
+    expect(await nodes.call("a", "POST /v1/demands/mails/jobs", 2, keyed)).toHaveProperty("id");
+    for (const request of [1, 2]) {
+      const job = await eventually(async () => {
+        const { jobs } = await nodes.call("a", "POST /v1/capabilities/mails/pull", { wait: "1s" });
+        return jobs?.[0];
+      });
+      expect(job).toMatchObject({ request });
+      await nodes.call("a", `POST /v1/leases/${job.lease}/complete`, {});
+    }
+  });
+
+  test("cannot replace an add that a standard SQL body calls, but one that PL/pgSQL calls", async () => {
+    const { run } = await newDatabase();
+    const [shown = ""] = blocksUnder(
+      "docs/jobs/postgres-libraries.md",
+      "The schema in a migration",
+      "sql",
+    );
+    await run(`${shown} create function bound() returns text return spillway.add('mails', '1')`);
+    await expect(run(nextSql())).rejects.toMatchObject({ code: "2BP01" });
+    await run(`drop function bound; ${nextSql()} select send_mail('ann@example.com')`);
+  });
+
   test("makes of an old schema the same as of none, and keeps its jobs and grants", async () => {
     const old = await newDatabase();
     await old.run("select spillway.add('mails', '1')", "shop");
@@ -150,7 +186,7 @@ skipUnless(hasPostgres(), needsPostgres)("the SQL of the schema", () => {
     expect(await sql("select from spillway.jobs")).toHaveLength(3);
   });
 
-  test("takes an index that was built beforehand, but not one whose build has failed", async () => {
+  test("takes an index that was built beforehand, even on a new column, but not one whose build has failed", async () => {
     const { run, sql } = await newDatabase();
     const [shown = ""] = blocksUnder(page, "A new index on a large table", "sql");
     const definition = "select pg_get_indexdef('spillway.by_unmerged'::regclass)";
@@ -159,12 +195,13 @@ skipUnless(hasPostgres(), needsPostgres)("the SQL of the schema", () => {
     expect(await sql(definition)).toEqual(own);
 
     await run("select spillway.add('mails', '1')");
-    const failing = "create index concurrently by_run_at on spillway.jobs ((1 / (priority - 4)))";
+    const failing = "create index concurrently by_note on spillway.jobs ((1 / (priority - 4)))";
     await expect(run(failing)).rejects.toThrow();
-    await expect(run(nextSql())).rejects.toThrow("by_run_at");
-    await run("drop index spillway.by_run_at");
+    await expect(run(nextSql())).rejects.toThrow("by_note");
+    await run("drop index spillway.by_note");
+    await run(nextColumn);
     await run(nextIndex.replace("index", "index concurrently"));
-    const file = "select pg_relation_filenode('spillway.by_run_at')";
+    const file = "select pg_relation_filenode('spillway.by_note')";
     const built = await sql(file);
     await run(nextSql());
     expect(await sql(file)).toEqual(built);

@@ -6,10 +6,12 @@ import { copyEdited } from "../../support/releases.ts";
 
 const folder = "sidecar/work/postgres";
 
-export const nextIndex =
-  "create index if not exists by_run_at on spillway.jobs (run_at) where run_at is not null";
+export const nextColumn = "alter table spillway.jobs add column if not exists note text";
 
-const migration = `alter table spillway.jobs add column note text;
+export const nextIndex =
+  "create index if not exists by_note on spillway.jobs (note) where note is not null";
+
+const migration = `${nextColumn};
 ${nextIndex};
 drop function if exists spillway.add;
 `;

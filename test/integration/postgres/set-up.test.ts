@@ -138,11 +138,15 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     expect(await register(server.uriOf(name))).toBe("ok");
   });
 
-  test("gets the schema as a part of a migration's transaction", async () => {
-    const schema = schemaSql({ owner: "$spillway$" });
-    const parameters = /.*(\?|(?<![:\w]):\w).*/g;
-    expect(schema.match(parameters), "Knex or SQLAlchemy would see parameters").toBeNull();
-    await server.run("postgres", `begin; ${schema} select spillway.schema_version(); rollback`);
+  test("gets the schema as a part of a migration's transaction, whatever the names of its roles", async () => {
+    const role = `$spillway$ \${a} \`DOMAIN\\ann\` 'b' "c" :d ?!`;
+    const schema = schemaSql({ owner: role, applicationRoles: [role] });
+    const asRole = `set local role ${pg.escapeIdentifier(role)}; select spillway.add('a', '1')`;
+    await server.run(
+      "postgres",
+      `begin; create role ${pg.escapeIdentifier(role)}; ${schema}
+      select spillway.register('a', null, null); ${asRole}; rollback`,
+    );
     const { rows } = await server.poolOf().query("select to_regnamespace('spillway') as schema");
     expect(rows).toEqual([{ schema: null }]);
   });

@@ -132,14 +132,15 @@ const demandSchema = {
         audit: {
           ...responseObject({
             publicRoutines: number,
+            writerRoles: { type: "array", items: text },
             unservedDemands: {
               type: "array",
               items: responseObject({ name: text, jobs: number, idleSeconds: number }),
             },
           }),
           description:
-            "How many routines every role may call, and up to ten Demands that have unfinished " +
-            "jobs but no primary.",
+            "How many routines every role may call, the roles that were granted writes to the " +
+            "tables, and up to ten Demands that have unfinished jobs but no primary.",
         },
       },
     },

@@ -8,17 +8,18 @@ return substr(sha256(uuid_send(gen_random_uuid())), 1, 8);
 create or replace function spillway.job_id(demand text, row_id bigint, secret bytea) returns text
 language plpgsql stable as $$
 declare
-  demand_field bytea := set_byte('\x2a00', 1, length(demand)) || convert_to(demand, 'UTF8');
-  node_id_field constant bytea := '\x0a02'::bytea || 'pg'::bytea;
-  incarnation_field constant bytea := '\x1001';
+  demand_field bytea := set_byte(decode('2a00', 'hex'), 1, length(demand))
+    || convert_to(demand, 'UTF8');
+  node_id_field constant bytea := decode('0a02', 'hex') || 'pg'::bytea;
+  incarnation_field constant bytea := decode('1001', 'hex');
   sequence_of_row_0 constant bigint := x'1880808080808001'::bigint;
   sequence_field bytea := int8send(sequence_of_row_0 |
     ((row_id & 127) << 48) | ((row_id >> 7 & 127) << 40) | ((row_id >> 14 & 127) << 32) |
     ((row_id >> 21 & 127) << 24) | ((row_id >> 28 & 127) << 16) | ((row_id >> 35 & 127) << 8));
-  mac_field bytea := '\x21'::bytea || secret;
+  mac_field bytea := decode('21', 'hex') || secret;
   message bytea := demand_field || node_id_field || incarnation_field || sequence_field || mac_field;
 begin
-  return translate(encode(message, 'base64'), E'+/=\n', '-_');
+  return translate(encode(message, 'base64'), '+/=' || chr(10), '-_');
 end $$;
 
 create or replace function spillway.added_state(state spillway.state, is_later boolean) returns text
@@ -85,7 +86,7 @@ begin
   if length(key) not between 1 and 256 then
     perform spillway.refuse('INVALID_ARGUMENT',
       format('%s has %s characters. It must have 1 to 256.', name, length(key)));
-  elsif key ~ '[\x01-\x1f\x7f]' then
+  elsif key ~ ('[' || chr(1) || '-' || chr(31) || chr(127) || ']') then
     perform spillway.refuse('INVALID_ARGUMENT', name || ' has a control character. Remove it.');
   end if;
 end $$;
@@ -121,7 +122,7 @@ begin
   if target.id is null then
     perform spillway.refuse('UNKNOWN_DEMAND', format('No sidecar has registered the Demand %L in '
       'this database. Check its name, and that a pod of it runs with store Postgres. '
-      'Without a sidecar, run `spillway postgres schema --demand NAME | psql`.', demand));
+      'Without a sidecar, run "spillway postgres schema --demand NAME | psql".', demand));
   elsif request is null then
     perform spillway.refuse('INVALID_PAYLOAD', 'The request is null. Pass JSON, such as ''{}''.');
   elsif octet_length(job.request) > 16646144 then

@@ -2,6 +2,9 @@
 declare
   installed int := 0;
   grants pg_catalog.text[];
+  earlier_objects pg_catalog.oid[];
+  unwanted pg_catalog.record;
+  revoked_from pg_catalog.text[];
   it pg_catalog.text;
 begin
   if schema_owner is null then
@@ -10,11 +13,11 @@ begin
     -- A new routine must not run with the rights of an administrator who only migrates.
     perform set_config('role', schema_owner, true);
   end if;
+  earlier_objects := array(select objid from pg_depend where refclassid = 'pg_namespace'::regclass
+    and refobjid = 'spillway'::regnamespace and deptype = 'n');
   if to_regprocedure('spillway.schema_version()') is not null then
     installed := (spillway.schema_version()).version;
-  elsif exists (select from pg_depend where refclassid = 'pg_namespace'::regclass
-    and refobjid = 'spillway'::regnamespace and deptype = 'n')
-  then
+  elsif cardinality(earlier_objects) > 0 then
     raise 'The schema spillway has no version, so it is from before the first release.'
       using errcode = 'SW004', hint = 'Let its jobs finish, run "drop schema spillway cascade", '
         'and then run this SQL again.';
@@ -51,10 +54,39 @@ begin
   :migrations
   -- The SQL of an older release leaves a newer schema as it is.
   if installed <= :version then
+    :terms
+    -- Replacing the view locks it, which stops every primary until the commit.
+    if installed < :version or to_regclass('spillway.loaded') is null then
+      :view
+    end if;
     :routines
   end if;
-  foreach it in array grants loop execute it; end loop;
   revoke all on all routines in schema spillway from public;
+
+  -- Nothing has been granted on a new object yet, so what it has comes from default privileges.
+  for unwanted in
+    select distinct object, case grantee when 0 then 'public' else grantee::regrole::text end as role
+    from (
+      select 'schema spillway', nspowner, nspacl from pg_namespace
+      where nspname = 'spillway' and schema_owner is null
+      union all
+      select 'table ' || oid::regclass, relowner, relacl from pg_class
+      where relnamespace = 'spillway'::regnamespace and oid <> all (earlier_objects)
+      union all
+      select 'routine ' || oid::regprocedure, proowner, proacl from pg_proc
+      where pronamespace = 'spillway'::regnamespace and oid <> all (earlier_objects)
+    ) created (object, owner, acl), aclexplode(acl)
+    where grantee <> owner order by role
+  loop
+    execute format('revoke all on %s from %s', unwanted.object, unwanted.role);
+    revoked_from := array_remove(revoked_from, unwanted.role) || unwanted.role;
+  end loop;
+  if revoked_from is not null then
+    raise warning 'The default privileges of these roles were revoked in the schema spillway: %.',
+      array_to_string(revoked_from, ', ')
+      using hint = 'Use --application-role and --sidecar-role, and pg_read_all_data for backups.';
+  end if;
+  foreach it in array grants loop execute it; end loop;
 exception when lock_not_available then
   raise lock_not_available using
     message = 'Another transaction has used the schema spillway for 2 s, so nothing was changed.',

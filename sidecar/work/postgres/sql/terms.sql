@@ -63,7 +63,8 @@ begin
     where not exists (select from spillway.demands where name = demand)
     on conflict do nothing returning * into known;
   if found then insert into spillway.terms values (known.id); end if;
-  update spillway.demands set owner = caller where name = demand and owner is null;
+  -- The schema's SQL passes no caller, and must not lock the row until its commit.
+  update spillway.demands set owner = caller where name = demand and owner is null and caller is not null;
   update spillway.demands set default_deadline = spillway.ms(deadline_ms)
     where name = demand and owner = caller
       and default_deadline is distinct from spillway.ms(deadline_ms);

@@ -133,14 +133,30 @@ create or replace function spillway.oldest_snapshot_ms() returns float8 language
 return (select spillway.in_ms(clock_timestamp() - min(xact_start)) from pg_stat_activity
   where datname = current_database() and (backend_xmin is not null or backend_xid is not null));
 
--- Finds what no Demand would notice by itself: routines that every role may call, and Demands of this
--- owner whose open jobs have had no primary for 15 s. It counts at most 1,000 of them.
+-- The roles, but for the owner, that were granted writes to a table or a column of this schema.
+create or replace function spillway.writer_roles() returns text[] language sql stable
+return array(
+  select distinct case grantee when 0 then 'public' else grantee::regrole::text end
+  from pg_depend,
+    lateral (select relowner, relacl from pg_class where oid = objid and relkind <> 'S' offset 0) t,
+    lateral (select relacl
+      union all select attacl from pg_attribute where attrelid = objid and not attisdropped) g (acl),
+    aclexplode(acl)
+  where refclassid = 'pg_namespace'::regclass and refobjid = 'spillway'::regnamespace
+    and classid = 'pg_class'::regclass and grantee <> relowner
+    and privilege_type in ('INSERT', 'UPDATE', 'DELETE', 'TRUNCATE', 'TRIGGER')
+  order by 1 limit 100);
+
+-- Finds what no Demand would notice by itself: routines that every role may call, roles that may write
+-- rows, and Demands of this owner whose open jobs have had no primary for 15 s. It counts at most
+-- 1,000 of these jobs.
 create or replace function spillway.audit(of_owner text) returns jsonb language plpgsql as $$
 begin
   return jsonb_build_object(
     'publicRoutines', (select count(*) from pg_depend
       where refclassid = 'pg_namespace'::regclass and refobjid = 'spillway'::regnamespace
         and classid = 'pg_proc'::regclass and has_function_privilege('public', objid, 'execute')),
+    'writerRoles', spillway.writer_roles(),
     'unservedDemands', (select coalesce(jsonb_agg(g), '[]') from (
       select name, jobs, spillway.in_ms(now() - since) / 1000 as "idleSeconds"
       from (select * from spillway.demands where owner = of_owner order by name) d,

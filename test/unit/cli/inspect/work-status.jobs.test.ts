@@ -70,7 +70,8 @@ test("an unserved Demand is named in a command only if that is the name of a Dem
     jobs: 3,
     idleSeconds: 20,
   }));
-  expect(problemsOf({ database: { audit: { publicRoutines: 0, unservedDemands } } })).toEqual([
+  const audit = { publicRoutines: 0, writerRoles: [], unservedDemands };
+  expect(problemsOf({ database: { audit } })).toEqual([
     { code: "DEMAND_UNSERVED", text: withFacts("(3)", "spillway postgres drop mails ") },
   ]);
 });

@@ -3,10 +3,13 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { batchLimits } from "../../../../../sidecar/work/core/batch-id.ts";
-import { schemaVersion } from "../../../../../sidecar/work/postgres/index.ts";
+import { dropSql, schemaSql, schemaVersion } from "../../../../../sidecar/work/postgres/index.ts";
 
 /** Each version's migration and routines. Databases have them, so add a line, and edit none. */
-const versions = [{ migration: "6e266b2bc872aad9", routines: "003344a2d198181a" }];
+const versions = [
+  { migration: "6e266b2bc872aad9", routines: "003344a2d198181a" },
+  { migration: "36a9e7f1c95b82ff", routines: "63d698f73558250d" },
+];
 
 const folder = join(import.meta.dirname, "../../../../../sidecar/work/postgres/sql");
 const read = (file: string): string => readFileSync(join(folder, file), "utf8");
@@ -27,6 +30,15 @@ test("the SQL has not changed without a new version", () => {
   expect(routines).toBe(versions.at(-1)?.routines);
 });
 
-test("each index can be built beforehand", () => {
+test("each index can be built beforehand, also on a new column", () => {
   expect(migrations.join().match(/create (unique )?index (?!if not exists).*/g)).toBeNull();
+  expect(migrations.join().match(/add column (?!if not exists).*/g)).toBeNull();
+});
+
+test("the printed SQL can be pasted into a string of Python or JavaScript, and has no parameters", () => {
+  const name = 'DOMAIN\\ann `a` ${b} :c ? ""';
+  const roles = { owner: name, applicationRoles: [name], sidecarRoles: [name] };
+  const sql = schemaSql({ ...roles, demands: ["mails"] }) + dropSql(name, name);
+  expect(sql.match(/.*(\\|`|\$\{|""").*/g)).toBeNull();
+  expect(sql.match(/.*(\?|(?<![:\w]):\w).*/g), "Knex or SQLAlchemy would bind these").toBeNull();
 });
