@@ -96,7 +96,7 @@ export const conditionReasons = {
   RestartNeeded:
     "Sidecars still use the old table, because there is no room for the new one beside it. Create the pods that the message names again.",
   Paused:
-    "`spec.paused` is true, a call has paused the Demand, or the resource has the annotation `spillway.dev/reconcile: paused`.",
+    "`spec.paused` is true or a call has paused the Demand, which stays `Ready`. Or the resource has the annotation `spillway.dev/reconcile: paused`.",
   Scaling: "The target is being scaled up or down.",
   ReportsMissing:
     "Some selected pods have not reported yet. Until they do, the target is scaled up only.",

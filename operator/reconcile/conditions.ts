@@ -100,7 +100,9 @@ export function transitionEvents(
     const { type, status } = condition;
     if (type === "Accepted" && status === "False") return [{ type: "Warning", ...event }];
     if (type === "Degraded") return status === "True" ? [{ type: "Warning", ...event }] : [];
-    if (type === "Ready" && before !== undefined && before.status !== status) {
+    if (type !== "Ready" || before === undefined) return [];
+    // A Demand stays ready when it is paused or resumed.
+    if (before.status !== status || [before.reason, event.reason].includes("Paused")) {
       // `Degraded` reports a stalled application once it has had time to start.
       if (status === "Unknown" || event.reason === "ApplicationNotAccepting") return [];
       return [{ type: status === "True" ? "Normal" : "Warning", ...event }];

@@ -448,8 +448,8 @@ export function conditionProblems(
   return conditions.flatMap((condition) => {
     const { reason, message } = condition;
     const wrong = describeCondition(condition);
-    if (wrong === undefined || reported.has(reason) || (live && coveredByLiveReports.has(reason)))
-      return [];
+    const isCovered = live && (coveredByLiveReports.has(reason) || isQueuePaused(condition));
+    if (wrong === undefined || reported.has(reason) || isCovered) return [];
     reported.add(reason);
     return [problem("CONDITION", `The ${kind} ${name} ${wrong} (${reason}): ${message}`)];
   });
@@ -462,8 +462,15 @@ const fatalEvents: Partial<Record<Condition["reason"], string>> = {
   BacklogTooLarge: "two pods stopped together",
 };
 
+/** The annotation that stops reconciliation has the same reason, with the status `Unknown`. */
+function isQueuePaused({ type, status, reason }: Condition): boolean {
+  return type === "Ready" && status === "True" && reason === "Paused";
+}
+
 /** Returns undefined if the condition is healthy or does not affect the work. */
-function describeCondition({ type, status, reason }: Condition): string | undefined {
+function describeCondition(condition: Condition): string | undefined {
+  const { type, status, reason } = condition;
+  if (isQueuePaused(condition)) return "is paused";
   switch (type) {
     case "Accepted":
     case "Ready":

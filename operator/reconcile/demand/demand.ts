@@ -216,8 +216,9 @@ const servingAtStandbys: ConditionValue = {
     "The selector matches no running pod, so nothing is added. Standbys keep the queue. If a producer should be running, compare spec.selector with its labels.",
 };
 
+/** Helm waits for `Ready`, and a hotfix is often released while its queue is paused. */
 const queuePaused: ConditionValue = {
-  status: "False",
+  status: "True",
   reason: "Paused",
   message: "spec.paused is true, so jobs wait. Set it to false to continue.",
 };

@@ -316,7 +316,7 @@ const resources: readonly Situation[] = [
   {
     name: "halted",
     what: "Somebody paused the Demand: `spec.paused` is true.",
-    says: { condition: "Ready=False Paused", status: ["DEMAND_PAUSED", "is paused"] },
+    says: { condition: "Ready=True Paused", status: ["DEMAND_PAUSED", "is paused"] },
     next: "Set `spec.paused` to false to continue.",
     reproducedBy: "pods",
   },

@@ -130,12 +130,12 @@ describe("the conditions of a Demand", () => {
       change: (it) => {
         it.spec.paused = true;
       },
-      expected: { Ready: "False/Paused", Progressing: "False/Settled" },
+      expected: { Ready: "True/Paused", Progressing: "False/Settled" },
     },
     {
       when: "a call has paused the queue",
       pods: [reporting("a", { ...served, isPausedByCall: true })],
-      expected: { Ready: "False/Paused" },
+      expected: { Ready: "True/Paused" },
     },
     {
       when: "the contract is not found",
