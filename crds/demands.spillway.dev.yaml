@@ -796,7 +796,8 @@ spec:
                           - PairEnded
                           - OldReplica
                           - Recreated
-                        description: "What happened. PairEnded: the primary and the backup have both ended. OldReplica: the same, but another pod had some of the jobs. Recreated: the Demand was deleted, and created again with another store or contract."
+                          - Stranded
+                        description: "What happened. PairEnded: the primary and the backup have both ended. OldReplica: the same, but another pod had some of the jobs. Recreated: the Demand was deleted, and created again with another store or contract. Stranded: the same, but the jobs are still in PostgreSQL."
                       jobs:
                         description: Unfinished jobs in the queue, as last reported. Absent if that is unknown.
                         type: integer

@@ -15,9 +15,9 @@ const jobLoss = z
   .strictObject({
     pod: z.string().max(253).meta({ description: "The pod that had the queue." }),
     start: startId.meta({ description: "The uid of the pod, and which start of its sidecar." }),
-    cause: z.enum(["PairEnded", "OldReplica", "Recreated"]).meta({
+    cause: z.enum(["PairEnded", "OldReplica", "Recreated", "Stranded"]).meta({
       description:
-        "What happened. PairEnded: the primary and the backup have both ended. OldReplica: the same, but another pod had some of the jobs. Recreated: the Demand was deleted, and created again with another store or contract.",
+        "What happened. PairEnded: the primary and the backup have both ended. OldReplica: the same, but another pod had some of the jobs. Recreated: the Demand was deleted, and created again with another store or contract. Stranded: the same, but the jobs are still in PostgreSQL.",
     }),
     jobs: sumField("Unfinished jobs in the queue, as last reported. Absent if that is unknown."),
     deadJobs: sumField("Dead jobs in the queue, as last reported. Absent if none."),
@@ -93,6 +93,11 @@ export function formatJobLoss(demand: string, loss: Omit<JobLoss, "start">): str
       `The Demand ${demand} lost ${what}: it was deleted, and created again with another store or ` +
       `contract, so ${pod} dropped the old queue at ${time}. Add the jobs again. Next time, let ` +
       "the old queue run empty first.",
+    Stranded:
+      `The Demand ${demand} left jobs in PostgreSQL that nothing runs (${what}): it was created ` +
+      `again with store: Memory at ${time}. Jobs that are added in SQL wait there too. To run ` +
+      "them, let the new queue run empty, and create the Demand again with store: Postgres. To " +
+      `delete them: \`spillway postgres drop ${demand} | psql\`.`,
   };
   return messages[cause];
 }

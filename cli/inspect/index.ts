@@ -25,6 +25,7 @@ export { fetchReliefProblems } from "./relief-problems.ts";
 export {
   type Problem,
   problem,
+  codeOfLoss,
   problemCodes,
   type ProblemCode,
   sentence,

@@ -1,4 +1,5 @@
 /** The problems that `spillway status` reports: a message for people and a code for scripts. */
+import type { JobLoss } from "../../resources/index.ts";
 
 /**
  * All problem codes. Scripts match on them, docs/reference/errors.md lists them, and each has a row
@@ -29,7 +30,7 @@ export const problemCodes = [
   "DATABASE_SLOW",
   /** Every role may call routines of the schema, or some role may write to its tables. */
   "DATABASE_OPEN",
-  /** A Demand has unfinished jobs in the database, but no primary, as after a rename. */
+  /** A Demand has unfinished jobs in the database, but no primary, or it now has another store. */
   "DEMAND_UNSERVED",
   /** A replicated queue has no backup, so it would be lost with its primary. */
   "NO_BACKUP",
@@ -125,6 +126,11 @@ export function toProblemLists(found: readonly Problem[]): ProblemLists {
 /** @param text A clause or a sentence. */
 export function problem(code: ProblemCode, text: string): Problem {
   return { code, text: sentence(text) };
+}
+
+/** Jobs that are stranded in a database are not lost. */
+export function codeOfLoss({ cause }: Pick<JobLoss, "cause">): ProblemCode {
+  return cause === "Stranded" ? "DEMAND_UNSERVED" : "JOBS_LOST";
 }
 
 /** Adds a full stop if there is none. */

@@ -31,6 +31,8 @@ export const eventReasons = {
   Failover: "The primary of a queue in memory failed, and its backup continues with all jobs.",
   QueueLost:
     "The primary and the backup of a queue in memory have both ended, and the primary did not report an empty queue when it stopped. Or a Demand with jobs in memory was deleted, and created again with another store or contract.",
+  JobsStranded:
+    "A Demand with unfinished jobs in PostgreSQL was created again with `store: Memory`.",
   ReliefPodReplaced:
     "The operator deleted a relief pod by force, because its node did not confirm that it had stopped.",
   ReliefPodEvicted:

@@ -4,6 +4,7 @@
  */
 import {
   type CapabilityStatus,
+  codeOfLoss,
   type DemandSummary,
   type Problem,
   problem,
@@ -88,6 +89,8 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
   const finished = finishedResources(observed);
   // The condition of such a Demand says better why its workers are idle.
   const explained = new Set([...finished.demands, ...demandsWithBlockedPort(observed)]);
+  // A queue in memory ends with its pods, but rows may still wait.
+  const ended = new Set(demandsInMemory(observed).filter((name) => finished.demands.has(name)));
   const work = workStatus(
     observed.pods.flatMap(({ pod, report }) => {
       if (report === undefined) return [];
@@ -112,12 +115,17 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       ...unqueriedProblems(observed),
       ...lossProblems(observed),
       ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
-      ...demands.flatMap((it) => conditionProblems("Demand", it, finished.demands)),
+      ...demands.flatMap((it) => conditionProblems("Demand", it, ended)),
       ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
       ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
       ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
     ]),
   };
+}
+
+function demandsInMemory({ demands }: ObservedNamespace): string[] {
+  const found = demands.filter((read) => read.ok && read.resource.spec.store === "Memory");
+  return found.map(({ resource }) => resource.metadata.name);
 }
 
 function demandsWithBlockedPort({ demands }: ObservedNamespace): string[] {
@@ -395,7 +403,7 @@ function lossProblems({ demands, tiers, nowEpochMs }: ObservedNamespace): Proble
     ...demands.flatMap(({ resource: { metadata, status } }) =>
       (status?.losses ?? [])
         .filter((loss) => isLossShown(loss, nowEpochMs))
-        .map((loss) => problem("JOBS_LOST", formatJobLoss(metadata.name, loss))),
+        .map((loss) => problem(codeOfLoss(loss), formatJobLoss(metadata.name, loss))),
     ),
     ...tiers.flatMap(({ resource: { metadata, status } }) =>
       status?.loss !== undefined && isLossShown(status.loss, nowEpochMs)

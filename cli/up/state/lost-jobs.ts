@@ -16,9 +16,11 @@ export function lostQueue(demand: string, decision: TermDecision, nowEpochMs: nu
 
 /** The queues that a sidecar has dropped, because their Demands were created again. */
 export function reportedLosses(demands: readonly DemandReport[]): LostJobs[] {
-  return demands.flatMap(({ name: demand, lostQueue: lost }) =>
-    lost === undefined ? [] : [{ demand, cause: "Recreated", ...lost }],
-  );
+  return demands.flatMap(({ name: demand, lostQueue }) => {
+    if (lostQueue === undefined) return [];
+    const { isInDatabase, ...lost } = lostQueue;
+    return { demand, cause: isInDatabase ? "Stranded" : "Recreated", ...lost };
+  });
 }
 
 function formatTime(epochMs: number): string {

@@ -123,6 +123,7 @@ function queueOf(report: QueueMessage, desiredProviders: number, incarnation: nu
         jobs: lostQueue.jobs,
         deadJobs: lostQueue.deadJobs,
         atMs: Date.parse(lostQueue.time),
+        ...(lostQueue.isInDatabase && { isInDatabase: true }),
       },
     }),
     deficit: Math.max(0, desiredProviders - connectedWorkers.length),

@@ -43,10 +43,9 @@ export function servedDemands(
       const ofDemand = { ...supply, replication, placement };
       const outcome = reconcileDemand(read, { ...observed, ...ofDemand }, nowMs);
       // Each loss counts at least one job, so that the alert fires.
-      const lost = (outcome.status.losses ?? []).reduce(
-        (sum, { jobs = 0, deadJobs = 0 }) => sum + Math.max(1, jobs + deadJobs),
-        0,
-      );
+      const lost = (outcome.status.losses ?? [])
+        .filter(({ cause }) => cause !== "Stranded")
+        .reduce((sum, { jobs = 0, deadJobs = 0 }) => sum + Math.max(1, jobs + deadJobs), 0);
       gauges.set("jobs", metadata, lost);
       const reasons = outcome.status.conditions.map(({ reason }) => reason);
       gauges.set("nodeLost", metadata, Number(reasons.includes("NodeLost")));

@@ -15,6 +15,15 @@ export function databaseQueueOf(fresh: readonly SelectedPod<QueueReport>[]): Que
   return { primary, outage, degraded, redundant: undefined };
 }
 
+/** Completes `NoPods`. Rows outlive the pods, and only a pod could count them. */
+export function withWaitingRows(noPods: ConditionValue): ConditionValue {
+  const message =
+    "Any jobs in its database wait, because only a pod of the Demand hands them to workers. If " +
+    "all its pods can end, as those of a Job do, let it select the workers too " +
+    `(docs/jobs/postgres.md#without-a-running-producer). ${noPods.message}`;
+  return { ...noPods, message };
+}
+
 function usesDatabase({ report }: SelectedPod<QueueReport>): boolean {
   const database = report?.part?.database;
   return database !== undefined && database.problem === undefined;

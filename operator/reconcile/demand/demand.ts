@@ -3,7 +3,7 @@ import type { Demand, DemandStatus, Selector } from "../../../resources/index.ts
 import { acceptance } from "../accepted.ts";
 import { degradedBy, notReadyBy } from "../application-conditions.ts";
 import { type ConditionValue, stableTime } from "../conditions.ts";
-import { databaseQueueOf } from "./database-demand.ts";
+import { databaseQueueOf, withWaitingRows } from "./database-demand.ts";
 import { withJobLosses } from "../losses.ts";
 import type { Observed, ObservedTerm, Placement, QueueReport, Supply } from "../observed.ts";
 import { backlogTooLarge, backupOnSameNode, nodeLost, peerPortBlocked } from "./queue-risks.ts";
@@ -48,12 +48,15 @@ export const reconcileDemand = createReconciler<
       ...computeConditions(surveyed, input),
       Redundant: redundantOf(queue, placement),
     };
+    const { Ready, Redundant } = conditions;
+    if (replication === undefined && Ready !== "unchanged" && Ready.reason === "NoPods") {
+      return { ...conditions, Ready: withWaitingRows(Ready) };
+    }
     const lost = replication && placement && nodeLost(placement, replication);
     if (lost !== undefined) return { ...conditions, Ready: refusal ?? lost, Redundant: lost };
     const blocked = queue.primary && peerPortBlocked(queue.primary);
     if (blocked !== undefined) {
       // The advice of these reasons would not help.
-      const { Ready, Redundant } = conditions;
       const isUnserved = Ready !== "unchanged" && Ready.reason === "NoWorkers";
       const isAlone = Redundant?.reason === "PrimaryAlone" && (replication?.eligiblePods ?? 0) > 1;
       return {
@@ -70,8 +73,8 @@ export const reconcileDemand = createReconciler<
     const isOut = queue.outage !== undefined || surveyed.applied.length === 0;
     return {
       ...conditions,
-      Ready: refusal === undefined && isOut ? cause : conditions.Ready,
-      Redundant: conditions.Redundant?.status === "False" ? cause : conditions.Redundant,
+      Ready: refusal === undefined && isOut ? cause : Ready,
+      Redundant: Redundant?.status === "False" ? cause : Redundant,
       Degraded: { ...replaced, status: "True" },
     };
   },

@@ -115,9 +115,10 @@ const demandSchema = {
       type: "object",
       description:
         "The Demand was deleted, and created again with another store or contract. So this " +
-        "sidecar has dropped the unfinished and dead jobs of the old queue.",
+        "sidecar has dropped the unfinished and dead jobs of the old queue. With " +
+        "`isInDatabase`, they are still rows in PostgreSQL, but nothing runs them.",
       required: ["jobs", "deadJobs", "time"],
-      properties: { jobs: number, deadJobs: number, time: text },
+      properties: { jobs: number, deadJobs: number, time: text, isInDatabase: { type: "boolean" } },
     },
     database: {
       type: "object",
