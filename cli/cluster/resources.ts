@@ -33,6 +33,7 @@ export interface Pod extends ApiObject {
       readonly status: string;
       readonly reason?: string;
     }[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
     readonly containerStatuses?: readonly ContainerStatus[];
   };
 }
@@ -41,6 +42,7 @@ export type KubernetesNode = ApiObject & NodeFields;
 
 export interface ContainerStatus {
   readonly name: string;
+  readonly image?: string;
   readonly ready?: boolean;
   readonly restartCount?: number;
   readonly state?: {

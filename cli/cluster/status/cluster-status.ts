@@ -32,7 +32,7 @@ import { isPodOfDemand } from "./demand-pods.ts";
 import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "../cluster-error.ts";
 import { isOnLostNode } from "../../../operator/manifests/index.ts";
-import { hasFinished, isRunning, type Pod } from "../resources.ts";
+import { type ContainerStatus, hasFinished, isRunning, type Pod } from "../resources.ts";
 
 /** A pod with a sidecar, and that sidecar's report. */
 export interface ObservedPod {
@@ -382,10 +382,13 @@ function podProblems({ pod, report }: ObservedPod, namespace: string): Problem[]
   return problems;
 }
 
-/** Describes the first container that is not ready. Empty if there is nothing to say. */
+/** Describes the first container that keeps a pod from being ready. Empty if none is known. */
 function describeUnreadyContainer({ metadata, status }: Pod, namespace: string): string {
-  const found = status?.containerStatuses?.find(({ ready }) => ready !== true);
-  const { name = "", restartCount = 0, state, lastState } = found ?? {};
+  // The sidecar is an init container.
+  const all = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+  const found = all.find(isFailing);
+  if (found === undefined) return "";
+  const { name, image = "", restartCount = 0, state, lastState } = found;
   if (restartCount > 0) {
     const code = lastState?.terminated?.exitCode;
     const last = code === undefined ? "" : `, the last time with exit code ${code}`;
@@ -393,8 +396,16 @@ function describeUnreadyContainer({ metadata, status }: Pod, namespace: string):
     const logs = `kubectl logs -n ${namespace} ${metadata.name} -c ${name} --previous`;
     return `: its container ${name} restarted ${times}${last}. ${logs} shows its last log lines`;
   }
+  const reason = state?.waiting?.reason ?? "";
+  const what = reason.includes("Image") ? ` for the image ${image}` : "";
+  return `: its container ${name} waits${what} (${reason})`;
+}
+
+/** With `PodInitializing`, a container only waits for an init container. */
+function isFailing({ ready, restartCount = 0, state }: ContainerStatus): boolean {
   const reason = state?.waiting?.reason;
-  return reason === undefined ? "" : `: its container ${name} waits (${reason})`;
+  const isStuck = reason !== undefined && reason !== "PodInitializing";
+  return ready !== true && (restartCount > 0 || isStuck);
 }
 
 /** Filters by age, because old losses stay in a status while no operator runs. */
