@@ -64,6 +64,10 @@ export class ClusterError extends CodedError<ClusterErrorCode> {
   }
 }
 
+export function isForbidden(error: unknown): error is ClusterError {
+  return error instanceof ClusterError && error.code === "FORBIDDEN";
+}
+
 /**
  * Matches `User "x" cannot list resource "pods" in API group "" in the namespace "y"`, which is the
  * wording of every API server. Source: k8s.io/apiserver, `responsewriters.forbiddenMessage`.

@@ -23,6 +23,7 @@ import { isPodOfDemand } from "./status/demand-pods.ts";
 import { assertNamespaceExists } from "./access/namespace-exists.ts";
 import { podEndpoint } from "./access/pod-endpoint.ts";
 import { isRunning, type Pod, types } from "./resources.ts";
+import { outsideFindings } from "./status/outside-findings.ts";
 import { needlesslySharedNodes } from "./status/shared-nodes.ts";
 
 export interface NamespaceOptions {
@@ -92,7 +93,7 @@ export class ClusterNamespace {
    * @throws {ClusterError} `NOT_INSTALLED` or `NO_NAMESPACE`, among others.
    */
   async status(nowEpochMs: number): Promise<ClusterStatus> {
-    const { pods, ...listed } = await this.list();
+    const { pods, ...listed } = await this.list(nowEpochMs);
     const { results, queryError } = await queryPods(pods.filter(canRespond), (pod) =>
       fetchReport(this.endpointOf(pod)),
     );
@@ -104,7 +105,7 @@ export class ClusterNamespace {
    * Reads pods and resources, and asks no sidecar.
    * @throws {ClusterError} `NOT_INSTALLED` or `NO_NAMESPACE`, among others.
    */
-  async list(): Promise<ListedNamespace> {
+  async list(nowEpochMs: number): Promise<ListedNamespace> {
     const demands = await this.#demands();
     const [capabilities, tiers, pods] = await Promise.all([
       this.#capabilities(),
@@ -113,13 +114,15 @@ export class ClusterNamespace {
     ]);
     const found = [demands, capabilities, tiers, pods];
     if (found.every(({ length }) => length === 0)) await this.#assertExists();
+    const namespace = this.#namespace;
     return {
-      namespace: this.#namespace,
+      namespace,
       pods,
       demands,
       capabilities,
       tiers,
       sharedNodes: await needlesslySharedNodes(this.#access, pods),
+      outside: await outsideFindings(this.#access, { namespace, pods, nowEpochMs }),
     };
   }
 

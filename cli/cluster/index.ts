@@ -18,6 +18,7 @@ export {
   type ClusterStatus,
   whyUnreachable,
 } from "./status/cluster-status.ts";
+export { defaultOperatorNamespace } from "./status/operator-lease.ts";
 export { isPodOfDemand } from "./status/demand-pods.ts";
 export { readInjectionSettings } from "./access/injection-settings.ts";
 export { maxQueriedPods } from "./access/query-pods.ts";

@@ -10,7 +10,12 @@ import { apiGroup, type Condition, type Selector } from "../../resources/index.t
 import type { InstalledBinding, InstalledPolicy } from "./check/policy-checks.ts";
 
 /** An event in the core group, which the role `view` may read. */
-export type DatedEvent = Pick<Event, "metadata" | "eventTime" | "series">;
+export interface DatedEvent extends Pick<Event, "metadata" | "eventTime" | "series"> {
+  /** The controllers of Kubernetes write this time, and not `eventTime`. */
+  readonly lastTimestamp?: string | null;
+  readonly involvedObject?: { readonly kind?: string; readonly uid?: string };
+  readonly message?: string;
+}
 
 /** Source: Kubernetes API, `core/v1` Pod. */
 export interface Pod extends ApiObject {

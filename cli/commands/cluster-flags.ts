@@ -1,5 +1,6 @@
 /** The flags that select a cluster, a kubeconfig context and a namespace. */
 import { type Command, InvalidArgumentError } from "commander";
+import { defaultOperatorNamespace } from "../cluster/index.ts";
 
 export interface ClusterFlags {
   readonly namespace?: string;
@@ -13,8 +14,6 @@ export function addKubeconfigOptions(command: Command): Command {
     .option("--kubeconfig <file>", "kubeconfig (default: KUBECONFIG or ~/.kube/config)")
     .option("--context <name>", "context of the kubeconfig (default: the current one)");
 }
-
-const defaultOperatorNamespace = "spillway-system";
 
 /** Adds `--operator-namespace`. */
 export function addOperatorNamespaceOption(command: Command): Command {

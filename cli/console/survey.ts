@@ -76,7 +76,7 @@ export async function openSurveyor(target: Target, host: HostEnvironment): Promi
     const namespace = await ClusterNamespace.open(target);
     return {
       target: { kind: "cluster", name: target.namespace, context: namespace.context },
-      survey: async () => namespaceSurvey(namespace, await namespace.list()),
+      survey: async () => namespaceSurvey(namespace, await namespace.list(Date.now())),
       close: () => namespace.close(),
     };
   }

@@ -78,6 +78,10 @@ export const problemCodes = [
   "SIDECAR_NOT_READY",
   /** A pod with a sidecar does not run, or its node is not ready. A finished pod is no problem. */
   "POD_NOT_RUNNING",
+  /** A workload lacks pods, because the webhook failed or refused them. */
+  "PODS_REFUSED",
+  /** No operator holds and renews the Lease. */
+  "NO_OPERATOR",
   /** A pod runs, but is not ready. */
   "POD_NOT_READY",
   /** No sidecar could be asked. The numbers come from the status of the resources. */

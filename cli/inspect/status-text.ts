@@ -19,6 +19,8 @@ export interface StatusSections {
     readonly connections?: number;
   })[];
   readonly tiers: readonly TierStatus[];
+  /** @default none */
+  readonly notChecked?: readonly string[];
   readonly problems: readonly string[];
 }
 
@@ -66,6 +68,10 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
     ...formatSection("schedules", schedules),
     ...formatSection("capabilities", capabilities),
     ...formatSection("tiers", tiers),
+    ...formatSection(
+      "not checked",
+      (work.notChecked ?? []).map((text) => [text]),
+    ),
     ...(work.problems.length === 0
       ? ["no problems"]
       : formatSection(

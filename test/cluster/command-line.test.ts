@@ -190,6 +190,10 @@ test("status shows pods, resources and live numbers, each problem in a sentence"
       "  texts  0 ready  0 running  0 delayed  0 done  0 dead  1 of 1 workers  primary shop-0, no backup",
       "capabilities",
       "  texts  0 of 1 slots in use  works for texts",
+      "not checked",
+      "  It is not known whether an operator leads: ann may not get leases.coordination.k8s.io in " +
+        "namespace spillway-system.",
+      "  It is not known whether pods were refused: ann may not list events in namespace shop.",
       "problems",
       `  The Capability texts of shop-0 gets no work: application not listening on port ${appPort}; ` +
         "let it listen there, at 127.0.0.1, or correct deliver.port of the Capability.",
@@ -309,11 +313,14 @@ test("the commands make no write requests except port forwards", async () => {
       }),
   );
   expect([...used].toSorted()).toEqual([
+    "get leases",
     // `explain` tries to show the attempts, and is refused.
     "get pods/exec",
     "get pods/portforward",
     "list capabilities",
     "list demands",
+    "list events",
+    "list leases",
     "list pods",
     "list sessiontiers",
   ]);

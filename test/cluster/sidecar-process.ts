@@ -62,11 +62,13 @@ export async function trustBundle(cluster: Cluster): Promise<string> {
 /**
  * Starts the sidecar of a pod. The caller stops it.
  * @param control `HOST:PORT` of an operator, or of a service in front of several.
+ * @param args further options.
  */
 export async function startSidecar(
   cluster: Cluster,
   pod: Pod,
   control: string,
+  args: readonly string[] = [],
 ): Promise<SidecarProcess> {
   const folder = join(cluster.folder, pod.uid.slice(0, 8));
   mkdirSync(folder);
@@ -92,6 +94,7 @@ export async function startSidecar(
       "--admin-port=0",
       "--ops-port=0",
       "--no-multicast",
+      ...args,
     ],
     logFile: join(folder, "sidecar.log"),
     // The file is empty for a moment after it was created.

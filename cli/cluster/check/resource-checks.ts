@@ -95,9 +95,9 @@ export function checkNamespaceQuota(
   return [bad("full namespaces", text)];
 }
 
-/** Returns one line if there are messages about relief pods that share a node, otherwise none. */
-export function checkSharedNodes(messages: readonly string[]): CheckLine[] {
+/** Returns one line if there are messages about problems, otherwise none. */
+export function checkMessages(subject: string, messages: readonly string[]): CheckLine[] {
   if (messages.length === 0) return [];
   const more = messages.length > maxListed ? [`And ${messages.length - maxListed} more.`] : [];
-  return [bad("relief pods", [...messages.slice(0, maxListed), ...more].join(" "))];
+  return [bad(subject, [...messages.slice(0, maxListed), ...more].join(" "))];
 }

@@ -10,7 +10,7 @@ import type { KubeconfigOptions } from "../../../operator/kubernetes/index.ts";
 import { customResourceDefinition, definedKinds } from "../../../resources/index.ts";
 import { queryPods } from "../access/query-pods.ts";
 import { ClusterAccess } from "../access/cluster-access.ts";
-import { ClusterError } from "../cluster-error.ts";
+import { isForbidden } from "../cluster-error.ts";
 import { checkBudgets } from "./budget-checks.ts";
 import type { CheckLine } from "./check-line.ts";
 import {
@@ -31,7 +31,7 @@ import {
 } from "./injection-checks.ts";
 import { checkNamespaces, checkPodMetadata } from "./metadata-checks.ts";
 import { assertNamespaceExists } from "../access/namespace-exists.ts";
-import { checkResources, checkNamespaceQuota, checkSharedNodes } from "./resource-checks.ts";
+import { checkResources, checkNamespaceQuota, checkMessages } from "./resource-checks.ts";
 import {
   checkPolicy,
   type ExpectedPolicy,
@@ -42,6 +42,7 @@ import {
 import { checkQueues } from "./queue-checks.ts";
 import { podEndpoint } from "../access/pod-endpoint.ts";
 import { type ConfigMap, type InstalledWebhook, isRunning, types } from "../resources.ts";
+import { refusedWorkloads } from "../status/refused-workloads.ts";
 import { needlesslySharedNodes } from "../status/shared-nodes.ts";
 import { checkCommandVersion, checkSidecarVersions } from "./version-checks.ts";
 
@@ -206,7 +207,7 @@ function operatorChecks(
 async function podChecks(
   access: ClusterAccess,
   injection: Injection,
-  { namespace, operatorNamespace, version }: CheckOptions,
+  { namespace, operatorNamespace, nowEpochMs, version }: CheckOptions,
 ): Promise<CheckLine[]> {
   return skipIfForbidden("sidecars", async () => {
     const [pods = [], namespaces = []] = await Promise.all([
@@ -227,7 +228,10 @@ async function podChecks(
       checkInjection(pods, namespaces, operatorNamespace),
       checkSidecarVersions({ ...versions, pods: running, operator, command: version }),
       checkPodMetadata(pods),
-      ...checkSharedNodes(await needlesslySharedNodes(access, pods)),
+      ...checkMessages("relief pods", await needlesslySharedNodes(access, pods)),
+      ...(await skipIfForbidden("workloads", async () =>
+        checkMessages("workloads", await refusedWorkloads(access, { namespace, pods, nowEpochMs })),
+      )),
       ...(await skipIfForbidden("queues", async () => {
         if (demands === undefined || demands.length === 0) return [];
         const [capabilities = [], deployments = [], statefulSets = []] = await Promise.all([
@@ -281,7 +285,7 @@ async function skipIfForbidden(
   try {
     return await check();
   } catch (error) {
-    if (!(error instanceof ClusterError) || error.code !== "FORBIDDEN") throw error;
+    if (!isForbidden(error)) throw error;
     return [{ status: "skipped", subject, text: `${error.text}.` }];
   }
 }

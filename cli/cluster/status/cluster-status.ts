@@ -29,6 +29,7 @@ import {
   type StoredSessionTier,
 } from "../../../resources/index.ts";
 import { isPodOfDemand } from "./demand-pods.ts";
+import type { Findings } from "./outside-findings.ts";
 import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "../cluster-error.ts";
 import { isOnLostNode } from "../../../operator/manifests/index.ts";
@@ -51,6 +52,8 @@ export interface ObservedNamespace {
   readonly queryError: ClusterError | undefined;
   /** Messages about relief pods that share a node without need. @default none */
   readonly sharedNodes?: readonly string[];
+  /** @default none */
+  readonly outside?: Findings;
   readonly nowEpochMs: number;
 }
 
@@ -82,6 +85,8 @@ export interface ClusterStatus extends ProblemLists {
   readonly capabilities: readonly (CapabilityStatus &
     FromResource & { readonly connections: number })[];
   readonly tiers: readonly (TierStatus & FromResource)[];
+  /** Sentences about the problems that the user has no permission to look for. */
+  readonly notChecked: readonly string[];
 }
 
 export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
@@ -110,7 +115,9 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
     demands,
     capabilities,
     tiers,
+    notChecked: observed.outside?.notChecked ?? [],
     ...toProblemLists([
+      ...(observed.outside?.problems ?? []),
       ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),
       ...unqueriedProblems(observed),
       ...lossProblems(observed),

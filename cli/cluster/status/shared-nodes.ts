@@ -12,7 +12,7 @@ import {
   type SchedulableNode,
 } from "../../../operator/manifests/index.ts";
 import type { ClusterAccess } from "../access/cluster-access.ts";
-import { ClusterError } from "../cluster-error.ts";
+import { isForbidden } from "../cluster-error.ts";
 import { isRunning, type Pod, types } from "../resources.ts";
 
 /** Relief pods of one tier on one node. */
@@ -35,7 +35,7 @@ export async function needlesslySharedNodes(
   const shared = sharedNodes(pods);
   if (shared.length === 0) return [];
   const nodes = await access.list(types.nodes, {}).catch((error: unknown) => {
-    if (error instanceof ClusterError && error.code === "FORBIDDEN") return undefined;
+    if (isForbidden(error)) return undefined;
     throw error;
   });
   const candidates = nodes?.flatMap(schedulable) ?? pods.flatMap(candidateOfPod);

@@ -29,6 +29,11 @@ export async function fakeNamespace(user: object = { token: "t" }) {
     users: [{ name: "ann", user }],
   };
   writeFileSync(kubeconfig, JSON.stringify(config));
+  // It is renewed in the future, so that its holder leads throughout a test.
+  api.put("/apis/coordination.k8s.io/v1/namespaces/spillway-system/leases", {
+    metadata: { name: "spillway-operator" },
+    spec: { holderIdentity: "operator-0", renewTime: "2100-01-01T00:00:00.000000Z" },
+  });
   const demandsOfApp = new Map<string, string[]>();
 
   const addDemand = (name: string, app: string): void => {

@@ -14,6 +14,23 @@ const outages: readonly Situation[] = [
     reproducedBy: "without operator",
   },
   {
+    name: "operator",
+    what: "No operator leads, so the conditions and counts in the resources are old.",
+    says: { status: ["NO_OPERATOR", "No operator leads"] },
+    next: "`spillway check` says since when, and `kubectl get pods -n spillway-system` shows why.",
+    reproducedBy: "without operator",
+  },
+  {
+    name: "backed-off",
+    what: "The webhook failed for the pods of a workload, and Kubernetes waits up to 17 minutes before it tries again.",
+    says: { status: ["PODS_REFUSED", "lacks pods"], check: "lacks pods" },
+    next: "Once an operator runs, run the `kubectl annotate` of the message.",
+    reproducedBy: {
+      file: "test/cluster/stranded.test.ts",
+      test: "status and check print a command that ends the backoff of each kind of workload",
+    },
+  },
+  {
     name: "unseen",
     what: "A resource has no conditions, because no operator has read it.",
     says: { status: ["NO_STATUS", "no operator has read it"] },

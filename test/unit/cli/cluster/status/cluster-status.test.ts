@@ -435,6 +435,14 @@ test("a missing primary or backup is reported once, and not if the primary was n
   );
 });
 
+test("a pause is reported once, by the primary's report or else by the condition", () => {
+  const demands = [demand({ conditions: [condition("Ready", "True", "Paused", "")] })];
+  const queue = { ...busyDemand, paused: true };
+  const pods = [pod("web-0", { report: report({ demands: [queue] }) })];
+  expect(clusterStatus(observed({ pods, demands })).problemCodes).toEqual(["DEMAND_PAUSED"]);
+  expect(clusterStatus(observed({ demands })).problems).toEqual([withFacts("thumbs", "paused")]);
+});
+
 test("a tier that would not survive the loss of a node is a problem", () => {
   const conditions = [condition("Redundant", "False", "TooFewMachines", "Add a node.")];
   const tier = { name: "carts", live: true, conditions } as Parameters<typeof conditionProblems>[1];
