@@ -150,6 +150,20 @@ const programs: Readonly<Record<string, Program>> = {
       ["", "NOT_YET with --restart"],
     ],
   },
+  "a redrive repeats a failed refund whose error was caught, and goes on after it": {
+    steps: [
+      {
+        try: [{ step: "ship", reject }],
+        catch: [{ try: [{ step: "refund", failures: 3 }, { step: "mail" }], catch: [] }],
+        rethrows: true,
+      },
+    ],
+    runs: [
+      ["ship refund refund refund", "NO"],
+      ["refund mail", "NO with --restart"],
+      ["", "NO with --restart"],
+    ],
+  },
 };
 
 for (const [title, { steps: calls, runs, ...plan }] of Object.entries(programs)) {

@@ -295,6 +295,36 @@ def test_no_redrive_repeats_a_failure_that_was_acted_on(story: Story, how: str) 
     assert "--restart" in str(added.outcome)
 
 
+@pytest.mark.parametrize("added", ["step", "sleep", "cursor"])
+def test_no_release_adds_work_to_a_job_that_a_followed_failure_has_ended(
+    story: Story, added: str
+) -> None:
+    is_released = threading.Event()
+
+    def work(_: None) -> None:
+        job = current_attempt()
+        job.step("charge", story.passes)
+        if is_released.is_set():
+            if added == "step":
+                job.step("courier", str)
+            else:
+                job.sleep("courier", 1) if added == "sleep" else job.save("courier")
+            return story.passes("ship")
+        try:
+            job.step("post", story.rejects)
+        finally:
+            job.step("refund", story.passes)
+
+    job = story.run(work)
+    is_released.set()
+    jobs.redrive_many(all=True)
+    with pytest.raises(SpillwayError, match="NO"):
+        story.environment.run()
+    assert (job.state, story.ran) == ("dead", ["charge", "post", "refund"])
+    jobs.redrive_many(all=True, restart=True)
+    assert (story.go_on().state, story.ran[3:]) == ("done", ["charge", "ship"])
+
+
 def test_a_final_failure_renews_no_other_and_one_redrive_repeats_them_all(story: Story) -> None:
     async def bad(key: str) -> None:
         story.passes(key)

@@ -404,6 +404,19 @@ def test_a_step_begins_only_when_the_queue_has_the_failure_before_it(deliver: De
     assert (wire.settlement().WhichOneof("kind"), wire.names(), ran) == ("sleep", {"bad"}, [])
 
 
+def test_a_followed_failure_ends_the_job_only_when_the_queue_has_saved_that(
+    deliver: Deliver,
+) -> None:
+    failure = {"name": "Error", "code": "NO", "message": "", "isFollowed": True}
+    checkpoint = {"steps": [{"name": "ship", "failure": failure}]}
+    wire = deliver(lambda _: current_attempt().step("ship", str), checkpoint)
+    wire.next_command()
+    eventually(lambda: not wire._running)
+    wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}})
+    assert wire.saves == [{"diedOf": "ship", **checkpoint}]
+    assert wire.settlement().sleep.delay_ms == 700
+
+
 def test_an_error_after_a_cancellation_is_neither_caught_nor_saved(deliver: Deliver) -> None:
     caught = []
 

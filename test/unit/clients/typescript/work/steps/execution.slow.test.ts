@@ -386,6 +386,39 @@ describe("a final failure", () => {
     expect([ran, (await status())?.state]).toEqual([["ship", "refund"], "dead"]);
   });
 
+  test.each<[string, Job]>([
+    ["a step", ({ step }) => step("courier", () => 1)],
+    ["a sleep", ({ sleep }) => sleep("courier", 1)],
+    ["a cursor", ({ save }) => save("courier")],
+  ])("that was followed and has ended the job lets no release add %s", async (_what, added) => {
+    const ran: string[] = [];
+    let isReleased = false;
+    const { environment, jobs, id, status } = await start(async (job) => {
+      await job.step("charge", () => ran.push("charge"));
+      if (isReleased) return Promise.resolve(added(job)).then(() => ran.push("ship"));
+      return job.step("post", refuse).finally(() => job.step("refund", () => ran.push("refund")));
+    });
+    isReleased = true;
+    await jobs.redriveMany({ ids: [id] });
+    await environment.runDue();
+    expect([ran, await status()]).toMatchObject([
+      ["charge", "refund"],
+      { state: "dead", outcome: { error: { code: "NO" } } },
+    ]);
+    await jobs.redriveMany({ ids: [id] }, { restart: true });
+    await environment.advance(1);
+    expect([ran.slice(2), (await status())?.state]).toEqual([["charge", "ship"], "done"]);
+  });
+
+  test("that was followed ends the job only when the queue has saved that", async () => {
+    const failure = { name: "Error", code: "NO", message: "", isFollowed: true };
+    const checkpoint = JSON.stringify({ steps: [{ name: "ship", failure }] });
+    const { link, confirm, saves } = await deliver(({ step }) => step("ship", Date), checkpoint);
+    expect([saves(), link.settled]).toMatchObject([[{ diedOf: "ship" }], []]);
+    await confirm({ code: "QUEUE_FULL" });
+    expect(link.settled).toMatchObject([{ case: "sleep" }]);
+  });
+
   test.each<[string, (error: Error) => Error]>([
     ["itself", (error) => error],
     ["as a cause", (cause) => new Error("The order has failed.", { cause })],
