@@ -291,7 +291,7 @@ def test_the_settlement_waits_for_a_save_in_flight(deliver: Deliver) -> None:
 @pytest.mark.parametrize(
     ("event", "kind"),
     [
-        ({"saved": {"refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}}}, "sleep"),
+        ({"saved": {"refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}}}, "fail"),
         ({"saved": {"refusal": {"code": "STALE_LEASE"}}}, "release"),
         ({"cancellation": {}, "saved": {}}, "release"),
     ],
@@ -312,7 +312,6 @@ def test_no_step_starts_after_a_refused_save_or_a_cancellation(
         wire.emit(**{name: {"delivery": 1, **fields}})
     settle = wire.settlement()
     assert (settle.WhichOneof("kind"), ran) == (kind, ["T.2.a"])
-    assert settle.sleep.delay_ms == (700 if kind == "sleep" else 0)
 
 
 @pytest.mark.parametrize(
@@ -444,7 +443,35 @@ def test_a_save_without_room_lets_running_steps_finish(deliver: Deliver, togethe
     eventually(lambda: steps_of(wire)._running_names == ["b"])
     wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}})
     may_end.set()
-    assert (wire.settlement(), wire.names()) == (sleep_of(700), {"a", "b"})
+    assert (wire.settlement().WhichOneof("kind"), wire.names()) == ("fail", {"a", "b"})
+
+
+@pytest.mark.parametrize("is_inside", [False, True])
+def test_a_result_without_room_fails_the_attempt_and_begins_no_refund(
+    deliver: Deliver, is_inside: bool
+) -> None:
+    caught = []
+
+    def work(_: None) -> None:
+        step = current_attempt().step
+        try:
+            step("outer", lambda _: step("pay", str)) if is_inside else step("pay", str)
+        except Exception as error:
+            caught.append(error)
+
+    wire = deliver(work)
+    wire.next_command()
+    wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}})
+    error = wire.settlement().fail.error
+    assert (error.code, error.step, error.retryable, caught) == ("QUEUE_FULL", "pay", True, [])
+
+
+@pytest.mark.parametrize("call", [lambda it: it.save(1), lambda it: it.sleep("rest", 60)])
+def test_any_other_save_without_room_makes_the_job_wait(deliver: Deliver, call: Any) -> None:
+    wire = deliver(lambda _: call(current_attempt()))
+    wire.next_command()
+    wire.emit(saved={"delivery": 1, "refusal": {"code": "QUEUE_FULL", "retry_after_ms": 700}})
+    assert wire.settlement().sleep.delay_ms == 700
 
 
 def test_a_step_goes_on_when_a_save_inside_it_has_no_room(deliver: Deliver) -> None:

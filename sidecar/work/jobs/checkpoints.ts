@@ -16,7 +16,8 @@
  * memory limit. Adds may fill the whole limit of a pod, so checkpoints need its reserve
  * (../core/memory-charge.ts). A job's first checkpoint may use half of the reserve, and a growing
  * one all of it. If every job needed more, none could finish, so a few may exceed the reserve until
- * they end. Other saves are refused, and the worker releases the job.
+ * they end. Other saves are refused. The worker then releases the job, or fails the attempt if
+ * it has lost the result of a step.
  */
 import { type Checkpoint, checkpointBytes, type Job } from "../core/job.ts";
 import { onlyBatches } from "../core/job-batches.ts";

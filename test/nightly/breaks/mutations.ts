@@ -5,6 +5,7 @@ const flushedFile = "sidecar/sessions/store/flushed-file.ts";
 const flushTest = "test/unit/sidecar/sessions/store/flushed-file.power-cut.test.ts";
 const execution = "clients/typescript/work/steps/execution.ts";
 const replayTest = "test/unit/clients/typescript/work/steps/execution.replay.slow.test.ts";
+const executionTest = "test/unit/clients/typescript/work/steps/execution.slow.test.ts";
 const sql = "sidecar/work/postgres/sql";
 const pgliteTest = "test/scenarios/pglite.test.ts";
 
@@ -146,6 +147,20 @@ export const mutations: readonly Mutation[] = [
     file: "clients/typescript/work/steps/steps.ts",
     from: "(isFirst || hasProgress, maxAttempts)",
     to: "(hasProgress, maxAttempts)",
+  },
+  {
+    name: "refused-result-counts-no-attempt",
+    checker: executionTest,
+    file: "clients/typescript/work/steps/steps.ts",
+    from: "isResult ? entry.name : undefined",
+    to: "undefined",
+  },
+  {
+    name: "redrive-runs-a-new-step-after-a-refund",
+    checker: executionTest,
+    file: "clients/typescript/work/steps/steps.ts",
+    from: "if (saved === undefined || isOpenBatch) this.#rejectIfDead();",
+    to: "",
   },
   {
     name: "proposed-backup-need-not-confirm",

@@ -138,6 +138,7 @@ async function runSuspended(program: Statement[], faultAt: (point: number) => Fa
     await link.deliver(Buffer.from("null"), { checkpoint });
     const settlement = await settled.promise;
     await worker.close();
+    if (settlement.case === "fail" && outcomeOf(settlement) === "QUEUE_FULL") continue;
     if (settlement.case === "sleep") vi.setSystemTime(Date.now() + settlement.value.delayMs);
     else if (settlement.case !== "release")
       return { points, end: settlement.case, report: interpreter.report(outcomeOf(settlement)) };

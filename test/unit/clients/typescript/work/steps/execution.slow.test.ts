@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   InterruptedError,
   type Middleware,
@@ -6,6 +6,7 @@ import {
   RetryableError,
   StepError,
 } from "../../../../../../clients/typescript/index.ts";
+import { Checkpoints } from "../../../../../../sidecar/work/jobs/checkpoints.ts";
 import { deliver, type Job, later, start, turns } from "./step-jobs.ts";
 import { testApp } from "../test-app.ts";
 
@@ -33,7 +34,7 @@ function loop(log: unknown[], name = (at: number) => `step ${at}`): Job {
 describe("a suspension", () => {
   test.each<[string, (it: Delivered) => unknown, string[]]>([
     ["a closing worker", (it) => (void it.capability.close(), it.confirm()), ["sleep"]],
-    ["a save without room", (it) => it.confirm({ code: "QUEUE_FULL" }), ["sleep"]],
+    ["a save without room", (it) => it.confirm({ code: "QUEUE_FULL" }), ["fail"]],
     ["a stale save", (it) => it.confirm({ code: "STALE_LEASE" }), ["release"]],
     ["a lost lease", (it) => endLease(it, false), ["release"]],
     ["a lost stream", (it) => (it.link.disconnect(), it.quiet()), []],
@@ -56,15 +57,12 @@ describe("a suspension", () => {
         log.push("finally"),
       );
     });
-    await confirm({ code: "QUEUE_FULL", retryAfterMs: hourMs });
+    await confirm({ code: "QUEUE_FULL" });
     slow.resolve();
     await quiet();
     expect([log, saves()[1].steps.length]).toEqual([[], 2]);
     await confirm();
-    expect([log, link.settled]).toMatchObject([
-      ["abort"],
-      [{ case: "sleep", value: { delayMs: expect.closeTo(hourMs, -6) } }],
-    ]);
+    expect([log, link.settled]).toMatchObject([["abort"], [{ case: "fail" }]]);
   });
 
   test("does not outlast its lease, even beside a step that never ends", async () => {
@@ -170,6 +168,64 @@ describe("a suspension", () => {
     await confirm({ code: "QUEUE_FULL" });
     expect(log).toEqual([expect.any(InterruptedError)]);
     expect([link.saves.length, link.settled]).toMatchObject([1, [{ case: "sleep" }]]);
+  });
+});
+
+describe("a save that finds no room", () => {
+  const full = { code: "QUEUE_FULL", retryAfterMs: hourMs };
+  const hold = () => Promise.reject(new RetryableError("BUSY", "", { holdKeyMs: 7 }));
+  const pay: Job = ({ step }) => step("pay", () => 1);
+
+  test.each<[string, Job]>([
+    ["alone", pay],
+    ["inside a step", (job) => job.step("outer", () => pay(job), { maxAttempts: 1 })],
+    ["beside a snooze", (job) => Promise.all([pay(job), job.snooze(1)])],
+    ["beside a hold", (job) => Promise.all([pay(job), job.step("held", hold)])],
+    ["beside a first failure", (job) => Promise.all([pay(job), job.step("bad", fail)])],
+  ])("for a step's result fails the attempt, and begins no refund: %s", async (_where, work) => {
+    const ran: string[] = [];
+    const { confirm, link } = await deliver((job) =>
+      Promise.resolve(work(job)).catch(() => job.step("refund", () => ran.push("refund"))),
+    );
+    await confirm(full);
+    const error = { code: "QUEUE_FULL", step: "pay", retryable: true };
+    expect([ran, link.saves.length, link.settled]).toMatchObject([
+      [],
+      1,
+      [{ case: "fail", value: { error } }],
+    ]);
+  });
+
+  test("in every attempt makes the job dead, and a redrive goes on from its steps", async () => {
+    const ran: string[] = [];
+    const admits = vi.spyOn(Checkpoints.prototype, "admits");
+    onTestFinished(() => admits.mockRestore());
+    admits.mockImplementation((_job, sizeBytes) => sizeBytes < 1_000);
+    const { environment, jobs, id, status } = await start(async ({ step }) => {
+      await step("charge", () => ran.push("charge"));
+      const ask = step("ask", () => (ran.push("ask"), "x".repeat(1_000)));
+      await ask.catch(() => step("refund", () => ran.push("refund")));
+    });
+    await environment.advance(60_000);
+    expect([ran.join(" "), await status()]).toMatchObject([
+      "charge ask ask ask",
+      { state: "dead", outcome: { error: { code: "QUEUE_FULL" } } },
+    ]);
+    admits.mockRestore();
+    await jobs.redriveMany({ ids: [id] });
+    await environment.runDue();
+    expect([ran.slice(4), (await status())?.state]).toEqual([["ask"], "done"]);
+  });
+
+  test.each<[string, Job]>([
+    ["a cursor", ({ save }) => save(1)],
+    ["a sleep", ({ sleep }) => sleep("rest", 2 * hourMs)],
+    ["a final failure", ({ step }) => step("a", refuse)],
+  ])("for %s makes the job wait", async (_what, work) => {
+    const { confirm, link } = await deliver(work);
+    await confirm(full);
+    const delayMs = expect.closeTo(hourMs, -6);
+    expect(link.settled).toMatchObject([{ case: "sleep", value: { delayMs } }]);
   });
 });
 
