@@ -154,7 +154,7 @@ ${table(
   [
     [
       "`SIDECAR_UNREACHABLE`",
-      "The sidecar has not responded for 60 s, or for 20 s to a call such as a lookup. A list or a slice has 40 s.",
+      "The sidecar has not responded for 60 s, or for 20 s to a call such as a lookup. A list or a slice has 40 s. The time behind other calls counts only while the sidecar responds to nothing.",
     ],
     [
       "`DEMAND_CLOSED`",

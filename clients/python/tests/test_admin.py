@@ -1,10 +1,13 @@
 """Counts, lists, pauses and bulk calls. test/scenarios has the tests common to all clients."""
 
 import asyncio
+import math
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import Context
 from dataclasses import dataclass
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from rig import Rig, eventually
@@ -16,7 +19,7 @@ from spillway import (
 )
 from spillway._admin import Admin
 from spillway._flows import Flow, run
-from spillway._producer import Call
+from spillway._producer import Call, Producer
 from spillway.app.v1 import work_pb2 as pb
 from spillway.testing import Environment
 
@@ -114,10 +117,40 @@ def test_lists_and_bulk_calls_may_take_longer_than_other_calls() -> None:
     def has_timed_out(seconds: float, **kind: Any) -> bool:
         call = Call(pb.Call(**kind))
         call.waiting_since -= seconds
-        return call.timeout_error() is not None
+        return call.timeout_error(-math.inf) is not None
 
     assert has_timed_out(20, lookup="id") and has_timed_out(40, bulk={})
     assert not has_timed_out(30, bulk={}) and not has_timed_out(30, list={})
+
+
+def test_the_time_of_a_call_begins_when_it_is_first_sent(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The test plays the threads of the stream and of the watchdog."""
+    clock = Mock(monotonic=Mock(return_value=0))
+    monkeypatch.setattr("spillway._producer.time", clock)
+    monkeypatch.setattr("spillway._producer.daemon", Mock())
+    monkeypatch.setattr("spillway._forks.daemon", Mock())
+    monkeypatch.setattr("spillway._producer.atexit", Mock())
+    producer = Producer(
+        "", pb.OpenProducer(), owner=clock, handler=None, context=Context(), loop=None
+    )
+    calls = [Call(pb.Call(wake=str(it))) for it in range(97)]
+    for call in calls:
+        producer.call(call)
+
+    def failed_at(seconds: float, responses: range = range(0)) -> int:
+        clock.monotonic.return_value = seconds
+        with producer.lock:
+            producer._receive([pb.ProduceEvent(called={"number": it}) for it in responses])
+            producer._fill()
+        monkeypatch.setattr(producer._stopping, "wait", Mock(side_effect=[False, True]))
+        producer._watch_adds()
+        return sum(isinstance(it.response, SpillwayError) for it in calls)
+
+    assert [failed_at(0), failed_at(15, range(1, 33)), failed_at(30, range(33, 65))] == [0, 0, 0]
+    with producer.lock:
+        producer._ended(SpillwayError("SIDECAR_UNREACHABLE", "It is gone."), False)
+    # The 32 calls that are sent again get no more time, and neither does the one behind them.
+    assert [failed_at(49), failed_at(50)] == [0, 33]
 
 
 def test_the_error_of_a_bulk_call_says_how_many_jobs_it_has_changed() -> None:

@@ -1,4 +1,9 @@
-/** The calls of a producer (`Call` in work.proto). They are sent again after a reconnect. */
+/**
+ * The calls of a producer (`Call` in work.proto). They are sent again after a reconnect.
+ *
+ * A call's timeout begins when it is first sent. Until then it waits behind other calls or for a
+ * stream, and fails only if the sidecar has responded to nothing for as long as that timeout.
+ */
 import type { Call, Called } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { pageBytes } from "../../../sidecar/work/queue/job-validation.ts";
@@ -20,6 +25,7 @@ const notRepeated: Refusal = {
 interface Pending {
   readonly kind: Call["kind"];
   readonly end: (response: Called["kind"]) => void;
+  firstSentAtMs?: number;
 }
 
 /** Sends calls within the stream's limit, and matches their responses. */
@@ -32,6 +38,7 @@ export class Calls {
   #refusal: Refusal | undefined;
   #isClosed = false;
   #lastNumber = 0n;
+  #respondedAtMs = -Infinity;
 
   /** See `Caller`. */
   call(kind: Call["kind"]): Promise<Called["kind"]> {
@@ -44,12 +51,15 @@ export class Calls {
         this.#unsent.delete(pending);
         resolve(response);
       };
-      const giveUp = (): void => {
+      const checkTimeout = (): void => {
+        const sinceMs = pending.firstSentAtMs ?? this.#respondedAtMs;
+        const leftMs = Math.ceil(sinceMs + timeoutMs - performance.now());
+        if (leftMs > 0) return void this.#timers.set(pending, setTimeout(checkTimeout, leftMs));
         const message = `The sidecar has not responded to a call for ${timeoutMs / 1_000} s.`;
         end(refused({ code: "SIDECAR_UNREACHABLE", message }));
       };
-      const pending = { kind, end };
-      this.#timers.set(pending, setTimeout(giveUp, timeoutMs));
+      const pending: Pending = { kind, end };
+      this.#timers.set(pending, setTimeout(checkTimeout, timeoutMs));
       this.#unsent.add(pending);
       this.#flush();
     });
@@ -80,6 +90,11 @@ export class Calls {
     if (refusal !== undefined) for (const { end } of this.#unsent) end(refused(refusal));
   }
 
+  /** The sidecar has responded to a call, an add or a watch. */
+  noteResponse(): void {
+    this.#respondedAtMs = performance.now();
+  }
+
   onResponse({ number, kind }: Called): void {
     this.#sent.get(number)?.end(kind);
     this.#sent.delete(number);
@@ -93,6 +108,7 @@ export class Calls {
       const number = ++this.#lastNumber;
       this.#unsent.delete(pending);
       this.#sent.set(number, pending);
+      pending.firstSentAtMs ??= performance.now();
       this.#send({ $typeName: "spillway.app.v1.Call", number, kind }, sizeBytesOf(kind));
     }
   }

@@ -11,12 +11,15 @@ A pending one is sent again as a repeat, which the queue recognises by the produ
 entry's number. So no add is lost or duplicated.
 
 A call, such as a lookup, may be repeated, so it is sent again on the next stream. Only a bulk call
-with a `limit` fails instead. Calls have their own limit, separate from the window.
+with a `limit` fails instead. Calls have their own limit, separate from the window. A call's timeout
+begins when it is first sent. Until then it fails only if the sidecar has responded to nothing for
+as long as that timeout.
 """
 
 import asyncio
 import atexit
 import inspect
+import math
 import queue
 import re
 import secrets
@@ -106,11 +109,12 @@ class Call(Entry):
     def has_ended(self) -> bool:
         return self.response is not None
 
-    def timeout_error(self) -> SpillwayError | None:
-        """Returns the error of a call that has waited for too long."""
+    def timeout_error(self, responded_at: float) -> SpillwayError | None:
+        """Returns the error of a call that has waited for too long, given the last response."""
         is_scan = self.message.HasField("list") or self.message.HasField("bulk")
         seconds = _SCAN_SECONDS if is_scan else _CALL_SECONDS
-        if time.monotonic() - self.waiting_since < seconds:
+        since = self.waiting_since if self.was_sent else max(self.waiting_since, responded_at)
+        if time.monotonic() - since < seconds:
             return None
         message = f"The sidecar has not responded to a call for {seconds:g} s."
         return SpillwayError(UNREACHABLE, message)
@@ -156,6 +160,7 @@ class Producer(Stream):
         # A call that has timed out stays here, because the sidecar still counts it.
         self._sent_calls: dict[int, Call] = {}
         self._last_call = 0
+        self._responded_at = -math.inf
         self._window = pb.ProducerOpened()
         self._down_since = time.monotonic()
         self._down_reason = f"The sidecar at {socket} does not respond."
@@ -333,6 +338,8 @@ class Producer(Stream):
             self._last_call += 1
             call = self._sent_calls[self._last_call] = self._unsent_calls.popleft()
             call.message.number = self._last_call
+            if not call.was_sent:
+                call.was_sent, call.waiting_since = True, time.monotonic()
             self._send(pb.ProduceRequest(commands=[pb.ProduceCommand(call=call.message)]))
         request = pb.ProduceRequest()
         while self._backlog and len(self._pending) < self._window.window_commands:
@@ -366,6 +373,8 @@ class Producer(Stream):
         return not self._stopping.is_set()
 
     def _receive(self, events: list[pb.ProduceEvent]) -> None:
+        if not all(event.HasField("opened") for event in events):
+            self._responded_at = time.monotonic()
         for event in events:
             match event.WhichOneof("kind"):
                 case "opened":
@@ -474,7 +483,7 @@ class Producer(Stream):
                     since = max(entry.waiting_since, self._down_since)
                     if now - since >= UNREACHABLE_LIMIT_SECONDS:
                         self._give_up(entry, self._unreachable_error(entry))
-                self._fail_calls(Call.timeout_error)
+                self._fail_calls(lambda it: it.timeout_error(self._responded_at))
                 self._drop_left_watches(now)
                 oldest = next(iter(self._unanswered.values()), None)
                 reason = self._down_reason

@@ -15,7 +15,9 @@ const result = { case: "result", value: Buffer.from("7") } as const;
 const full = { code: "QUEUE_FULL", message: "The queue is full.", retryAfterMs: 500 };
 
 function open(settings?: DemandSettingsOptions, host = new FakeHost()) {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
+  vi.useFakeTimers({
+    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance"],
+  });
   onTestFinished(() => void vi.useRealTimers());
   const demand = host.run(() => new Demand("mail", settings));
   demand.announce();
@@ -465,6 +467,44 @@ describe("calls", () => {
     await reconnect();
     expect(link.calls.map(({ kind }) => kind.value)).toEqual([true, false]);
     expect(await limited).toBe("SIDECAR_UNREACHABLE");
+  });
+
+  /** Makes more calls than the stream takes at once. @returns the codes of those that fail. */
+  function burst(demand: Demand<unknown, unknown>, count: number): string[] {
+    const codes: string[] = [];
+    for (let at = 0; at < count; at++)
+      demand.lookup(`t${at}`).catch(({ code }) => codes.push(code));
+    return codes;
+  }
+
+  test("have all their time from when they are first sent", async () => {
+    const { demand, link, reconnect } = open();
+    const codes = burst(demand, 96);
+    for (const _ of [1, 2]) {
+      await vi.advanceTimersByTimeAsync(15_000);
+      for (const { number } of link.calls.splice(0)) {
+        link.send({
+          case: "called",
+          value: { number, kind: { case: "refusal", value: { code: "UNKNOWN_JOB" } } },
+        });
+      }
+    }
+    await vi.advanceTimersByTimeAsync(10_000);
+    await reconnect();
+    expect(codes).toEqual([]);
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect(codes).toEqual(Array(32).fill("SIDECAR_UNREACHABLE"));
+  });
+
+  test("that are not sent yet fail when the sidecar has responded to nothing for 20 s", async () => {
+    const { demand } = open();
+    const codes = burst(demand, 33);
+    await vi.advanceTimersByTimeAsync(5_000);
+    await demand.add(1);
+    await vi.advanceTimersByTimeAsync(19_999);
+    expect(codes).toHaveLength(32);
+    await vi.advanceTimersByTimeAsync(1);
+    expect(codes).toHaveLength(33);
   });
 
   test("fail if the sidecar does not respond, and after close", async () => {
