@@ -63,7 +63,6 @@ interface Waiter {
 
 /** Bytes shared first come, first served. */
 export class ByteBudget {
-  readonly limitBytes: number;
   /** The accounts that hold bytes, the oldest first. */
   readonly #holding = new Set<Account>();
   /** All waiting reservations, in the order of their arrival. */
@@ -72,10 +71,22 @@ export class ByteBudget {
   readonly #estimating = new Semaphore({ permits: 1 });
   /** Whether a reservation waits for the budget, and not only for its own holder's limit. */
   #isContended = false;
+  #limitBytes: number;
   #usedBytes = 0;
 
   constructor(limitBytes: number) {
-    this.limitBytes = limitBytes;
+    this.#limitBytes = limitBytes;
+  }
+
+  get limitBytes(): number {
+    return this.#limitBytes;
+  }
+
+  /** Holders keep what they have beyond a lower limit, and their own limits stay. */
+  set limitBytes(bytes: number) {
+    const hasGrown = bytes > this.#limitBytes;
+    this.#limitBytes = bytes;
+    if (hasGrown) this.#grantWaiters();
   }
 
   /** The bytes that all holders have reserved. */

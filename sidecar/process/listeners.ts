@@ -22,6 +22,7 @@ import {
   realTimers,
   type Shutdown,
 } from "../../runtime/index.ts";
+import type { MemoryAlarm } from "../../runtime/process/memory-alarm.ts";
 import { packageVersion } from "../../runtime/process/package-version.ts";
 
 export interface HostPort {
@@ -37,6 +38,8 @@ export interface ListenerComponents {
   readonly apiMetrics: ApiMetrics;
   readonly metrics: Metrics;
   readonly health: Health;
+  /** Without it, the budget of the programs does not follow the memory limit. */
+  readonly memory?: MemoryAlarm | undefined;
   /** Closes the listeners in the reverse order of opening. */
   readonly shutdown: Shutdown;
   /** The programs of a pod have other users than its sidecar, but its group. @default false */
@@ -61,7 +64,7 @@ export class Listeners {
       logger,
       metrics: apiMetrics,
       timers: realTimers,
-      budget: createProgramBudget(),
+      budget: createProgramBudget(components.memory),
       opsTokens: new OpsTokens(realClock),
       sqsProblems: () => this.#sqs?.problems ?? [],
     };

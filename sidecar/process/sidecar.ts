@@ -117,6 +117,7 @@ export class Sidecar {
       apiMetrics: apiHandles,
       metrics,
       health,
+      memory: options.memory,
       shutdown: this.shutdown,
       isInPod,
     });

@@ -22,12 +22,11 @@ const warnEveryMs = 60_000;
 export function watchMemory(logger: Logger): MemoryAlarm {
   let trim: (() => void) | undefined;
   void mallocTrim().then((loaded) => (trim = loaded));
-  const containerBytes = memoryLimitBytes();
   const alarm = new MemoryMonitor({
     clock: realClock,
     timers: realTimers,
     activeMs: () => realClock.nowMs() - performance.nodeTiming.idleTime,
-    read: () => readMemoryUse(containerBytes),
+    read: () => readMemoryUse(memoryLimitBytes()),
     collect: () => {
       collectGarbage({ type: "major" });
       // Another thread frees the buffers. The next collection waits for it.

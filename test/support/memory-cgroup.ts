@@ -9,9 +9,11 @@ const kinds = [
   { root: "/sys/fs/cgroup", limit: "memory.max" },
 ] as const;
 
+const name = `spillway-test-${String(process.pid)}`;
+
 function createCgroup(): { readonly folder: string; readonly limit: string } | undefined {
   for (const { root, limit } of kinds) {
-    const folder = `${root}/spillway-test-${String(process.pid)}`;
+    const folder = `${root}/${name}`;
     try {
       mkdirSync(folder);
     } catch {
@@ -44,4 +46,11 @@ export function limitMemory(limitBytes: number): string {
   });
   writeFileSync(group.limit, String(limitBytes));
   return `echo $$ > ${group.folder}/cgroup.procs`;
+}
+
+/** Changes the limit of that cgroup under its processes, as the resize of a pod in place does. */
+export function changeMemoryLimit(limitBytes: number): void {
+  const file = kinds.map(({ root, limit }) => `${root}/${name}/${limit}`).find(existsSync);
+  if (file === undefined) throw new Error("call limitMemory first");
+  writeFileSync(file, String(limitBytes));
 }

@@ -43,8 +43,8 @@ export async function longPoll<T>(
 export interface ConnectionLimits {
   /** How many connections are served at once. */
   readonly permits: number;
-  /** How many more may be open because they were parked. */
-  readonly maxParked: number;
+  /** How many more may be open because they were parked. The limit may change. */
+  readonly maxParked: () => number;
 }
 
 /** @param server must have all its `connection` listeners, and must not be listening yet. */
@@ -62,9 +62,10 @@ export function queueConnections(
   const parked = new Set<Socket>();
   const reclaimPermits = (): void => {
     server.closeIdleConnections();
+    const parkedLimit = maxParked();
     for (const [socket, release] of served) {
       const stops = [...(longPolls.get(socket) ?? [])];
-      if (stops.length > 0 && parked.size < maxParked) {
+      if (stops.length > 0 && parked.size < parkedLimit) {
         parked.add(socket);
         release();
       } else for (const stop of stops) stop();

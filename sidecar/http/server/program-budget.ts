@@ -6,6 +6,7 @@ import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { ByteBudget, type ByteHolder } from "../../../runtime/byte-budget.ts";
 import type { Timers } from "../../../runtime/index.ts";
+import type { MemoryAlarm } from "../../../runtime/process/memory-alarm.ts";
 import { memoryLimitBytes } from "../../../runtime/process/memory-limit.ts";
 import { untilClientGone } from "./client-gone.ts";
 import { apiLimits } from "../limits.ts";
@@ -16,9 +17,12 @@ export interface BudgetContext {
   readonly timers: Timers;
 }
 
-/** Creates the budget. A small sidecar gives it an eighth of its memory. */
-export function createProgramBudget(): ByteBudget {
-  return new ByteBudget(Math.min(apiLimits.programBudgetBytes, memoryLimitBytes() / 8));
+/** Creates the budget. A small sidecar gives it an eighth of its memory, also after a resize. */
+export function createProgramBudget(memory?: MemoryAlarm): ByteBudget {
+  const shareOf = (limitBytes: number) => Math.min(apiLimits.programBudgetBytes, limitBytes / 8);
+  const budget = new ByteBudget(shareOf(memoryLimitBytes()));
+  memory?.listen(({ limitBytes }) => (budget.limitBytes = shareOf(limitBytes)));
+  return budget;
 }
 
 /** Opens a holder that is closed when the response has been sent, or its connection has ended. */

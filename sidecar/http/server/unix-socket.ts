@@ -23,7 +23,7 @@ export async function listenOnSocket(
   timers: Timers,
 ): Promise<void> {
   await freeSocketPath(socketPath);
-  const maxParked = Math.floor(memoryLimitBytes() / apiLimits.memoryPerParkedConnectionBytes);
+  const maxParked = () => Math.floor(memoryLimitBytes() / apiLimits.memoryPerParkedConnectionBytes);
   queueConnections(app.server, { permits: apiLimits.connections, maxParked }, timers);
   try {
     // On a unix socket, a client that finds the backlog full gets EAGAIN instead of waiting.

@@ -8,7 +8,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { BytesValueSchema } from "@bufbuild/protobuf/wkt";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";
-import { limitMemory, canLimitMemory } from "../../support/memory-cgroup.ts";
+import { canLimitMemory, changeMemoryLimit, limitMemory } from "../../support/memory-cgroup.ts";
 import { echoDescriptorSet } from "../../support/node-cluster.ts";
 import { repository } from "../../support/running-folder.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
@@ -71,9 +71,9 @@ async function startSidecar({ kind, names, staticPeers = [], before = "true" }: 
 
 const demands = ["first", "second", "third"];
 
-/** A producer with 256 MiB, and a worker that has no limit. */
-async function rig() {
-  const before = limitMemory(256 * mib);
+/** A producer with a memory limit, and a worker that has none. */
+async function rig(limitBytes = 256 * mib) {
+  const before = limitMemory(limitBytes);
   const { call, peer } = await startSidecar({ kind: "Demand", names: demands, before });
   const worker = await startSidecar({ kind: "Capability", names: ["work"], staticPeers: [peer] });
   return {
@@ -116,6 +116,19 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
       await eventually(
         async () => (added += (await fill("first", payload(2 * mib), 1)).length) > 20,
       );
+    });
+
+    test("that is lowered in place, and uses one that is raised", async () => {
+      const { call, fill } = await rig(1_024 * mib);
+      changeMemoryLimit(256 * mib);
+      const request = payload(100_000);
+      const ids: string[] = [];
+      for (const demand of demands) ids.push(...(await fill(demand, request)));
+      expect(ids.length * request.length).toBeLessThan(128 * mib);
+      changeMemoryLimit(512 * mib);
+      let added = 0;
+      await eventually(async () => (added += (await fill("third", request, 500)).length) >= 500);
+      expect(await call("GET", `/v1/jobs/${ids[0]}`)).toMatchObject({ status: 200 });
     });
 
     test("and accepts new jobs when a worker rejects many large ones", async () => {

@@ -22,6 +22,15 @@ describe("a byte budget", () => {
     expect(budget.usedBytes).toBe(96);
   });
 
+  test("makes holders wait under a lower limit, and lets them go on under a higher one", async () => {
+    const { budget } = nearlyFull();
+    budget.limitBytes = 50;
+    const waiting = budget.open().reserve(5);
+    expect(budget.usedBytes).toBe(90);
+    budget.limitBytes = 95;
+    expect([await waiting, budget.usedBytes]).toEqual([true, 95]);
+  });
+
   test("counts a corrected estimate at once, and others wait for the excess", async () => {
     const { budget, oldest } = nearlyFull();
     const response = budget.open();

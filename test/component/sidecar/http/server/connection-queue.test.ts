@@ -27,7 +27,7 @@ async function smallServer() {
   const socketPath = `${temporaryFolder()}/app.sock`;
   const responses: ServerResponse[] = [];
   const server = createServer({ keepAliveTimeout: 0 }, (_request, it) => void responses.push(it));
-  queueConnections(server, { permits: 2, maxParked: 2 }, time);
+  queueConnections(server, { permits: 2, maxParked: () => 2 }, time);
   let accepted = 0;
   server.on("connection", () => (accepted += 1));
   await once(server.listen(socketPath), "listening");
