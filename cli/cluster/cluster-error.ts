@@ -138,6 +138,12 @@ export function toClusterError(error: unknown, route: Route): ClusterError {
   const { message } = error;
   const cause = { cause: error };
   switch (error.code) {
+    case "CREDENTIALS_MISSING":
+      return new ClusterError(
+        "NO_KUBECONFIG",
+        { text: message, remedy: "Set --kubeconfig to the file that kubectl uses." },
+        cause,
+      );
     case "CREDENTIALS_INVALID":
       return new ClusterError(
         "KUBECONFIG_INVALID",

@@ -37,6 +37,8 @@ export type ApiErrorCode =
   | "ANSWER_TOO_LARGE"
   /** The write guard refused the request, because this process is not the leader. */
   | "WRITE_REFUSED"
+  /** No kubeconfig was named, and there is none in the usual places. */
+  | "CREDENTIALS_MISSING"
   /** The kubeconfig or the service account files are missing or invalid. */
   | "CREDENTIALS_INVALID"
   /** The caller passed an invalid option. */

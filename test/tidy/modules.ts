@@ -272,7 +272,7 @@ const operatorModules: readonly Module[] = [
   ioModule(
     "operator/kubernetes",
     ["runtime", "runtime/pure"],
-    ["@kubernetes/client-node", "undici", "prom-client"],
+    ["@kubernetes/client-node", "undici", "prom-client", "yaml", "zod"],
   ),
   pureModule("operator/manifests", ["resources"]),
   pureModule("operator/reconcile", ["resources", "runtime/pure", "sidecar/terms"]),

@@ -25,9 +25,6 @@ const timeoutMs = 6_000;
 /** The API server waits up to 30 s for a webhook, and then says which one did not respond. */
 const admissionTimeoutMs = 35_000;
 
-/** The server that the client library falls back to if there is no kubeconfig. */
-const fallbackServer = "http://localhost:8080";
-
 /** A client of the API server with the user's own kubeconfig. It throws only ClusterErrors. */
 export class ClusterAccess {
   readonly credentials: Credentials;
@@ -42,7 +39,6 @@ export class ClusterAccess {
   static async open(options: KubeconfigOptions): Promise<ClusterAccess> {
     try {
       const credentials = await kubeconfigCredentials(options);
-      if (credentials.server === fallbackServer) throw noKubeconfig();
       const components = { dependencies: realDependencies(), metrics: new RuntimeMetrics() };
       return new ClusterAccess(credentials, ApiClient.connect(credentials, components));
     } catch (error) {
@@ -125,10 +121,4 @@ function tooMany(plural: string): ClusterError {
   const text = `there are more than ${String(maxObjects)} ${plural}, too many to read`;
   const remedy = "Read the resources with kubectl get spillway.";
   return new ClusterError("TOO_MANY_OBJECTS", { text, remedy });
-}
-
-function noKubeconfig(): ClusterError {
-  const text = "no kubeconfig was found with a cluster (searched KUBECONFIG and ~/.kube/config)";
-  const remedy = "Set --kubeconfig to the file that kubectl uses.";
-  return new ClusterError("NO_KUBECONFIG", { text, remedy });
 }
