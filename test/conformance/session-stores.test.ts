@@ -1,6 +1,12 @@
 /** One suite checks that the session stores of both frameworks give the same guarantees. */
+import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { SessionCacheManager } from "../../clients/typescript/index.ts";
+import {
+  type Done,
+  SpillwayStore as ExpressStore,
+} from "../../clients/typescript/session-stores/express-session.ts";
+import { SpillwayStore as FastifyStore } from "../../clients/typescript/session-stores/fastify-session.ts";
 import {
   Browser,
   type Routes,
@@ -503,4 +509,44 @@ test("a session of Express also descends from one that its request has destroyed
   const url = await startExpress({ sessions }, { ...routes, "/rotate": rotate });
   await browser.get(`${url}/sign-in`);
   expect(await browser.get(`${url}/rotate`)).toBe("ENOENT");
+});
+
+// Libraries such as express-openid-connect call a store themselves, with cookies of their own.
+describe.each([
+  ["express-session", ExpressStore],
+  ["@fastify/session", FastifyStore],
+])("the store for %s", (_name, Store) => {
+  const inAnHourMs = () => Date.now() + 60 * minuteMs;
+
+  async function minutesAfter(method: "set" | "touch", expires: unknown): Promise<number> {
+    const sessions = opened();
+    const store = new Store({ sessions });
+    if (method === "touch") await sessions.set("mark", JSON.stringify({ cookie: {} }));
+    await promisify((done: Done) =>
+      store[method]("mark", { cookie: { expires } } as never, done),
+    )();
+    return Math.round(((await sessions.getEntry("mark"))?.ttlMs ?? 0) / minuteMs);
+  }
+
+  describe.each(["set", "touch"] as const)("in %s", (method) => {
+    test.each([
+      ["a Date", () => new Date(inAnHourMs()), 60],
+      ["a number", inAnHourMs, 60],
+      ["a text", () => new Date(inAnHourMs()).toUTCString(), 60],
+      ["0, which is in the past", () => 0, 0],
+      ["false, which is none", () => false, 5],
+      ["null, which is none", () => null, 5],
+    ])("takes as an expiry %s", async (_, expiry, minutes) => {
+      expect(await minutesAfter(method, expiry())).toBe(minutes);
+    });
+
+    test.each([true, "", "tomorrow", Number.NaN, Infinity, new Date(Number.NaN), {}])(
+      "refuses the expiry %o",
+      async (expires) => {
+        await expect(minutesAfter(method, expires)).rejects.toMatchObject({
+          code: "INVALID_OPTION",
+        });
+      },
+    );
+  });
 });

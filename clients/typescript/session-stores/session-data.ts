@@ -1,10 +1,14 @@
 /** The parts of a framework's session that the store interprets. */
+import { inspect } from "node:util";
+import { isDate } from "node:util/types";
+import { SdkError } from "../index.ts";
 
 /** The fields of a session's cookie that determine its lifetime. */
 export interface SessionCookie {
   /** The lifetime from each request, in ms. Null if the cookie has none. */
   originalMaxAge: number | null;
-  expires?: Date | null | undefined;
+  /** A number is in ms since 1970, and a string is a date. False and null mean no expiry. */
+  expires?: Date | number | string | false | null | undefined;
   /** Returns the properties to store, if the cookie is an object of the framework. */
   toJSON?(): object;
 }
@@ -41,18 +45,32 @@ export interface ExpiryAtRead {
 /**
  * The write option for the lifetime that a cookie specifies. It is empty if the cookie has none.
  * @param read undefined for a new session.
+ * @throws {SdkError} `INVALID_OPTION` if the cookie's expiry is not a time.
  */
 export function cookieTtl(
   { originalMaxAge, expires }: SessionCookie,
   read?: ExpiryAtRead,
 ): { readonly ttlMs?: number } {
-  const expiresAtMs = expires instanceof Date ? expires.getTime() : undefined;
+  const expiresAtMs = expiryMsOf(expires);
   const isExplicit =
     expiresAtMs !== undefined && !isDerivedExpiry(originalMaxAge, expiresAtMs, read);
   const ttlMs = isExplicit ? expiresAtMs - Date.now() : originalMaxAge;
   if (typeof ttlMs !== "number" || !Number.isFinite(ttlMs)) return {};
   // If the cookie has expired, the session expires in a millisecond.
   return { ttlMs: Math.min(Math.max(ttlMs, 1), maxTtlMs) };
+}
+
+/** An expiry that was ignored could end the record of a sign-out before the cookie that it bars. */
+function expiryMsOf(expires: unknown): number | undefined {
+  if (expires === undefined || expires === null || expires === false) return undefined;
+  const isTime = isDate(expires) || typeof expires === "number" || typeof expires === "string";
+  const expiresAtMs = isTime ? new Date(expires).getTime() : Number.NaN;
+  if (!Number.isNaN(expiresAtMs)) return expiresAtMs;
+  throw new SdkError(
+    "INVALID_OPTION",
+    `SpillwayStore: \`cookie.expires\` is ${inspect(expires, { depth: -1 })}, which is not a ` +
+      "time. Give a Date, a number of ms since 1970 or a date as a string, or null for no expiry.",
+  );
 }
 
 /**

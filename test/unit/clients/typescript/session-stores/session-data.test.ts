@@ -23,8 +23,6 @@ test("a session's TTL comes from its cookie, or else is left to the manager", ()
   expect(cookieTtl({ originalMaxAge: null, expires: new Date(0) })).toEqual({ ttlMs: 1 });
   const ofForever = cookieTtl({ originalMaxAge: null, expires: new Date(Date.UTC(9999, 11, 31)) });
   expect(ofForever).toEqual({ ttlMs: 3_153_600_000_000 });
-  // Of a `maxAge` that is no time, such as Infinity, frameworks make these.
-  expect(cookieTtl({ originalMaxAge: Number.NaN, expires: new Date(Number.NaN) })).toEqual({});
 });
 
 test("an expiry that the framework derived from maxAge is not taken as set by the program", () => {
