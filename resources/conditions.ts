@@ -61,6 +61,8 @@ export const conditionReasons = {
     "A relief pod has refused calls in the last minute, because they could not start within 4.5 s. They changed nothing. Raise `spec.relief.pods.resources.requests.cpu`, and remove any limit.",
   DiskUnhealthy:
     "The disk of a relief pod is too slow for its writes, or the pod has found its store damaged in the last hour. Reads work. The message names the pods. Give them faster disks, or check the disk that was damaged.",
+  StoreMayEvict:
+    "The Valkey of a SessionTier may evict keys. Reads and writes work, but a revocation by tag may miss sessions, and fails. Set `maxmemory-policy noeviction`.",
   WritesLost:
     "Two relief pods of a SessionTier lost power or their stores together in the last hour. Sessions work, but recent writes and sign-outs may be lost. Revoke again the sessions that matter.",
   SessionsMove:

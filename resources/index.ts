@@ -54,6 +54,7 @@ export type { Selector } from "./schema/selector.ts";
 export type { SessionTier } from "./tier/session-tier.ts";
 export {
   formatWriteLoss,
+  evictionClause,
   overloadClause,
   type SessionTierStatus,
 } from "./tier/session-tier-status.ts";

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { InspectError } from "./inspect-error.ts";
 import { findSessions } from "./list-sessions.ts";
 import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
-import { describeFailure } from "./sidecar-problem.ts";
+import { describeFailure, parseProblem } from "./sidecar-problem.ts";
 
 export interface EndRequest {
   readonly tier: string;
@@ -17,12 +17,12 @@ export interface EndResult {
   readonly body: {
     /** The handles of the revoked sessions. */
     readonly ended: readonly string[];
-    /** One message for each pod that could not be queried. */
+    /** One message for each pod that could not be queried, or at which sessions may remain. */
     readonly problems: readonly string[];
   };
   /** The text output, ending in a newline. */
   readonly text: string;
-  /** False if a pod could not be queried. */
+  /** False if there are problems. */
   readonly good: boolean;
 }
 
@@ -52,6 +52,9 @@ export async function endSessions(
       ended.push(...handles);
       continue;
     }
+    // Such a revocation has ended all that a list shows.
+    const isUncertain = response.ok && parseProblem(response.body)?.code === "REVOCATION_UNCERTAIN";
+    if (isUncertain) ended.push(...handles);
     problems.push(`${endpoint.name}: ${describeFailure(response)}`);
   }
   if (!isAll && ended.length === 0 && problems.length === 0) {

@@ -68,6 +68,8 @@ export const problemCodes = [
   "DISK_UNHEALTHY",
   /** A relief node has refused calls in the last minute, because they could not start in time. */
   "TIER_OVERLOADED",
+  /** The Valkey of a SessionTier may evict keys, so a revocation by tag may miss sessions. */
+  "STORE_MAY_EVICT",
   /** The certificate of a node of `spillway run` expires within 30 days, or has expired. */
   "CERTIFICATE_ENDS",
   /** Two sidecars cannot connect, so a queue has fewer workers. */

@@ -26,6 +26,8 @@ export type SdkErrorCode =
   | "SESSIONS_AWAY"
   /** The relief pods, which store the shared sessions, have no space for a new one. */
   | "STORAGE_FULL"
+  /** A revocation by tag has ended what it found, but the store may evict, so others may remain. */
+  | "REVOCATION_UNCERTAIN"
   /** A search has too many matches or results, or has taken too long. Narrow it. */
   | "SEARCH_TOO_LARGE"
   /** The table was opened for reading only. */

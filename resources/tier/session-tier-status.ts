@@ -47,6 +47,14 @@ export function formatWriteLoss(tier: string): string {
   );
 }
 
+/** What a relief pod reports of a store that may evict keys. The clause lacks its article. */
+export function evictionClause(policy: string): string {
+  return (
+    `store has the eviction policy ${policy}, so a revocation by tag may miss sessions, and ` +
+    "fails. Turn eviction off: in Valkey or Redis, set maxmemory-policy to noeviction"
+  );
+}
+
 /** What an overloaded relief pod reports. */
 export const overloadClause =
   "calls were refused in the last minute, because the tier is overloaded. Give the relief pods " +

@@ -53,6 +53,7 @@ export const problemStatus = {
   TABLE_BUSY: 503,
   TABLE_UNUSABLE: 503,
   REVOCATIONS_FULL: 503,
+  REVOCATION_UNCERTAIN: 503,
   SESSIONS_AWAY: 503,
   STORAGE_FULL: 507,
 } as const satisfies Record<string, number>;

@@ -68,6 +68,11 @@ function recordsIn(valkey: ValkeyStore, onStatus: (status: StoreStatus) => void)
       if (response.type !== "stored") throw new Error("the write failed");
       return response.result;
     },
+    async searchedPolicy() {
+      const response = await external.request({ type: "search", tag });
+      if (response.type !== "keys") throw new Error("the search failed");
+      return response.evictionPolicy;
+    },
   };
 }
 
@@ -226,6 +231,46 @@ withRedis("a connection to Valkey", () => {
     const records = await eventually(() => Promise.all(keys.map((key) => store.load(key))));
     expect(records).not.toContain(undefined);
     await usable(runId);
+  });
+});
+
+withRedis("the eviction policy of Valkey", () => {
+  const evicting = ["--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lfu"];
+
+  test("is named by the first search after a change, unless nothing can be evicted", async () => {
+    const { port, client } = await startValkey();
+    const { store } = await openStore({ port });
+    for (const [setting, value, named] of [
+      ["maxmemory-policy", "volatile-lru", undefined],
+      ["maxmemory", "100mb", "volatile-lru"],
+      ["maxmemory-policy", "noeviction", undefined],
+    ] as const) {
+      await client.config("SET", setting, value);
+      expect(await store.searchedPolicy(), `${setting} ${value}`).toBe(named);
+    }
+  });
+
+  test("is trusted if the server hides it", async () => {
+    const { port, client } = await startValkey(evicting);
+    await client.call("ACL", "SETUSER", "default", "-info", "+info|server", "+info|replication");
+    const { store } = await openStore({ port });
+    expect(await store.searchedPolicy()).toBeUndefined();
+  });
+
+  test("is that of the master that a sentinel names", async () => {
+    const { port } = await startSentinel(await startValkey(evicting), 0);
+    const { store } = await openStore({ port, masterName: "shop" });
+    expect(await store.searchedPolicy()).toBe("allkeys-lfu");
+  });
+
+  test("is named if any one master of a cluster may evict", async () => {
+    const servers = await startValkeyCluster();
+    const { store } = await openStore({ port: servers[0]?.port ?? 0, isCluster: true });
+    for (const { client } of servers.slice(0, 3)) {
+      await client.config("SET", "maxmemory", "100mb", "maxmemory-policy", "allkeys-lfu");
+      expect(await store.searchedPolicy()).toBe("allkeys-lfu");
+      await client.config("SET", "maxmemory", "0");
+    }
   });
 });
 

@@ -286,6 +286,7 @@ export class SessionCacheManager {
   /**
    * Revokes one session, or all current sessions with a tag. The id of a revoked session cannot be
    * used again until the session would have ended.
+   * @throws {SdkError} `REVOCATION_UNCERTAIN` for a tag, if the tier's Valkey may evict keys.
    * @example
    * await sessions.revoke({ tag: "user:ann" }); // This signs Ann out on every device.
    */

@@ -96,6 +96,7 @@ export function checkReport(report: Report): Problem {
     firstProblem(tiers, (it) => resourceProblem("tiers", it.resource)) ??
     firstProblem(tiers, (it) => tooLong("tiers.unknown_format", it.unknownFormat, 256)) ??
     firstProblem(tiers, (it) => tooLong("tiers.disk_problem", it.diskProblem, maxMessageLength)) ??
+    firstProblem(tiers, (it) => tooLong("tiers.eviction_policy", it.evictionPolicy, 64)) ??
     tooMany("unreachable_nodes", report.unreachableNodes, 64) ??
     tooMany("connected_nodes", report.connectedNodes, maxNodes) ??
     nodesProblem([

@@ -145,6 +145,7 @@ function frontOf(report: TierReport): FrontReport {
     ...(report.unknownFormat !== "" && { unknownFormat: report.unknownFormat }),
     ...(report.isOverloaded && { isOverloaded: true }),
     ...(report.diskProblem !== "" && { diskProblem: report.diskProblem }),
+    ...(report.evictionPolicy !== "" && { evictionPolicy: report.evictionPolicy }),
   };
 }
 

@@ -51,6 +51,7 @@ export type StoredSessions = Pick<
   | "unknownFormat"
   | "diskProblem"
   | "isOverloaded"
+  | "evictionPolicy"
 >;
 
 /** A pod that stores the sessions of a tier, or is about to. */

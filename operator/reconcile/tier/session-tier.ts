@@ -1,6 +1,7 @@
 /** Reconciles a SessionTier: the pods that serve it, and the sessions in their tables. */
 import {
   formatWriteLoss,
+  evictionClause,
   overloadClause,
   maxSum,
   type SessionTier,
@@ -88,6 +89,7 @@ export const reconcileTier = createReconciler<
         writesLost(reliefPods ?? []) ??
         overloaded(reliefPods ?? []) ??
         diskUnhealthy(reliefPods ?? []) ??
+        storeMayEvict(reliefPods ?? []) ??
         asExpected,
       ...(reliefPods !== undefined &&
         !usesValkey && { Redundant: redundancy(members, observed.failedMove) }),
@@ -233,6 +235,12 @@ function diskUnhealthy(reliefPods: readonly ReliefPod[]): ConditionValue | undef
     stored?.diskProblem === problem ? pod : [],
   );
   return { status: "True", reason: "DiskUnhealthy", message: `At ${pods.join(", ")}, ${problem}.` };
+}
+
+function storeMayEvict(reliefPods: readonly ReliefPod[]): ConditionValue | undefined {
+  const [policy] = reliefPods.flatMap(({ stored }) => stored?.evictionPolicy ?? []);
+  if (policy === undefined) return undefined;
+  return { status: "True", reason: "StoreMayEvict", message: `The ${evictionClause(policy)}.` };
 }
 
 /** Missing relays never make a tier unready, because fronts can connect to the relief pods. */

@@ -592,17 +592,19 @@ export function readRefused(from: WireReader, end: number): pb.Refused {
 
 export function writeKeys(to: WireWriter, it: Init<pb.Keys>): number {
   const end = to.size;
+  if (it.evictionPolicy !== undefined) to.string(26, it.evictionPolicy);
   if (it.next !== undefined) to.string(18, it.next);
   for (let at = it.keys?.length ?? 0; at-- > 0; ) to.string(10, it.keys![at]!);
   return to.size - end;
 }
 
 export function readKeys(from: WireReader, end: number): pb.Keys {
-  from.count(2);
-  const it: pb.Keys = { $typeName: "spillway.sessions.v1.Keys", keys: [], next: undefined };
+  from.count(3);
+  const it: pb.Keys = { $typeName: "spillway.sessions.v1.Keys", keys: [], next: undefined, evictionPolicy: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.keys.push(from.string()); break;
     case 18: it.next = from.string(); break;
+    case 26: it.evictionPolicy = from.string(); break;
     default: from.skip(tag);
   }
   return it;

@@ -230,6 +230,12 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning: "There is no room for another revocation of a tag, or of an id without a session.",
     remedy: "Try again later. You can always revoke an existing session by its id.",
   },
+  REVOCATION_UNCERTAIN: {
+    title: "Revocation uncertain",
+    meaning:
+      "The sessions that were found by the tag are revoked. Others may remain, because the SessionTier's store may evict keys.",
+    remedy: "Set `maxmemory-policy noeviction` on the server. A retry does not help.",
+  },
   SESSIONS_AWAY: {
     title: "Sessions away",
     meaning: "The pods that keep the shared sessions do not answer.",

@@ -2,9 +2,12 @@
  * Lists and ends the shared sessions that have a tag. A search returns the keys that may have it,
  * and the primary of each key then decides. So neither is atomic: a session that gets the tag
  * meanwhile may be missed. A revocation misses none that inherits the tag (inheritance.ts).
+ *
+ * A store that evicts may have lost keys from its index. A revocation then ends the others, and
+ * fails, because a thief may still be signed in.
  */
-import type { Result } from "../../refusals/refusal.ts";
-import type { SessionResult } from "../protocol/messages.ts";
+import { refusal, type Result } from "../../refusals/refusal.ts";
+import type { KeysResult, SessionResult } from "../protocol/messages.ts";
 import type { RouterResult } from "../protocol/router.ts";
 import { lastUsedAtMs, maxPageBytes } from "../local/listed-sessions.ts";
 import { handleOf } from "../keys/session-handles.ts";
@@ -30,6 +33,14 @@ const revocationFailed = (front: FrontHost, result?: RouterResult) =>
     result?.type === "refused" && result.reason === "slow" ? "slowDisks" : front.failureCause,
   );
 
+const revocationUncertain = (policy: string) =>
+  refusal(
+    "REVOCATION_UNCERTAIN",
+    "The sessions that were found are revoked, but others may remain. The SessionTier's store " +
+      `has the eviction policy ${policy}, so it may have evicted the index of the tag. Turn ` +
+      "eviction off: in Valkey or Redis, set maxmemory-policy to noeviction.",
+  );
+
 /** A tag in the form that the relief pods use, and the prefix of the only database that counts. */
 export interface TagInDatabase {
   readonly tag: string;
@@ -45,9 +56,9 @@ export async function listTagged(
   const sessions: ListedSession[] = [];
   const valuesAtOnce = withValue ? Math.ceil(inFlight.bytes / tier.entrySizeBytes) : Infinity;
   let bytes = 0;
-  for await (const keys of keysOf(front, tag, cursor, Math.min(inFlight.calls, valuesAtOnce))) {
-    if (keys === undefined || signal?.aborted === true) return listFailed(front);
-    const peeks = keys.map(async (key) => {
+  for await (const batch of keysOf(front, tag, cursor, Math.min(inFlight.calls, valuesAtOnce))) {
+    if (batch === undefined || signal?.aborted === true) return listFailed(front);
+    const peeks = batch.keys.map(async (key) => {
       return [key, await front.call({ type: "peek", key, tag, ifPrefixed, withValue })] as const;
     });
     for (const [key, result] of await Promise.all(peeks)) {
@@ -77,6 +88,7 @@ export async function endTagged(
   const seen = new Set<string>();
   let count = 0;
   let isFenced = false;
+  let evictionPolicy: string | undefined;
   try {
     for (let pass = 0; pass < maxPasses; pass += 1) {
       isFenced = pass >= unfencedPasses;
@@ -84,7 +96,10 @@ export async function endTagged(
       const ended = await endUnseen(front, which, seen);
       if (!ended.ok) return ended;
       count += ended.value.alive;
-      if (ended.value.gone === 0) return { ok: true, value: count };
+      evictionPolicy ??= ended.value.evictionPolicy;
+      if (ended.value.gone > 0) continue;
+      if (evictionPolicy !== undefined) return revocationUncertain(evictionPolicy);
+      return { ok: true, value: count };
     }
     return revocationFailed(front);
   } finally {
@@ -92,34 +107,45 @@ export async function endTagged(
   }
 }
 
+/** What one search of a revocation has found. */
+interface Pass extends Pick<KeysResult, "evictionPolicy"> {
+  readonly alive: number;
+  readonly gone: number;
+}
+
 /** Searches once, and ends the keys that are not in `seen`, to which it adds them. */
 async function endUnseen(
   front: FrontHost,
   { tag, ifPrefixed }: TagInDatabase,
   seen: Set<string>,
-): Promise<Result<{ readonly alive: number; readonly gone: number }>> {
+): Promise<Result<Pass>> {
   const counts = { alive: 0, gone: 0 };
+  let evictionPolicy: string | undefined;
   const end = (key: string) =>
     front.call({ type: "end", key, revokes: true, ifTagged: tag, ifPrefixed });
-  for await (const listedKeys of keysOf(front, tag, undefined, inFlight.calls)) {
-    if (listedKeys === undefined) return revocationFailed(front);
-    const keys = listedKeys.filter((key) => !seen.has(key));
+  for await (const batch of keysOf(front, tag, undefined, inFlight.calls)) {
+    if (batch === undefined) return revocationFailed(front);
+    evictionPolicy ??= batch.evictionPolicy;
+    const keys = batch.keys.filter((key) => !seen.has(key));
     for (const key of keys) seen.add(key);
     for (const result of await Promise.all(keys.map(end))) {
       if (result.type !== "ended") return revocationFailed(front, result);
       counts[result.wasAlive ? "alive" : "gone"] += 1;
     }
   }
-  return { ok: true, value: counts };
+  return { ok: true, value: { ...counts, evictionPolicy } };
 }
 
-/** Yields the keys in batches, each key once. It yields undefined if a search has failed. */
+/**
+ * Yields the keys in batches, each key once. A page without keys gives an empty batch, and a search
+ * that has failed gives undefined.
+ */
 async function* keysOf(
   front: FrontHost,
   tag: string,
   cursor: string | undefined,
   batchSize: number,
-): AsyncGenerator<readonly string[] | undefined> {
+): AsyncGenerator<Pick<KeysResult, "keys" | "evictionPolicy"> | undefined> {
   let after = cursor;
   do {
     const found = await front.call({ type: "search", tag, after });
@@ -127,8 +153,9 @@ async function* keysOf(
       yield undefined;
       return;
     }
-    for (let first = 0; first < found.keys.length; first += batchSize) {
-      yield found.keys.slice(first, first + batchSize);
+    const { keys, evictionPolicy } = found;
+    for (let first = 0; first === 0 || first < keys.length; first += batchSize) {
+      yield { keys: keys.slice(first, first + batchSize), evictionPolicy };
     }
     after = found.next;
   } while (after !== undefined);

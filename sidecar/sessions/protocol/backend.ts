@@ -2,7 +2,7 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { RingResponse, View } from "../ring/index.ts";
 import type { Entry, SessionRecord } from "../store/records/index.ts";
-import type { CallResult, SearchCall } from "./messages.ts";
+import type { CallResult, KeysResult, SearchCall } from "./messages.ts";
 
 /** A request of the primary. Each gets one `loaded` or `stored`, but never during its own call. */
 export type BackendRequest = LoadRequest | StoreRequest;
@@ -49,7 +49,7 @@ export type ServerRequest =
 export type ServerResponse =
   | { readonly type: "loaded"; readonly record: SessionRecord | undefined }
   | { readonly type: "stored"; readonly result: Stored }
-  | Extract<CallResult, { type: "keys" }>
+  | KeysResult
   /** There was no response in time, or an error. */
   | { readonly type: "failed" };
 

@@ -138,6 +138,15 @@ export interface SessionResult {
   readonly isDropped?: boolean | undefined;
 }
 
+/** A page of the keys that may have a tag. */
+export interface KeysResult {
+  readonly type: "keys";
+  readonly keys: readonly string[];
+  readonly next: string | undefined;
+  /** The store may evict keys by this policy, so the search may have missed some. */
+  readonly evictionPolicy?: string | undefined;
+}
+
 /** How a call has ended. */
 export type CallResult =
   | SessionResult
@@ -161,7 +170,7 @@ export type CallResult =
         | "hash"
         | "large";
     }
-  | { readonly type: "keys"; readonly keys: readonly string[]; readonly next: string | undefined }
+  | KeysResult
   | { readonly type: "scanned"; readonly page: Uint8Array }
   /** This pod cannot serve the call now. It has had no effect, and may be sent again. */
   | { readonly type: "moved" }

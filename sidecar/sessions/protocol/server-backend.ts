@@ -21,6 +21,8 @@
  *   which ends the terms and so recalls all cache entries.
  * - The server loses records silently, by eviction or FLUSHALL: a cache entry is used for 5 s
  *   at most, counted from the front's request.
+ * - The server may evict the index of a tag: each search says so, and a revocation then fails after
+ *   it has ended the sessions that it found.
  *
  * So 5 s after a loss no pod serves a value that the server no longer has, and calls are
  * linearizable again.

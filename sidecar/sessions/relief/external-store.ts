@@ -74,6 +74,11 @@ export class ExternalStore {
     return this.#store.clock;
   }
 
+  /** The policy by which the store may evict keys. The operator refuses a longer name. */
+  get evictionPolicy(): string | undefined {
+    return this.#store.evictionPolicy?.slice(0, 64);
+  }
+
   /** Never rejects. */
   async request(request: ServerRequest, layout?: RecordLayout): Promise<ServerResponse> {
     const { promise, resolve, reject } = Promise.withResolvers<ServerResponse>();
@@ -116,7 +121,8 @@ export class ExternalStore {
     const after = request.after && this.#nameOf("session", request.after);
     const names = await this.#store.search(this.#nameOf("tag", request.tag), after, pageSize);
     const keys = names.map((name) => this.#keyOf(name));
-    return { type: "keys", keys, next: keys.length < pageSize ? undefined : keys.at(-1) };
+    const next = keys.length < pageSize ? undefined : keys.at(-1);
+    return { type: "keys", keys, next, evictionPolicy: this.evictionPolicy };
   }
 
   async #load(key: string): Promise<SessionRecord | undefined> {

@@ -207,6 +207,11 @@ export class ReliefHost {
     return this.#server && this.#serverProblem;
   }
 
+  /** The policy by which the tier's external server may evict keys. */
+  get evictionPolicy(): string | undefined {
+    return this.#server?.evictionPolicy;
+  }
+
   /** What is wrong with this pod's disk, as one clause. */
   get diskProblem(): string | undefined {
     return this.#disks.problem;

@@ -99,6 +99,7 @@ export class Relief {
       unknownFormat: this.#unknownFormat,
       diskProblem: this.#diskProblem,
       isOverloaded: this.#isOverloaded,
+      evictionPolicy: host?.evictionPolicy,
       checkpointAgeMs: file?.checkpointAgeMs,
     };
     return { name: this.#tier.name, ...stored, hits: 0, misses: 0, evictions: 0 };
@@ -114,6 +115,7 @@ export class Relief {
       hasLostWrites: this.#hasLostWrites,
       diskProblem: this.#diskProblem,
       isOverloaded: this.#isOverloaded,
+      evictionPolicy: host?.evictionPolicy,
     };
     return { tier, members, records, capacity, problem: this.#problem, ...warnings };
   }

@@ -58,7 +58,7 @@ export interface TierSessions {
   delete(id: string): Promise<Result<boolean>>;
   /** A page without sessions is the last one. Refusal: INVALID_ARGUMENT for a wrong cursor. */
   list(which: SessionsToList): Promise<Result<SessionsPage>>;
-  /** Refusals: REVOCATIONS_FULL. */
+  /** Refusals: REVOCATIONS_FULL, REVOCATION_UNCERTAIN. */
   revoke(which: SessionsToRevoke): Promise<Result<RevokedSessions>>;
   /** The name of an id in lists and events. The id must be valid, but need not have a session. */
   handleOf(id: string): Result<string>;

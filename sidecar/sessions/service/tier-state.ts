@@ -41,6 +41,8 @@ export interface TierState {
   readonly diskProblem?: string | undefined;
   /** Only for a relief pod: it has refused calls in the last minute that waited too long. */
   readonly isOverloaded?: boolean;
+  /** Only for a relief pod: the policy by which its external server may evict keys. */
+  readonly evictionPolicy?: string | undefined;
   /** Only for a relief pod with a disk: the age of the oldest write that a power cut would undo. */
   readonly checkpointAgeMs?: number | undefined;
   /** Only for a relay: the channels of fronts that it forwards. */
@@ -64,4 +66,6 @@ export interface ReliefView {
   readonly diskProblem: string | undefined;
   /** It has refused calls in the last minute, because they waited too long. */
   readonly isOverloaded: boolean;
+  /** The policy by which its external server may evict keys. It may still be ready. */
+  readonly evictionPolicy: string | undefined;
 }

@@ -44,6 +44,12 @@ export interface ReliefStore {
    * the times of records are by the median of the relief nodes' clocks.
    */
   readonly clock?: { nowEpochMs(): number };
+  /**
+   * The name of the policy by which the database may now evict keys from an index, in at most 64
+   * characters. It is read after each `search`. While it is set, `spillway status` reports it, and
+   * a revocation by tag ends what it finds and then fails with `REVOCATION_UNCERTAIN`.
+   */
+  readonly evictionPolicy?: string | undefined;
   /** Releases what opening the store has acquired. Calls may still be in flight. */
   close?(): void | Promise<void>;
 }

@@ -1,7 +1,7 @@
 /**
  * The connection to a Valkey or Redis that somebody else runs: one server, a cluster, or the master
  * that sentinels name. Twice a second it checks that the server is a master that takes writes, and
- * reads its `run_id`, its time and its number of replicas.
+ * reads its `run_id`, its time, its number of replicas and its eviction policy.
  *
  * No command is ever sent twice. The second run of a compare-and-set would report that nothing was
  * written, and the front would then repeat a write that has taken effect.
@@ -68,6 +68,8 @@ export function isOutOfMemory(error: unknown): boolean {
 export class ValkeyConnection {
   /** The server's time, or that of most masters of a cluster. */
   readonly clock: AgreedClock;
+  /** The `maxmemory-policy` by which a master may evict keys, when it was last read. */
+  evictionPolicy: string | undefined;
   readonly #options: ValkeyConnectionOptions;
   readonly #components: ValkeyComponents;
   readonly #client: Redis | Cluster;
@@ -130,6 +132,12 @@ export class ValkeyConnection {
     return this.#nextWait;
   }
 
+  /** Updates `evictionPolicy`. Replicas do not count, because they evict what their master does. */
+  async readEvictionPolicy(): Promise<void> {
+    const policies = await Promise.all(this.#masters().map(evictionPolicyOf));
+    this.evictionPolicy = policies.find((it) => it !== undefined);
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#cancelCheck();
@@ -172,6 +180,7 @@ export class ValkeyConnection {
     const masters = this.#masters();
     if (masters.length === 0) throw new Error("none of its nodes responds");
     const found = await Promise.all(masters.map((master) => this.#inspect(master)));
+    await this.readEvictionPolicy();
     const runIds = found.map(({ runId }) => runId).toSorted();
     await this.run(probeScript, this.#options.probeKey, []).catch((error: unknown) => {
       if (!isOutOfMemory(error)) throw error;
@@ -224,6 +233,17 @@ export class ValkeyConnection {
     if (this.#isClosed) return;
     this.#options.onStatus({ runId, problem: reason && `its server cannot be used: ${reason}` });
   }
+}
+
+/** @returns undefined if the server evicts nothing, or hides its policy, as some hosted ones do. */
+async function evictionPolicyOf(master: Redis): Promise<string | undefined> {
+  const memory = await master.info("memory").catch((error: unknown) => {
+    if (/^(?:NOPERM|ERR) /.test(messageOf(error))) return "";
+    throw error;
+  });
+  const policy = /^maxmemory_policy:(\S+)/m.exec(memory)?.[1];
+  const isUnlimited = /^maxmemory:0\b/m.test(memory);
+  return policy === "noeviction" || isUnlimited ? undefined : policy;
 }
 
 function messageOf(error: unknown): string {

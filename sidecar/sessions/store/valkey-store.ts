@@ -2,6 +2,9 @@
  * The records of a tier in a Valkey or Redis. Each record is a string that begins with its
  * revision. Each tag has an index, a sorted set of the keys that have had the tag. A key enters
  * the index before its record is written.
+ *
+ * A server that evicts takes an index before its sessions, because reads do not touch the index.
+ * Nothing shows that it is gone. So each search also reads the policy, which may just have changed.
  */
 import type { WallClock } from "../../../runtime/index.ts";
 import type { ReliefStore, StoreResult, StoreStatus, StoreWrite } from "./relief-store.ts";
@@ -32,6 +35,10 @@ export class ValkeyStore implements ReliefStore {
   /** The server's time. It is known once a status has had a `runId`. */
   get clock(): WallClock {
     return this.#connection.clock;
+  }
+
+  get evictionPolicy(): string | undefined {
+    return this.#connection.evictionPolicy;
   }
 
   watch(onStatus: (status: StoreStatus) => void): void {
@@ -67,6 +74,7 @@ export class ValkeyStore implements ReliefStore {
   async search(tag: string, after: string | undefined, limit: number): Promise<readonly string[]> {
     const args = [after ?? "", String(limit)];
     const found = await this.#connection.run(searchScript, prefix + tag, args);
+    await this.#connection.readEvictionPolicy();
     return Array.isArray(found) ? found.map((member) => String(member).replace(/ .*/, "")) : [];
   }
 

@@ -219,7 +219,12 @@ function readResult({ case: type, value: it }: wire.ReliefMessage["kind"]): Call
     case "refused":
       return { type, reason: valid.name(reasons, it.reason) };
     case "keys":
-      return { type, keys: it.keys.map(valid.key), next: valid.key(it.next) };
+      return {
+        type,
+        keys: it.keys.map(valid.key),
+        next: valid.key(it.next),
+        evictionPolicy: it.evictionPolicy,
+      };
     case "scanned":
       return { type, page: it.page };
     case "oversized":

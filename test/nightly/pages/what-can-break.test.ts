@@ -19,6 +19,7 @@ import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state/state-folder.ts";
 import { storePathOf } from "../../../sidecar/sessions/relief/store-path.ts";
 import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
+import { startValkey } from "../../relief/valkey-servers.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { FolderContent } from "../../support/example-folder.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../../support/manifests.ts";
@@ -131,6 +132,12 @@ async function brokenFolder(): Promise<FolderContent> {
     named("oversized")(it);
     it.spec = { front: it.spec.front, relief: {}, redis: { port: 0 } };
   });
+  const policy = ["--maxmemory", "100mb", "--maxmemory-policy", "volatile-lru"];
+  const valkey = await startValkey(policy, { onEnd: atEnd });
+  const evicting = tierManifest((it) => {
+    named("store-may-evict")(it);
+    it.spec.relief = { valkey: { address: `valkey://127.0.0.1:${valkey.port}` } };
+  });
   return {
     demand: demandManifest(named("stranger")),
     capability: capabilityManifest(named("stranger")),
@@ -162,6 +169,7 @@ async function brokenFolder(): Promise<FolderContent> {
       "leaves.yaml": stringify(capabilityManifest(unused("leaves"))),
       "unshared.yaml": stringify(unshared),
       "oversized.yaml": stringify(oversized),
+      "store-may-evict.yaml": stringify(evicting),
       "huge.yaml": stringify(huge),
       "crowded.yaml": stringify(crowded),
     },

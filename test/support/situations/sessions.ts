@@ -79,6 +79,16 @@ export const sessionSituations: readonly Situation[] = [
     },
   },
   {
+    name: "store-may-evict",
+    what: "The Valkey of a tier may evict keys. Reads and writes work, but a revocation by tag may miss sessions, and fails.",
+    says: {
+      condition: "Degraded=True StoreMayEvict",
+      status: ["STORE_MAY_EVICT", "has the eviction policy"],
+    },
+    next: "Set [`maxmemory-policy noeviction`](../sessions/running.md#store-sessions-in-valkey-or-redis).",
+    reproducedBy: "folder",
+  },
+  {
     name: "oversized",
     what: "The Redis listener refuses commands, for example because values are too large, or drops writes to a revoked key. Many libraries hide that.",
     says: { status: ["COMMANDS_REFUSED", "refused"] },

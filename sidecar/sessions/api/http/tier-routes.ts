@@ -182,6 +182,7 @@ function revokeRoute(app: FastifyInstance, context: SessionContext): void {
           "TABLE_BUSY",
           "TABLE_UNUSABLE",
           "REVOCATIONS_FULL",
+          "REVOCATION_UNCERTAIN",
           "SESSIONS_AWAY",
           "UNSUPPORTED_MEDIA_TYPE",
         ),

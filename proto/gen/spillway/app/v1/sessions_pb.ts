@@ -100,7 +100,7 @@ export type SessionCommand = Message<"spillway.app.v1.SessionCommand"> & {
     case: "delete";
   } | {
     /**
-     * The event is `revoked`, or `refused` with `REVOCATIONS_FULL`.
+     * The event is `revoked`, or `refused` with `REVOCATIONS_FULL` or `REVOCATION_UNCERTAIN`.
      *
      * @generated from field: spillway.app.v1.RevokeSessions revoke = 7;
      */

@@ -131,6 +131,12 @@ describe("a sidecar's report", () => {
     });
   });
 
+  test("of a relief pod gives the eviction policy of its server", () => {
+    const tiers = [{ resource: { uid }, evictionPolicy: "volatile-lru" }];
+    const { part } = frontReport(state({ report: create(ReportSchema, { tiers }) }), of);
+    expect(part?.evictionPolicy).toBe("volatile-lru");
+  });
+
   test("is dated to the close of its stream once it is disconnected", () => {
     const gone = poolReport(state({ attached: false, sinceMs: 800 }), of);
     expect(gone).toMatchObject({ connected: false, receivedAtMs: 1_000_800 });

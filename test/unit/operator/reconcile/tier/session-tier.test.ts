@@ -147,6 +147,16 @@ describe("a tier whose pods share their sessions", () => {
     expect(status.conditions.find(({ type }) => type === "Degraded")?.message).toContain("r-0");
   });
 
+  test("is Degraded with StoreMayEvict while its server may evict, and names the policy", () => {
+    const status = statusWith(true, { evictionPolicy: "volatile-lru" });
+    expect(verdicts(status)).toMatchObject({
+      Ready: "True/Serving",
+      Degraded: "True/StoreMayEvict",
+    });
+    const { message } = status.conditions.find(({ type }) => type === "Degraded") ?? {};
+    expect(message).toContain("volatile-lru");
+  });
+
   test("is Degraded with Overloaded while a relief pod refuses calls that waited too long", () => {
     const status = statusWith(true, { isOverloaded: true });
     expect(verdicts(status)).toMatchObject({ Ready: "True/Serving", Degraded: "True/Overloaded" });

@@ -181,6 +181,12 @@ describe("a sidecar's reports", () => {
     });
   });
 
+  it("carry the eviction policy of a relief pod's server", () => {
+    const tiers = [tierState({ evictionPolicy: "volatile-lru" })];
+    const report = reportOf(nodeStatus({ tiers }), resourceOf, none);
+    expect(report.tiers[0]?.evictionPolicy).toBe("volatile-lru");
+  });
+
   it("carry a table's counts under the applied SessionTier", () => {
     const report = reportOf(nodeStatus({ tiers: [tierState()] }), resourceOf, none);
     expect(report.tiers).toMatchObject([

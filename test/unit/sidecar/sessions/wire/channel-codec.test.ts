@@ -130,7 +130,12 @@ const otherResult: fc.Arbitrary<CallResult | undefined> = fc.oneof(
     outcomes,
     isDropped: optional(fc.constant(true)),
   }),
-  fc.record({ type: is("keys"), keys: fc.array(key), next: optional(key) }),
+  fc.record({
+    type: is("keys"),
+    keys: fc.array(key),
+    next: optional(key),
+    evictionPolicy: optional(is("volatile-lru")),
+  }),
   fc.record({
     type: is("refused"),
     reason: fc.constantFrom("none", "ended", "revoked", "conflict", "full", "hash", "large"),
