@@ -7,11 +7,12 @@ import type { RuntimeDependencies } from "./kubernetes/index.ts";
 import { type PodRequest, decideAdmission, WebhookServer } from "./injection/webhook/index.ts";
 
 export interface InjectionWebhookComponents {
-  readonly settings: Pick<InjectionSettingsCache, "settings" | "hasSynced">;
   readonly dependencies: RuntimeDependencies;
   readonly metrics: Metrics;
   readonly log: Logger;
 }
+
+type Settings = Pick<InjectionSettingsCache, "settings" | "hasSynced">;
 
 /** How long the webhook still responds during shutdown, until the API server stops calling it. */
 const lingerMs = 3_000;
@@ -19,15 +20,16 @@ const lingerMs = 3_000;
 /** The admission webhook that injects sidecars. Every replica serves it, leader or not. */
 export class InjectionWebhook {
   readonly #config: OperatorConfig;
-  readonly #settings: InjectionWebhookComponents["settings"];
   readonly #server: WebhookServer;
+  #cache: Settings = { settings: undefined, hasSynced: false };
+  /** What applies until `#cache` has synced. */
+  #previous = this.#cache;
   #isOpen = false;
   #drained: Promise<void> | undefined;
 
   constructor(config: OperatorConfig, components: InjectionWebhookComponents) {
     this.#config = config;
-    const { settings, dependencies, metrics, log } = components;
-    this.#settings = settings;
+    const { dependencies, metrics, log } = components;
     const { clock, timers } = dependencies;
     const admission = {
       decide: (pod: PodRequest) => decideAdmission(pod, this.#settings.settings),
@@ -42,12 +44,21 @@ export class InjectionWebhook {
     return this.#settings.hasSynced ? undefined : "the settings of injection are not read yet";
   }
 
+  /** Takes the settings from this cache as soon as it has synced. */
+  useSettings(cache: Settings): void {
+    // This is a copy, because the listeners of the old cache would retain all of its candidate.
+    const { settings, hasSynced } = this.#settings;
+    this.#previous = { settings, hasSynced };
+    this.#cache = cache;
+  }
+
   /**
-   * Opens the listener, with a certificate from the control plane's CA.
+   * Gets a certificate from the control plane's CA, and opens the listener unless it is open.
    * @throws {WebhookError} `LISTEN_FAILED`.
    */
   async open(plane: ControlPlane): Promise<void> {
     await plane.certify(this.#server);
+    if (this.#isOpen) return;
     await this.#server.listen({
       host: wildcardAddress(this.#config),
       port: this.#config.webhookPort,
@@ -65,5 +76,9 @@ export class InjectionWebhook {
     this.drain();
     await this.#drained;
     await this.#server.close();
+  }
+
+  get #settings(): Settings {
+    return this.#cache.hasSynced ? this.#cache : this.#previous;
   }
 }

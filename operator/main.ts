@@ -4,8 +4,7 @@
  *
  *     node operator/main.js [--namespace NAME] [--kubeconfig FILE] [--log-level LEVEL] …
  *
- * Exit codes: 0 after a graceful shutdown, 1 after a failure or lost leadership, 2 if it refused to
- * start.
+ * Exit codes: 0 after a graceful shutdown, 1 after a failure, 2 if it refused to start.
  */
 import "../runtime/process/small-start.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
@@ -34,11 +33,6 @@ async function start(config: OperatorConfig, logger: RootLogger): Promise<Operat
   try {
     return await Operator.start(config, {
       logger,
-      // No cleanup: another replica leads by now, and any write could undo its work.
-      onLeadershipLost: () => {
-        log.fatal({}, "leadership was lost: stopping without further writes");
-        void logger.flush().finally(() => process.exit(exitCode.failed));
-      },
       onFailed: (error) => {
         log.fatal({ err: error }, "the operator cannot continue");
         void logger.flush().finally(() => process.exit(exitCode.failed));

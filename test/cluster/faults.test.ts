@@ -83,8 +83,8 @@ const seconds = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
 test("the operator recovers after the API server is killed and restarted", {
   timeout: timeoutMs,
 }, async () => {
-  const mayRestart = campaign.killedMs > 10_000;
-  const operator = await settleOne(mayRestart ? [] : longLease);
+  const losesLease = campaign.killedMs > 10_000;
+  const operator = await settleOne(losesLease ? [] : longLease);
   operator.supervise();
   await cluster.apiServer.kill();
   await delay(campaign.killedMs);
@@ -93,12 +93,12 @@ test("the operator recovers after the API server is killed and restarted", {
   const convergedMs = await converged(cluster.admin.api, namespace, 60_000);
   reportFault({
     fault: `API server killed, away for ${seconds(campaign.killedMs)}, started again`,
-    expected: `every edit seen; restarts of the operator ${mayRestart ? "at most 1" : "0"}`,
+    expected: "every edit seen; no restart",
     seen: `every edit seen; restarts ${operator.restarts}`,
     convergedMs,
     boundMs: boundsMs.apiServerKilled,
   });
-  expect(operator.restarts).toBeLessThanOrEqual(mayRestart ? 1 : 0);
+  expect(operator.restarts).toBe(0);
 });
 
 test("the operator recovers after the API server is paused and resumed", {
@@ -113,16 +113,14 @@ test("the operator recovers after the API server is paused and resumed", {
   await eventually(async () => await cluster.admin.api.isReady());
   await editDemands(2);
   const convergedMs = await converged(cluster.admin.api, namespace, 90_000);
-  const expected = losesLease ? "it gives up the lost Lease and is started again" : "no restart";
   reportFault({
     fault: `API server stopped for ${seconds(campaign.stoppedMs)} (SIGSTOP), connections open`,
-    expected: `every edit seen; ${expected}`,
+    expected: "every edit seen; no restart",
     seen: `every edit seen; restarts ${operator.restarts}`,
     convergedMs,
     boundMs: boundsMs.apiServerStopped,
   });
-  // Who loses the Lease ends; the one that is started again stays.
-  expect(operator.restarts).toBe(losesLease ? 1 : 0);
+  expect(operator.restarts).toBe(0);
 });
 
 test("the operator recovers after etcd is compacted past its watch", {
@@ -294,8 +292,7 @@ test("the standby operator takes over when the leader is paused for 20 s", {
   // What it would wrongly do after waking: say something of these.
   await editDemands(8);
   leader.process.thaw();
-  await eventually(() => !leader.process.isRunning, { what: "the end of the old leader" });
-  const ended = await leader.process.ended;
+  await eventually(async () => (await leader.leasesLost()) === 1, { what: "the lost Lease" });
   await converged(cluster.admin.api, namespace, 60_000);
   const late = leader.requests(
     ({ verb, requestReceivedTimestamp }) =>
@@ -303,15 +300,17 @@ test("the standby operator takes over when the leader is paused for 20 s", {
   );
   reportFault({
     fault: "the leader of two operators stopped for 20 s (SIGSTOP), then continued",
-    expected: "the other one takes over; the old one writes nothing more and ends",
-    seen:
-      `the other one took over; the old one wrote ${late.length} times since (audit log) and ` +
-      `ended with ${ended}`,
+    expected: "the other one takes over; the old one writes nothing more",
+    seen: `the other one took over; the old one wrote ${late.length} times since (audit log)`,
     convergedMs,
     boundMs: boundsMs.leaderStopped,
   });
   expect(next).not.toBe(leader);
   expect(late.map(({ verb, requestURI }) => `${verb} ${requestURI}`)).toEqual([]);
+  // The same process can lead again.
+  await next.stop();
+  await editDemands(9);
+  await converged(cluster.admin.api, namespace, 60_000);
 });
 
 test("the operator recovers from a missing permission", { timeout: timeoutMs }, async () => {

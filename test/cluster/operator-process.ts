@@ -90,11 +90,27 @@ export class OperatorProcess {
     return (await holder(this.#cluster)) === this.controlAddress;
   }
 
+  /** Whether its readiness probe succeeds. */
+  async isReady(): Promise<boolean> {
+    return await isReady(this.#healthUrl);
+  }
+
+  /** How often it has lost the Lease, by its metrics. */
+  async leasesLost(): Promise<number> {
+    return Number(/^spillway_operator_leases_lost_total (\d+)$/m.exec(await this.metrics())?.[1]);
+  }
+
   /** Its metrics, as Prometheus would read them. */
   async metrics(): Promise<string> {
     const { body } = await request(`${this.#healthUrl}/metrics`);
     return await body.text();
   }
+}
+
+async function isReady(healthUrl: string): Promise<boolean> {
+  const { statusCode, body } = await request(`${healthUrl}/readyz`, { headersTimeout: 2_000 });
+  await body.dump();
+  return statusCode === 200;
 }
 
 /** @returns the present holder of the operator's Lease; "" when there is none. */
@@ -147,11 +163,7 @@ export async function startOperator(
       KUBERNETES_SERVICE_HOST: new URL(cluster.server).hostname,
       KUBERNETES_SERVICE_PORT: new URL(cluster.server).port,
     },
-    isReady: async () => {
-      const { statusCode, body } = await request(`${healthUrl}/readyz`, { headersTimeout: 2_000 });
-      await body.dump();
-      return statusCode === 200;
-    },
+    isReady: () => isReady(healthUrl),
   });
   await server.start();
   return new OperatorProcess({

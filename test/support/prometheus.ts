@@ -23,7 +23,7 @@ function isDeclaredSet(value: unknown): value is DeclaredSet {
 
 /** @returns the metrics that every module declares, in the order of the modules. */
 export async function declaredSets(): Promise<DeclaredSet[]> {
-  const files = paths.filter((path) => /^(sidecar|operator)\/.+\/metrics\.ts$/.test(path));
+  const files = paths.filter((path) => /^(sidecar|operator)\/(.+\/)?metrics\.ts$/.test(path));
   const modules = await Promise.all(
     files.map((path) => import(join(top, path)) as Promise<Record<string, unknown>>),
   );

@@ -69,7 +69,7 @@ groups:
           description: >-
             {{ $value | humanizePercentage }} of the operator's requests to the API server had no answer, or the
             status 429 or 5xx. The alert fires above 10%. The operator sends them again, so everything takes longer.
-            If it cannot renew its Lease for 10 seconds, it restarts.
+            If it cannot renew its Lease for 10 seconds, it stops leading.
           runbook_url: docs/runbooks/api-server-errors.md
 
       - alert: SpillwayPermissionMissing

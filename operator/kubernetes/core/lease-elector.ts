@@ -10,7 +10,7 @@
  * - leading: left when a renewal is too late or another holder is found (ended), or by `release`.
  * - releasing: a last write clears the holder, and is repeated after a conflict. Left by any other
  *   response or after 3 s (ended).
- * - ended: final, and the process should exit. A new leader starts with fresh caches.
+ * - ended: final. To lead again, a program starts over with a new elector and fresh caches.
  *
  * The timestamps in the Lease are never compared with our clock, so clock skew does not matter.
  * Only the time at which we saw it change counts.
