@@ -6,6 +6,7 @@ import {
   injectionTarget,
   isTrustPublished,
   MissingSidecarsLoop,
+  ReplicaSetLoop,
   TrustBundle,
   webhookTarget,
 } from "./controller/index.ts";
@@ -28,8 +29,8 @@ export interface InjectionComponents {
 const pollMs = 500;
 
 /**
- * The leader's part in sidecar injection. It publishes the trust bundle, and warns about pods that
- * opted in but have no sidecar.
+ * The leader's part in sidecar injection. It publishes the trust bundle, makes ReplicaSets retry
+ * the pods that the webhook has refused, and warns about pods that opted in but have no sidecar.
  */
 export class Injection {
   readonly #components: InjectionComponents;
@@ -37,6 +38,8 @@ export class Injection {
   readonly #namespace: string;
   readonly #trustBundle: TrustBundle;
   readonly #missing: MissingSidecarsLoop;
+  /** Undefined if only `spillway inject` adds sidecars. */
+  readonly #replicaSets: ReplicaSetLoop | undefined;
   /** The trust bundle was found where injection reads it, so opted-in pods can be created. */
   #isTrustPublished = false;
   #isStopped = false;
@@ -65,6 +68,9 @@ export class Injection {
       { operatorNamespace: namespace, watchNamespaces, injects: hasWebhook },
       { client, dependencies, metrics, recorder },
     );
+    this.#replicaSets = hasWebhook
+      ? new ReplicaSetLoop({ client: guarded, dependencies, watchNamespaces })
+      : undefined;
   }
 
   /** Why opted-in pods cannot be created yet. Undefined if they can. */
@@ -81,7 +87,9 @@ export class Injection {
 
   /** Call this when the process is the leader and has checked its CA. */
   lead(): void {
+    if (this.#isStopped) return;
     this.#trustBundle.start();
+    void this.#replicaSets?.start();
     this.#missing.start();
   }
 
@@ -93,7 +101,7 @@ export class Injection {
   /** Stops the leader's loops for good. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await Promise.all([this.#trustBundle.stop(), this.#missing.stop()]);
+    await Promise.all([this.#trustBundle.stop(), this.#replicaSets?.stop(), this.#missing.stop()]);
   }
 
   /** Never rejects. One success is enough, because the leader reverts changes by others. */

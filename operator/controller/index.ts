@@ -12,6 +12,7 @@ export {
   MissingSidecarsLoop,
   type MissingSidecarsOptions,
 } from "./loops/missing-sidecars-loop.ts";
+export { ReplicaSetLoop } from "./loops/replica-set-loop.ts";
 export { OperatorLoops, type OperatorLoopsComponents } from "./operator-loops.ts";
 export type { Sidecars, SidecarState } from "./ports.ts";
 export { type SidecarPlane, ControlPlaneSidecars } from "./control-plane-sidecars.ts";

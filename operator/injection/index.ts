@@ -9,6 +9,7 @@ export type { AddOperation, Addition } from "./sidecar/addition.ts";
 export type { Format } from "./format.ts";
 export { injectedPod, injectionAdditions, injectionPatch } from "./sidecar/injected-pod.ts";
 export { installation, installedPolicies, admissionManifests } from "./installation.ts";
+export { type ObservedReplicaSet, RefusedReplicaSets } from "./refused-replica-sets.ts";
 export { at, isObject, type Json, type JsonObject, listAt, stringsAt } from "./json.ts";
 export {
   hasSidecar,

@@ -18,13 +18,14 @@ export {
 export type { Manifest, OperatorIdentity } from "./manifest.ts";
 export {
   operatorConfigMapPolicy,
+  operatorReplicaSetPolicy,
   operatorScalePolicy,
   operatorSecretPolicy,
   unscaledNamespaces,
 } from "./operator-restrictions.ts";
 export { enforcedPolicy, isOperator } from "./validating-policy.ts";
 export { deputyPolicy, operatorPodPolicy } from "./policies.ts";
-export { type InjectionMode, injectionModes, ownObjects } from "./own-objects.ts";
+export { type InjectionMode, injectionModes, ownObjects, replicaFailure } from "./own-objects.ts";
 export { operatorAccess, type AccessOptions } from "./roles.ts";
 export { replaceCommand, restartCommand } from "./restart-command.ts";
 export { revisionOf, rolloutProceeds, workloadOf } from "./rollouts.ts";
@@ -39,7 +40,6 @@ export {
 export {
   discoveryAgentRules,
   discoveryAgentWatchRules,
-  webhookRules,
   clusterRules,
   everyNamespaceRules,
   oneNamespaceRules,
@@ -47,3 +47,4 @@ export {
   type PolicyRule,
   watchedRules,
 } from "./rules.ts";
+export { webhookRules, webhookWatchedRules } from "./webhook-rules.ts";

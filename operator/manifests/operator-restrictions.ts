@@ -4,7 +4,7 @@
  */
 import { apiGroup } from "../../resources/index.ts";
 import type { Manifest, OperatorIdentity } from "./manifest.ts";
-import { ownObjects } from "./own-objects.ts";
+import { ownObjects, replicaFailure } from "./own-objects.ts";
 import { enforcedPolicy, isOperator } from "./validating-policy.ts";
 
 const { caSecret, discoveryTrust, injection } = ownObjects;
@@ -130,6 +130,58 @@ export function operatorScalePolicy(operator: OperatorIdentity): Manifest[] {
       },
     ],
   });
+}
+
+/**
+ * The operator may only clear the condition with which a ReplicaSet reports our webhook's refusal.
+ * A write to the status can also change metadata, such as the owner, whose absence makes Kubernetes
+ * delete the ReplicaSet. The API server itself ignores the spec in such a write.
+ */
+export function operatorReplicaSetPolicy(operator: OperatorIdentity): Manifest[] {
+  const { type, ourWebhook } = replicaFailure;
+  const isRefusal = `c.type == '${type}' && c.?message.orValue('').contains('${ourWebhook}')`;
+  return enforcedPolicy({
+    name: `operator-replicasets.${apiGroup}`,
+    resourceRules: [
+      {
+        apiGroups: ["apps"],
+        apiVersions: ["v1"],
+        operations: ["UPDATE"],
+        resources: ["replicasets/status"],
+      },
+    ],
+    matchConditions: [isOperator(operator)],
+    variables: [
+      { name: "before", expression: "oldObject.status.?conditions.orValue([])" },
+      { name: "after", expression: "object.status.?conditions.orValue([])" },
+    ],
+    validations: [
+      {
+        // The API server records each write in `managedFields`.
+        expression: isUnchangedExcept("metadata", "managedFields"),
+        message: "the operator may not change the metadata of a ReplicaSet",
+        reason: "Forbidden",
+      },
+      {
+        expression: [
+          isUnchangedExcept("status", "conditions"),
+          `variables.after == variables.before.filter(c, !(${isRefusal}))`,
+        ].join(" && "),
+        message: `the operator may only remove a condition ${type} that names its webhook`,
+        reason: "Forbidden",
+      },
+    ],
+  });
+}
+
+/** CEL: an update changes only one field of a part, whichever fields Kubernetes adds to it. */
+function isUnchangedExcept(part: string, field: string): string {
+  const after = `dyn(object.${part})`;
+  const before = `dyn(oldObject.${part})`;
+  return [
+    `${after}.all(k, k == '${field}' || (k in ${before} && ${before}[k] == ${after}[k]))`,
+    `${before}.all(k, k == '${field}' || k in ${after})`,
+  ].join(" && ");
 }
 
 function celList(values: readonly string[]): string {

@@ -21,6 +21,13 @@ export const ownObjects = {
   webhookConfiguration: `inject.${apiGroup}`,
 } as const;
 
+/** The condition of a ReplicaSet that cannot create its pods. */
+export const replicaFailure = {
+  type: "ReplicaFailure",
+  /** Its message has this if it names one of our webhooks, because the API server quotes names. */
+  ourWebhook: `.${ownObjects.webhookConfiguration}"`,
+} as const;
+
 /** Whether the webhook adds sidecars. `spillway inject` works in both modes. */
 export const injectionModes = ["webhook", "none"] as const;
 

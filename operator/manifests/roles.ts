@@ -3,7 +3,6 @@ import type { InjectionMode } from "./own-objects.ts";
 import {
   discoveryAgentRules,
   discoveryAgentWatchRules,
-  webhookRules,
   clusterRules,
   everyNamespaceRules,
   oneNamespaceRules,
@@ -11,6 +10,7 @@ import {
   type PolicyRule,
   watchedRules,
 } from "./rules.ts";
+import { webhookRules, webhookWatchedRules } from "./webhook-rules.ts";
 
 /** The options of an installation that determine the operator's permissions. */
 export interface AccessOptions {
@@ -37,17 +37,18 @@ export function operatorAccess(
   const { injection = "webhook", watchNamespaces = [], discoveryAgentNamespace } = options;
   const watchesAll = watchNamespaces.length === 0;
   const hasWebhook = injection === "webhook";
+  const inWatched = [...watchedRules, ...(hasWebhook ? webhookWatchedRules : [])];
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace } },
     ...roleWithBinding(operator, { name }, [
       ...clusterRules,
       ...(hasWebhook ? webhookRules : []),
-      ...(watchesAll ? [...watchedRules, ...everyNamespaceRules] : []),
+      ...(watchesAll ? [...inWatched, ...everyNamespaceRules] : []),
     ]),
     ...roleWithBinding(operator, { name, namespace }, ownRules),
     ...watchNamespaces.flatMap((watched) =>
       roleWithBinding(operator, { name: `${name}-watched`, namespace: watched }, [
-        ...watchedRules,
+        ...inWatched,
         ...oneNamespaceRules,
       ]),
     ),

@@ -92,16 +92,6 @@ export const ownRules: readonly PolicyRule[] = [
   },
 ];
 
-/** Lets the operator write the `caBundle` with which the API server verifies the webhook. */
-export const webhookRules: readonly PolicyRule[] = [
-  {
-    apiGroups: ["admissionregistration.k8s.io"],
-    resources: ["mutatingwebhookconfigurations"],
-    resourceNames: [ownObjects.webhookConfiguration],
-    verbs: ["get", "patch"],
-  },
-];
-
 /** Lets the operator write the trust bundle in the namespace of the discovery agents. */
 export const discoveryAgentRules: readonly PolicyRule[] = [
   {

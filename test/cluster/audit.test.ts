@@ -9,10 +9,11 @@ import { mutatingWebhook } from "../../operator/injection/index.ts";
 import type { AccessOptions } from "../../operator/manifests/index.ts";
 import { expiringCaSecret } from "./expiring-ca.ts";
 import { eventually } from "../support/eventually.ts";
-import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
+import { injectionSettings, plainPod } from "../unit/operator/injection/injection-settings.ts";
 import { capabilityManifest, demandManifest, tierManifest } from "../support/manifests.ts";
 import { socketCall } from "../support/socket-client.ts";
 import type { ApiObject } from "./api-client.ts";
+import type { AuditEvent } from "./audit-log.ts";
 import {
   type Cluster,
   createPod,
@@ -22,6 +23,7 @@ import {
   runPod,
   startCluster,
 } from "./index.ts";
+import { deploymentOf } from "./injecting-cluster.ts";
 import { leaderOf, longLease, type OperatorProcess, startOperator } from "./operator-process.ts";
 import { clusterWideSecrets, grantedTo, unused, wildcards } from "./permissions.ts";
 import { terminatePod } from "./pods.ts";
@@ -59,7 +61,7 @@ const modes: readonly Mode[] = [
   },
 ];
 
-/** A cluster with an operator. The webhook is asked by nobody here. */
+/** A cluster with an operator. The API server cannot reach its webhook. */
 async function start({ duties }: Mode): Promise<void> {
   cluster = await startCluster({
     controllers: true,
@@ -201,6 +203,15 @@ async function cancelJobs(ids: readonly string[]): Promise<void> {
   }
 }
 
+/** A ReplicaSet whose pods are refused, so that the next leader makes it try again. */
+async function applyRefused(): Promise<void> {
+  const pod = plainPod({}, { labels: { "spillway.dev/inject": "true" } });
+  const kubectl = (args: string[], input?: object) =>
+    cluster.admin.kubectl(["-n", namespace, ...args], input);
+  await kubectl(["apply", "-f", "-"], deploymentOf("refused", pod));
+  await kubectl(["wait", "deployment/refused", "--for=condition=ReplicaFailure", "--timeout=60s"]);
+}
+
 /** Ends the first operator and starts another one, whose authority is due for replacement. */
 async function replaceOperator(mode: Mode): Promise<void> {
   await operator.stop();
@@ -296,6 +307,10 @@ async function applyElsewhere(): Promise<void> {
   }
 }
 
+function isReplicaSetPatch({ verb, objectRef }: AuditEvent): boolean {
+  return verb === "patch" && objectRef?.resource === "replicasets";
+}
+
 /** Everything that an operator does, once. */
 async function provokeAll(mode: Mode): Promise<void> {
   await leaderOf([operator]);
@@ -324,7 +339,10 @@ async function provokeAll(mode: Mode): Promise<void> {
     },
     { timeoutMs: 90_000, intervalMs: 500, what: "the deletion of a relief pod" },
   );
+  const hasWebhook = mode.duties.injection === "webhook";
+  if (hasWebhook) await applyRefused();
   await replaceOperator(mode);
+  if (hasWebhook) await eventually(() => operator.requests(isReplicaSetPatch).length > 0);
   const note = await eventually(() => sidecarMissing("asking"), {
     timeoutMs: 70_000,
     intervalMs: 500,

@@ -32,6 +32,7 @@ import {
   operatorIdentity,
   startCluster,
 } from "./index.ts";
+import { otherCondition, replicaSetRefusals, webhookFailure } from "./replica-set-refusals.ts";
 import type { User } from "./user.ts";
 
 let cluster: Cluster;
@@ -275,6 +276,48 @@ describe("the operator may scale", () => {
       },
       { intervalMs: 200 },
     );
+  });
+});
+
+describe("the operator's patch of a ReplicaSet's status", () => {
+  const sets = `/apis/apps/v1/namespaces/${namespace}/replicasets`;
+  const path = `${sets}/web/status`;
+  const denied = `403 Forbidden: replicasets.apps "web" is forbidden: ${deniedBy(refusingPolicies.replicaSets)}`;
+  let operator: User;
+
+  const setConditions = (...conditions: object[]) =>
+    cluster.admin.api.merge(path, { status: { conditions } });
+
+  beforeAll(async () => {
+    ({ user: operator } = await createOperatorPod(cluster, "clears-conditions"));
+    // Its role has this only with the webhook.
+    await allowOperator(namespace, "replicasets/status", ["patch"]);
+    const labels = { app: "web" };
+    const pod = { metadata: { labels }, spec: { containers: [{ name: "main", image: "none" }] } };
+    const spec = { selector: { matchLabels: labels }, template: pod };
+    await cluster.admin.api.create(sets, { metadata: { name: "web", labels }, spec });
+    await setConditions(webhookFailure, otherCondition);
+  });
+
+  test.each(replicaSetRefusals)("is refused for $name", async ({ body, says }) => {
+    // A policy takes a moment until it is in force.
+    await eventually(
+      async () => {
+        expect(await said(operator.api.merge(`${path}?dryRun=All`, body))).toBe(denied + says);
+        return true;
+      },
+      { intervalMs: 200 },
+    );
+  });
+
+  test("may remove the failure that names our webhook, and no other", async () => {
+    const clear = (conditions: object[]) =>
+      said(operator.api.merge(path, { status: { conditions } }));
+    expect(await clear([otherCondition])).toBe("");
+    await setConditions(webhookFailure);
+    expect(await clear([])).toBe("");
+    await setConditions({ ...webhookFailure, message: "exceeded quota" });
+    expect(await clear([])).toContain(denied);
   });
 });
 

@@ -22,6 +22,7 @@ export const refusingPolicies = {
   configMaps: "operator-configmaps.spillway.dev",
   secrets: "operator-secrets.spillway.dev",
   scale: "operator-scale.spillway.dev",
+  replicaSets: "operator-replicasets.spillway.dev",
   reliefs: "operator-relief.spillway.dev",
   relays: "operator-relay.spillway.dev",
   network: "operator-network.spillway.dev",

@@ -33,6 +33,7 @@ import {
   type PolicyRule,
   watchedRules,
   webhookRules,
+  webhookWatchedRules,
 } from "../../operator/manifests/index.ts";
 import {
   apiGroup,
@@ -104,6 +105,7 @@ function rulesTemplate(): string {
   const rules = {
     cluster: clusterRules,
     webhook: webhookRules,
+    webhookWatched: webhookWatchedRules,
     watched: watchedRules,
     everyNamespace: everyNamespaceRules,
     oneNamespace: oneNamespaceRules,

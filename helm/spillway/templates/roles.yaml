@@ -20,6 +20,9 @@ rules:
   {{- end }}
   {{- if not .Values.watchNamespaces }}
   {{- include "spillway.rules.watched" . | nindent 2 }}
+  {{- if $hasWebhook }}
+  {{- include "spillway.rules.webhookWatched" . | nindent 2 }}
+  {{- end }}
   {{- include "spillway.rules.everyNamespace" . | nindent 2 }}
   {{- end }}
 ---
@@ -70,6 +73,9 @@ metadata:
     {{- include "spillway.labels" $ | nindent 4 }}
 rules:
   {{- include "spillway.rules.watched" $ | nindent 2 }}
+  {{- if $hasWebhook }}
+  {{- include "spillway.rules.webhookWatched" $ | nindent 2 }}
+  {{- end }}
   {{- include "spillway.rules.oneNamespace" $ | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

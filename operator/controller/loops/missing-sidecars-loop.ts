@@ -12,13 +12,13 @@ import {
   ApiError,
   type ApiObject,
   type EventRecorder,
-  type ListQuery,
-  maxPageBytes,
   type ResourceType,
   resourceType,
   type RuntimeDependencies,
+  type Selection,
 } from "../../kubernetes/index.ts";
 import { type ControllerHandles, controllerMetrics } from "../metrics.ts";
+import { listInPages } from "./paged-list.ts";
 
 export interface MissingSidecarsComponents {
   readonly client: ApiClient;
@@ -56,8 +56,6 @@ const namespaces = resourceType({
 
 /** The time from the end of one scan to the start of the next. */
 const scanIntervalMs = 60_000;
-/** Objects in a page. A pod has about 10 KB. */
-const pageSize = 250;
 
 const withoutSidecar = `${labels.injected}!=true`;
 const notTerminated = "status.phase!=Succeeded,status.phase!=Failed";
@@ -163,32 +161,8 @@ export class MissingSidecarsLoop {
     recorder.record({ regarding, action: "LookForSidecar", ...event });
   }
 
-  /** Lists the current objects of a collection, a page at a time. */
-  async *#each<T extends ApiObject>(type: ResourceType<T>, query: ListQuery): AsyncGenerator<T> {
-    let limit = pageSize;
-    let continueToken: string | undefined;
-    for (;;) {
-      const page = await this.#page(type, { ...query, limit, continueToken });
-      if (page === undefined) {
-        limit = Math.ceil(limit / 8);
-        continue;
-      }
-      yield* page.items;
-      if (page.continueToken === undefined) return;
-      ({ continueToken } = page);
-      limit = Math.min(limit * 2, pageSize);
-    }
-  }
-
-  /** Returns undefined if the page is too large. The caller should then request fewer objects. */
-  async #page<T extends ApiObject>(type: ResourceType<T>, query: ListQuery) {
+  #each<T extends ApiObject>(type: ResourceType<T>, selection: Selection): AsyncGenerator<T> {
     const { signal } = this.#stopping;
-    try {
-      return await this.#components.client.list(type, query, { signal, maxPageBytes });
-    } catch (error) {
-      const isTooLarge = error instanceof ApiError && error.code === "ANSWER_TOO_LARGE";
-      if (isTooLarge && query.limit !== 1) return undefined;
-      throw error;
-    }
+    return listInPages(this.#components.client, type, { ...selection, signal });
   }
 }

@@ -229,6 +229,51 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-replicasets.spillway.dev
+  labels:
+    {{- include "spillway.labels" $ | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups:
+          - apps
+        apiVersions:
+          - v1
+        operations:
+          - UPDATE
+        resources:
+          - replicasets/status
+  matchConditions:
+    - name: is-the-operator
+      expression: "request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:spillway-operator'"
+  variables:
+    - name: before
+      expression: oldObject.status.?conditions.orValue([])
+    - name: after
+      expression: object.status.?conditions.orValue([])
+  validations:
+    - expression: dyn(object.metadata).all(k, k == 'managedFields' || (k in dyn(oldObject.metadata) && dyn(oldObject.metadata)[k] == dyn(object.metadata)[k])) && dyn(oldObject.metadata).all(k, k == 'managedFields' || k in dyn(object.metadata))
+      message: the operator may not change the metadata of a ReplicaSet
+      reason: Forbidden
+    - expression: dyn(object.status).all(k, k == 'conditions' || (k in dyn(oldObject.status) && dyn(oldObject.status)[k] == dyn(object.status)[k])) && dyn(oldObject.status).all(k, k == 'conditions' || k in dyn(object.status)) && variables.after == variables.before.filter(c, !(c.type == 'ReplicaFailure' && c.?message.orValue('').contains('.inject.spillway.dev"')))
+      message: the operator may only remove a condition ReplicaFailure that names its webhook
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-replicasets.spillway.dev
+  labels:
+    {{- include "spillway.labels" $ | nindent 4 }}
+spec:
+  policyName: operator-replicasets.spillway.dev
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: operator-relief.spillway.dev
   labels:
     {{- include "spillway.labels" $ | nindent 4 }}

@@ -18,6 +18,20 @@
     - get
     - patch
 {{- end }}
+{{- define "spillway.rules.webhookWatched" -}}
+- apiGroups:
+    - apps
+  resources:
+    - replicasets
+  verbs:
+    - list
+- apiGroups:
+    - apps
+  resources:
+    - replicasets/status
+  verbs:
+    - patch
+{{- end }}
 {{- define "spillway.rules.watched" -}}
 - apiGroups:
     - spillway.dev

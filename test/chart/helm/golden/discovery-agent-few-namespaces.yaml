@@ -626,6 +626,18 @@ rules:
       - create
       - patch
   - apiGroups:
+      - apps
+    resources:
+      - replicasets
+    verbs:
+      - list
+  - apiGroups:
+      - apps
+    resources:
+      - replicasets/status
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - namespaces
@@ -725,6 +737,18 @@ rules:
       - events
     verbs:
       - create
+      - patch
+  - apiGroups:
+      - apps
+    resources:
+      - replicasets
+    verbs:
+      - list
+  - apiGroups:
+      - apps
+    resources:
+      - replicasets/status
+    verbs:
       - patch
   - apiGroups:
       - ""

@@ -501,6 +501,18 @@ rules:
       - create
       - patch
   - apiGroups:
+      - apps
+    resources:
+      - replicasets
+    verbs:
+      - list
+  - apiGroups:
+      - apps
+    resources:
+      - replicasets/status
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - namespaces
@@ -600,6 +612,18 @@ rules:
       - events
     verbs:
       - create
+      - patch
+  - apiGroups:
+      - apps
+    resources:
+      - replicasets
+    verbs:
+      - list
+  - apiGroups:
+      - apps
+    resources:
+      - replicasets/status
+    verbs:
       - patch
   - apiGroups:
       - ""

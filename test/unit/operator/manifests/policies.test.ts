@@ -11,6 +11,7 @@ import {
   deputyPolicy,
   operatorConfigMapPolicy,
   operatorPodPolicy,
+  operatorReplicaSetPolicy,
   operatorScalePolicy,
   operatorSecretPolicy,
 } from "../../../../operator/manifests/index.ts";
@@ -29,6 +30,7 @@ import {
   secretRefusals,
   unscaledNamespaces,
 } from "../../../cluster/policy-refusals.ts";
+import { replicaSetRefusals } from "../../../cluster/replica-set-refusals.ts";
 
 const operator = { namespace: "spillway-system", serviceAccount: "spillway-operator" };
 
@@ -41,6 +43,7 @@ describe("the admission policies", () => {
     ["operator's ConfigMaps", operatorConfigMapPolicy(operator)],
     ["operator's Secrets", operatorSecretPolicy(operator)],
     ["operator's scaling", operatorScalePolicy(operator)],
+    ["operator's ReplicaSets", operatorReplicaSetPolicy(operator)],
     ["operator's StatefulSets", operatorReliefPolicy(operator)],
     ["operator's Deployments", operatorRelayPolicy(operator)],
     ["operator's NetworkPolicies", operatorRelayPolicy(operator).slice(3)],
@@ -59,6 +62,7 @@ describe("the admission policies", () => {
     operatorConfigMapPolicy,
     operatorSecretPolicy,
     operatorScalePolicy,
+    operatorReplicaSetPolicy,
     operatorReliefPolicy,
     operatorRelayPolicy,
     operatorBudgetPolicy,
@@ -76,6 +80,7 @@ describe("the table of policy refusals", () => {
   const [configMaps] = operatorConfigMapPolicy(operator);
   const [secrets] = operatorSecretPolicy(operator);
   const [scale] = operatorScalePolicy(operator);
+  const [replicaSets] = operatorReplicaSetPolicy(operator);
   const [reliefs] = operatorReliefPolicy(operator);
   const [relays, network] = operatorRelayPolicy(operator).filter(isPolicy);
   const [budgets] = operatorBudgetPolicy(operator);
@@ -88,6 +93,7 @@ describe("the table of policy refusals", () => {
       configMaps: configMaps?.metadata.name,
       secrets: secrets?.metadata.name,
       scale: scale?.metadata.name,
+      replicaSets: replicaSets?.metadata.name,
       reliefs: reliefs?.metadata.name,
       relays: relays?.metadata.name,
       network: network?.metadata.name,
@@ -104,6 +110,7 @@ describe("the table of policy refusals", () => {
     ["pods", pods, podRefusals],
     ["ConfigMaps", configMaps, configMapRefusals],
     ["Secrets", secrets, secretRefusals],
+    ["ReplicaSets", replicaSets, replicaSetRefusals],
     ["StatefulSets", reliefs, reliefRefusals],
     ["Deployments", relays, relayRefusals],
     ["NetworkPolicies", network, networkRefusals],
