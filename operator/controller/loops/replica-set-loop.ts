@@ -28,6 +28,9 @@ const replicaSets = resourceType<ReplicaSet>({
   namespaced: true,
 });
 
+/** The rest waits for the next scan, so that one namespace cannot delay the pods of all others. */
+const maxPatchesPerNamespace = 100;
+
 /** Runs from `start` until no ReplicaSet is refused any more, or until `stop`. */
 export class ReplicaSetLoop {
   readonly #components: ReplicaSetLoopComponents;
@@ -77,12 +80,16 @@ export class ReplicaSetLoop {
   async #scanNamespace(refused: RefusedReplicaSets, namespace?: string): Promise<boolean> {
     const { client, dependencies } = this.#components;
     const { signal } = this.#stopping;
+    const patchCounts = new Map<string | undefined, number>();
     let isSettled = true;
     try {
       for await (const set of listInPages(client, replicaSets, { namespace, signal })) {
         const step = refused.stepFor(set);
         if (step !== "leave") isSettled = false;
-        if (step === "clear" && (await this.#clear(set))) refused.cleared(set);
+        const patchCount = patchCounts.get(set.metadata.namespace) ?? 0;
+        if (step !== "clear" || patchCount >= maxPatchesPerNamespace) continue;
+        patchCounts.set(set.metadata.namespace, patchCount + 1);
+        if (await this.#clear(set)) refused.cleared(set);
       }
       return isSettled;
     } catch (error) {

@@ -101,6 +101,24 @@ test.each([
   },
 );
 
+test("a namespace with many refused ReplicaSets does not make another wait for all of them", async () => {
+  for (let at = 0; at < 150; at++) put(`bank/web-${at}`, denied);
+  put("shop/last", unreachable);
+  const { scan } = start();
+  await scan();
+  await scan();
+  expect([patched().indexOf("last"), new Set(patched()).size]).toEqual([100, 151]);
+});
+
+test("a patch names the version that was read, so it cannot drop a newer condition", async () => {
+  put("shop/web", unreachable);
+  await start().scan();
+  expect(server.requests.find(({ method }) => method === "PATCH")?.body).toEqual({
+    metadata: { resourceVersion: expect.any(String) },
+    status: { conditions: [] },
+  });
+});
+
 test("only watched namespaces are scanned, and one that is forbidden delays no other", async () => {
   for (const name of ["bank", "shop", "other"]) put(`${name}/${name}`, unreachable);
   server.fail({ response: 403, reason: "Forbidden", matching: /namespaces\/bank/ });
