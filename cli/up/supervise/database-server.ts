@@ -177,10 +177,11 @@ export class DatabaseServer {
 /**
  * An entry of the server's log begins with its SQLSTATE and its severity. Errors about data (class
  * 22) and about syntax quote their input, which may be a payload and may go on in further lines.
+ * So does an unknown column, which is what JSON in double quotes becomes.
  */
 function shownPartOf(line: string): string | undefined {
   const [, sqlState = "", entry] = /^(\w{5}) ((?:WARNING|ERROR|FATAL|PANIC):.*)/.exec(line) ?? [];
-  return /^(22|42601)/.test(sqlState) ? entry?.replace(/".*/, "…") : entry;
+  return /^(22|42601|42703)/.test(sqlState) ? entry?.replace(/".*/, "…") : entry;
 }
 
 function lockFileOf(dataFolder: string): string {

@@ -219,6 +219,7 @@ skipUnless(hasPostgres(), needsPostgres)("the database of spillway up", () => {
     const failing = [
       `select spillway.add('mails', '{"card": "payload", ')`,
       `select spillway.add('mails', '{"card": "payload"\npayload`,
+      `select spillway.add('mails', "{card: payload}")`,
       "select 'payload\npayload'::int",
       "create table cards (number text unique); insert into cards values ('payload'), ('payload')",
       "select from last_statement where 'payload' = ''",
