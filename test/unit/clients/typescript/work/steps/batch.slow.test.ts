@@ -293,12 +293,16 @@ describe("one attempt of a parent", () => {
     responses: (Batch | Refusal)[];
     source?: BatchSource<unknown>;
     batch?: object;
+    /** A followed failure has made the job dead. */
+    diedOf?: string;
     nowEpochMs?: number;
     closesAtPage?: number;
   }) {
-    const { responses, source = [], batch, nowEpochMs = 0 } = given;
+    const { responses, source = [], batch, diedOf, nowEpochMs = 0 } = given;
     const log: unknown[] = [];
-    const checkpoint = batch && Buffer.from(JSON.stringify({ steps: [{ name: "send", batch }] }));
+    const failure = { name: "Error", code: "NO", message: "", isFollowed: true };
+    const entries = [{ name: "send", batch }, ...(diedOf ? [{ name: diedOf, failure }] : [])];
+    const checkpoint = batch && Buffer.from(JSON.stringify({ diedOf, steps: entries }));
     const port = new Attempt(create(JobSchema, { id: "t", checkpoint }), undefined);
     port.save = async (bytes) => void log.push(JSON.parse(String(bytes)).steps[0]);
     const call = async ({ page, isSaved, unpins }: BatchCall) => {
@@ -393,6 +397,11 @@ describe("one attempt of a parent", () => {
     const responses = [record({ pages: 1, cursor: "1" }), record({})];
     const { end } = await attempt({ responses, source: () => ({ requests: [2] }), batch: begun });
     expect(end).toMatchObject({ name: "RejectError", code: "BATCH_LOST" });
+  });
+
+  test("adds no further page after a followed failure has made the job dead", async () => {
+    const ended = await attempt({ responses: [], batch: begun, diedOf: "ship" });
+    expect(ended).toMatchObject({ log: [], end: { code: "NO" } });
   });
 
   test("is dead if its entry names another Demand", async () => {
