@@ -343,6 +343,7 @@ test("check passes on a working installation", async () => {
       "configmaps",
       "secrets",
       "scale",
+      "replicasets",
       "relief",
       "relay",
       "network",
