@@ -341,8 +341,8 @@ export const mutations: readonly Mutation[] = [
     name: "revocation-searches-once",
     checker: "test/unit/sidecar/sessions/front/inheritance.test.ts",
     file: "sidecar/sessions/front/tagged-sessions.ts",
-    from: "ended.value.gone === 0",
-    to: "true",
+    from: "ended.value.gone > 0",
+    to: "false",
   },
   {
     name: "revocation-raises-no-fence",
