@@ -80,7 +80,7 @@ export function addFilterOptions(command: Command): Command {
   return command
     .option("--kind <kind>", 'only jobs of this kind. "" means those without one')
     .option("--batch <id>", "only the jobs of this batch")
-    .option("--fairness-key <key>", 'only jobs with this fairness key. "" means those without one')
+    .option("--tenant <name>", 'only jobs of this tenant. "" means those without one')
     .option("--idempotency-key <key>", "only jobs with this idempotency key")
     .option("--unique-key <key>", "only jobs with this unique key")
     .option("--ordering-key <key>", "only jobs with this ordering key")
@@ -97,7 +97,7 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
     .argument("[words...]", "the folder, and the name of the Demand or the id of one job")
     .addOption(new Option("--state <state>", stateHelp).choices(states));
   addFilterOptions(command)
-    .option("--all", 'needed if no option chooses jobs, or if the kind or fairness key is ""')
+    .option("--all", 'needed if no option chooses jobs, or if the kind or tenant is ""')
     .option("--limit <count>", "most jobs to change, the oldest first", (text) =>
       parseCount(text, maxLimit),
     )
@@ -122,8 +122,8 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
 /** Picks the filter from the flags of a command. */
 export function filterOf(flags: BulkFilter): BulkFilter {
   const { state, kind, batch, code, olderThan } = flags;
-  const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = flags;
-  const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
+  const { tenant, idempotencyKey, uniqueKey, orderingKey } = flags;
+  const keys = { tenant, idempotencyKey, uniqueKey, orderingKey };
   return { state, kind, batch, ...keys, code, olderThan };
 }
 
@@ -135,8 +135,8 @@ function flagProblem(action: Action, flags: ChangeFlags, isJobId: boolean): stri
   }
   if (flags.withBatches) return "--with-batches needs the job id of a parent";
   if (flags.all || flags.dryRun) return undefined;
-  if (flags.kind === "" || flags.fairnessKey === "") {
-    const option = flags.kind === "" ? "--kind" : "--fairness-key";
+  if (flags.kind === "" || flags.tenant === "") {
+    const option = flags.kind === "" ? "--kind" : "--tenant";
     return `${option} is empty. Give it a value, or add --all to ${action} the jobs without one`;
   }
   if (hasFilter) return undefined;
@@ -281,14 +281,14 @@ function pauseCommand(program: Command, context: CommandContext, name: keyof typ
 }
 
 function liftHoldsCommand(program: Command, context: CommandContext): void {
-  const description = "End the holds that workers have put on the fairness keys of a Demand.";
+  const description = "End the holds that workers have put on the tenants of a Demand.";
   const command = demandCommand(program, "lift-holds", description).option(
     "--key <key>",
-    'only this fairness key. "" means the jobs without one',
+    'only this tenant. "" means the jobs without one',
   );
   onDemand(command, context, async (endpoints, demand) => {
-    const { key: fairnessKey } = command.opts<{ key?: string }>();
-    const body = await liftHolds(endpoints, { demand, fairnessKey });
+    const { key: tenant } = command.opts<{ key?: string }>();
+    const body = await liftHolds(endpoints, { demand, tenant });
     const title = `lifted ${body.lifted} ${body.lifted === 1 ? "hold" : "holds"} of ${demand}`;
     return { body, lines: [title], good: true };
   });

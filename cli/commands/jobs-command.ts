@@ -106,7 +106,7 @@ function format({ jobs, hasMore, problems }: JobsOutput, nowMs: number): string 
       formatSeconds(Math.max(0, nowMs - job.createdAtMs)),
       String(job.attemptCount),
       job.worker ?? "-",
-      job.idempotencyKey ?? job.orderingKey ?? job.uniqueKey ?? job.fairnessKey ?? "-",
+      job.idempotencyKey ?? job.orderingKey ?? job.uniqueKey ?? job.tenant ?? "-",
       job.preview ?? "-",
       [job.code, job.message].filter(Boolean).join(": "),
     ].map(oneLine),

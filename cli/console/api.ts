@@ -50,8 +50,8 @@ export interface Changes {
   };
   /** Its count is 0 if the Demand was already in this state, and otherwise 1. */
   readonly "set-paused": { readonly demand: string; readonly isPaused: boolean };
-  /** Without `fairnessKey`, it ends all holds. The jobs without a key share the empty one. */
-  readonly "lift-holds": { readonly demand: string; readonly fairnessKey?: string };
+  /** Without `tenant`, it ends all holds. The jobs without a tenant share the empty one. */
+  readonly "lift-holds": { readonly demand: string; readonly tenant?: string };
   /** Without `handle`, it ends all sessions that match. */
   readonly "end-sessions": SessionFilter & { readonly handle?: string };
 }
@@ -245,7 +245,7 @@ export type JobFilter = Omit<JobQuery, "cursor" | "limit">;
 
 /** The fields by which a queue counts and changes jobs. */
 export interface BulkFilter
-  extends Pick<JobFilter, "state" | "kind" | "batch" | "fairnessKey" | "code"> {
+  extends Pick<JobFilter, "state" | "kind" | "batch" | "tenant" | "code"> {
   readonly demand: string;
 }
 

@@ -38,7 +38,7 @@ const jobsQuery = z.object({
   state: optional(z.enum(jobStates)),
   kind: optional(text),
   batch: optional(text),
-  fairnessKey: optional(text),
+  tenant: optional(text),
   key: optional(text),
   code: optional(text),
   worker: optional(text),
@@ -51,7 +51,7 @@ const bulkFilter = z.strictObject({
   state: z.enum(jobStates).optional(),
   kind: text.optional(),
   batch: text.optional(),
-  fairnessKey: text.optional(),
+  tenant: text.optional(),
   code: text.optional(),
 });
 
@@ -120,7 +120,7 @@ function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes
     "set-paused": route(z.object({ demand: text, isPaused: z.boolean() }), (change) =>
       setDemandPaused(source, change),
     ),
-    "lift-holds": route(z.object({ demand: text, fairnessKey: z.string().optional() }), (change) =>
+    "lift-holds": route(z.object({ demand: text, tenant: z.string().optional() }), (change) =>
       liftDemandHolds(source, change),
     ),
     "end-sessions": route(sessionFilter.and(z.object({ handle })), (change) =>

@@ -18,7 +18,7 @@ import { readJson } from "./read-json.ts";
 import type { OpsRequest, SidecarEndpoint } from "./sidecar-endpoint.ts";
 import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
 
-type Keys = "fairnessKey" | "idempotencyKey" | "uniqueKey" | "orderingKey";
+type Keys = "tenant" | "idempotencyKey" | "uniqueKey" | "orderingKey";
 
 /** Selects the jobs that match all given fields. */
 export interface BulkFilter extends Pick<JobQuery, "state" | "kind" | "batch" | "code" | Keys> {
@@ -153,13 +153,13 @@ export function setPaused(
   return new QueueCaller(endpoints, demand).post(isPaused ? "pause" : "resume", {}, response);
 }
 
-/** @param fairnessKey Empty for the jobs without one. If undefined, all holds end. */
+/** @param tenant Empty for the jobs without one. If undefined, all holds end. */
 export function liftHolds(
   endpoints: Endpoints,
-  { demand, fairnessKey }: { readonly demand: string; readonly fairnessKey?: string | undefined },
+  { demand, tenant }: { readonly demand: string; readonly tenant?: string | undefined },
 ): Promise<{ readonly lifted: number }> {
   const response = z.object({ lifted: z.number() });
-  return new QueueCaller(endpoints, demand).post("lift-holds", { fairnessKey }, response);
+  return new QueueCaller(endpoints, demand).post("lift-holds", { tenant }, response);
 }
 
 /**

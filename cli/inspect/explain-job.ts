@@ -151,10 +151,10 @@ async function fetchDetails(
 }
 
 function inputOf(job: ListedJob | undefined): Record<string, string | undefined> {
-  const { idempotencyKey, orderingKey, fairnessKey, uniqueKey, preview: request } = job ?? {};
+  const { idempotencyKey, orderingKey, tenant, uniqueKey, preview: request } = job ?? {};
   const { kind, batch } = job ?? {};
   const parent = batch && parseBatchId(batch)?.parentId;
-  return { kind, batch, parent, idempotencyKey, orderingKey, fairnessKey, uniqueKey, request };
+  return { kind, batch, parent, idempotencyKey, orderingKey, tenant, uniqueKey, request };
 }
 
 function formatFound(id: string, found: FoundJob): string {

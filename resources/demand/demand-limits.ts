@@ -9,8 +9,8 @@ const count = (description: string) => z.int().min(1).max(1_000_000).meta({ desc
 export const maxRunningField = z
   .strictObject({
     demand: count("Most jobs of the whole queue that run at once.").optional(),
-    perKey: count(
-      "Most jobs of one fairness key that run at once. Jobs without one share a key.",
+    perTenant: count(
+      "Most jobs of one tenant that run at once. Jobs without one count as one tenant.",
     ).optional(),
   })
   .meta({ description: "How many jobs may run at once." });
@@ -42,7 +42,7 @@ const rate = (description: string) =>
 export const rateLimitField = z
   .strictObject({
     demand: rate("The rate of the whole queue.").optional(),
-    perKey: rate("The rate of each fairness key. Jobs without one share a key.").optional(),
+    perTenant: rate("The rate of each tenant. Jobs without one count as one tenant.").optional(),
   })
   .meta({
     description: "How fast jobs are given to workers. Every attempt counts.",

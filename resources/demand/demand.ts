@@ -88,7 +88,7 @@ const queue = z
     }),
     maxJobsPerKey: z.int().min(1).max(1_000_000).optional().meta({
       description:
-        "Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
+        "Most of these jobs that one tenant may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
     }),
     maxBytes: quantityField(
       "Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory.",

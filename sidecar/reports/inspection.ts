@@ -37,8 +37,8 @@ export interface JobQuery {
   readonly kind?: string | undefined;
   /** The id of a batch. */
   readonly batch?: string | undefined;
-  /** The empty string selects the jobs without a fairness key. */
-  readonly fairnessKey?: string | undefined;
+  /** The empty string selects the jobs without a tenant. */
+  readonly tenant?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly orderingKey?: string | undefined;

@@ -75,7 +75,7 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   limited: {
     kind: "gauge",
     name: "spillway_demand_limited_jobs",
-    help: "Ready jobs that maxRunning, rateLimit or a held fairness key stops now.",
+    help: "Ready jobs that maxRunning, rateLimit or a held tenant stops now.",
     labels: demand,
   },
   scheduleTimes: {

@@ -91,8 +91,8 @@ const fullDemand = demandManifest(({ metadata, spec }) => {
   spec.selector.matchExpressions = conditions;
   spec.lease = { progressTimeout: "5s" };
   spec.queue = { maxJobsPerKey: 5 };
-  spec.maxRunning = { demand: 5, perKey: 1 };
-  spec.rateLimit = { demand: { perSecond: 5 }, perKey: { perSecond: 1 } };
+  spec.maxRunning = { demand: 5, perTenant: 1 };
+  spec.rateLimit = { demand: { perSecond: 5 }, perTenant: { perSecond: 1 } };
   spec.schedules = [{ name: "nightly", cron: "@daily" }];
 });
 

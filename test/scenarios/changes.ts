@@ -73,7 +73,7 @@ changes.scenario("a doubtful change is refused, and changes nothing", async (que
     () => queue.cancelMany({}),
     () => queue.cancelMany({ all: false }),
     () => queue.cancelMany({ kind: "" }),
-    () => queue.cancelMany({ state: "delayed", fairnessKey: "" }),
+    () => queue.cancelMany({ state: "delayed", tenant: "" }),
     () => queue.cancelMany({ state: "dead" }),
     () => queue.cancelMany({ all: true }, { limit: -1 }),
     () => queue.redriveMany({}),

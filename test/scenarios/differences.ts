@@ -18,16 +18,16 @@ export const differences = {
         "that has begun is never overtaken.",
     },
     {
-      subject: "fairness keys",
+      subject: "tenants",
       text:
-        "More than 500 keys of one priority take turns in the order of their names. If over 500 " +
-        "new keys come within one round, the later ones wait for the next round.",
+        "More than 500 tenants of one priority take turns in the order of their names. If over " +
+        "500 new tenants come within one round, the later ones wait for the next round.",
     },
     {
       subject: "jobs that are due at once",
       text:
         "They become ready 2,000 at a time, by priority and then by time. So a crowd of them " +
-        "delays later due jobs of its own and of lower priorities, whatever their fairness key.",
+        "delays later due jobs of its own and of lower priorities, whatever their tenant.",
     },
     {
       subject: "a kind without a worker",
@@ -107,8 +107,8 @@ export const differences = {
       subject: "order",
       lacks: "scheduling",
       text:
-        "Jobs that are due run in the order of their adds. Priorities, ordering keys, fairness " +
-        "keys and holds have no effect on it.",
+        "Jobs that are due run in the order of their adds. Priorities, ordering keys, " +
+        "tenants and holds have no effect on it.",
     },
     {
       subject: "deadlines",

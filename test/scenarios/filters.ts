@@ -13,14 +13,14 @@ async function expectSelected(queue: Queue, filter: JobFilter, ids: string[]): P
 }
 
 filters.scenario("each field selects the same jobs in a list and in a count", async (queue) => {
-  const done = await queue.addEnded({ failures: 1 }, { fairnessKey: "ann" });
-  const dead = await queue.addEnded({ reject }, { kind: "mail", fairnessKey: "ann" });
+  const done = await queue.addEnded({ failures: 1 }, { tenant: "ann" });
+  const dead = await queue.addEnded({ reject }, { kind: "mail", tenant: "ann" });
   const retried = await queue.add({ failures: 1, retryMs: hourMs }, { kind: "mail" });
   await queue.reaches(retried, "delayed");
   await queue.pause();
-  const delayed = await queue.add({}, { delayMs: hourMs, fairnessKey: "bob" });
+  const delayed = await queue.add({}, { delayMs: hourMs, tenant: "bob" });
   const ready = await queue.add({}, { kind: "report" });
-  const cancelled = await queue.add({}, { kind: "report", fairnessKey: "bob" });
+  const cancelled = await queue.add({}, { kind: "report", tenant: "bob" });
   await queue.cancel(cancelled);
   expect(await queue.counts()).toEqual({ done: 1, dead: 1, delayed: 2, ready: 1, cancelled: 1 });
   const cases: [JobFilter, string[]][] = [
@@ -29,19 +29,19 @@ filters.scenario("each field selects the same jobs in a list and in a count", as
     [{ state: "ready" }, [ready]],
     [{ kind: "mail" }, [dead, retried]],
     [{ kind: "" }, [done, delayed]],
-    [{ fairnessKey: "ann" }, [done, dead]],
-    [{ fairnessKey: "" }, [retried, ready]],
+    [{ tenant: "ann" }, [done, dead]],
+    [{ tenant: "" }, [retried, ready]],
     [{ code: "NO" }, [dead]],
     [{ code: "NOT_YET" }, [retried]],
     [{ code: "CANCELLED" }, [cancelled]],
-    [{ kind: "report", fairnessKey: "bob" }, [cancelled]],
+    [{ kind: "report", tenant: "bob" }, [cancelled]],
     [{ olderThanMs: hourMs }, []],
   ];
   for (const [filter, ids] of cases) await expectSelected(queue, filter, ids);
 });
 
 filters.scenario("a list has the request, the labels and the failure of a job", async (queue) => {
-  const labels = { kind: "mail", fairnessKey: "ann" };
+  const labels = { kind: "mail", tenant: "ann" };
   await queue.addEnded({ reject }, labels);
   const task = { failures: 1, retryMs: hourMs };
   await queue.reaches(await queue.add(task, labels), "delayed");
@@ -102,7 +102,7 @@ filters.scenario("an invalid filter is refused", async (queue) => {
   const invalid: Json[] = [
     { state: "failed" },
     { kind: "send mail" },
-    { fairnessKey: "k".repeat(257) },
+    { tenant: "k".repeat(257) },
     { code: "" },
     { batchId: "send" },
   ];

@@ -54,7 +54,7 @@ for (const field of ["idempotencyKey", "uniqueKey", "orderingKey"] as const) {
     async (queue) => {
       const ids: string[] = [];
       for (const it of kinds) ids.push(await queue.add({}, { ...it, ...key, ...later }));
-      const other = await queue.add({}, { [field]: "order-70", fairnessKey: "order-7", ...later });
+      const other = await queue.add({}, { [field]: "order-70", tenant: "order-7", ...later });
       expect(await queue.ids(key)).toEqual(ids);
       expect(await queue.cancelMany({ ...key, kind: "parcel" })).toMatchObject({ changed: 1 });
       expect(await queue.counts(key)).toEqual({ delayed: 2, cancelled: 1 });

@@ -8,7 +8,7 @@ export const options = new Subject("options");
 const dayMs = 24 * hourMs;
 
 function invalidOptions(nowEpochMs: number): JobOptions[] {
-  const keys = ["idempotencyKey", "orderingKey", "fairnessKey", "uniqueKey"];
+  const keys = ["idempotencyKey", "orderingKey", "tenant", "uniqueKey"];
   const inDays = (days: number) => new Date(nowEpochMs + days * dayMs);
   return [
     ...keys.flatMap((name) => ["", "k".repeat(257), "a\nb"].map((key) => ({ [name]: key }))),
@@ -62,7 +62,7 @@ for (const add of ["add", "addInSql"] as const) {
   });
 
   options.scenario(`${add}: options at their limits are accepted`, plan, async (queue) => {
-    const labels = { kind: "aZ09_-.:/".padEnd(64, "k"), fairnessKey: "😀".repeat(256) };
+    const labels = { kind: "aZ09_-.:/".padEnd(64, "k"), tenant: "😀".repeat(256) };
     const delayMs = 366 * dayMs - 1_000;
     const deadlineMs = delayMs + 7 * dayMs - hourMs;
     await queue[add]({}, { ...labels, priority: 9, maxAttempts: 100, delayMs, deadlineMs });

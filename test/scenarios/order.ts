@@ -30,9 +30,9 @@ for (const add of ["add", "addInSql"] as const) {
     },
   );
 
-  order.scenario(`${add}: fairness keys take turns`, { needs }, async (queue) => {
+  order.scenario(`${add}: tenants take turns`, { needs }, async (queue) => {
     await queue.pause();
-    for (const name of "aaabbc") await queue[add]({ name }, { fairnessKey: name });
+    for (const name of "aaabbc") await queue[add]({ name }, { tenant: name });
     expect(await resumed(queue, 6)).toBe("a b c a b a");
   });
 
@@ -119,18 +119,15 @@ order.scenario(
   },
 );
 
-order.scenario(
-  "a hold stops one fairness key and no other, and counts no attempt",
-  async (queue) => {
-    const first = await queue.add({ holdKeyMs: hourMs }, { fairnessKey: "held" });
-    await queue.seen("started", first);
-    await queue.until(async () => (await queue.counts()).running === undefined);
-    await queue.add({ name: "second" }, { fairnessKey: "held" });
-    for (const fairnessKey of ["free", "other"]) await queue.addEnded({}, { fairnessKey });
-    expect(queue.started).toEqual([]);
-    expect(await queue.lookup(first)).toMatchObject({ attempts: 1, failedAttempts: 0 });
-  },
-);
+order.scenario("a hold stops one tenant and no other, and counts no attempt", async (queue) => {
+  const first = await queue.add({ holdKeyMs: hourMs }, { tenant: "held" });
+  await queue.seen("started", first);
+  await queue.until(async () => (await queue.counts()).running === undefined);
+  await queue.add({ name: "second" }, { tenant: "held" });
+  for (const tenant of ["free", "other"]) await queue.addEnded({}, { tenant });
+  expect(queue.started).toEqual([]);
+  expect(await queue.lookup(first)).toMatchObject({ attempts: 1, failedAttempts: 0 });
+});
 
 order.scenario("a worker sees how often its job was held", async (queue) => {
   const id = await queue.add({ holdKeyMs: 20 });
@@ -141,9 +138,9 @@ order.scenario("a worker sees how often its job was held", async (queue) => {
 
 order.scenario(
   "no more jobs run than the limits of the Demand and of each key allow",
-  { concurrency: 4, spec: { maxRunning: { demand: 2, perKey: 1 } } },
+  { concurrency: 4, spec: { maxRunning: { demand: 2, perTenant: 1 } } },
   async (queue) => {
-    const add = (name: string) => queue.add({ name, hang: true }, { fairnessKey: name });
+    const add = (name: string) => queue.add({ name, hang: true }, { tenant: name });
     await queue.seen("started", await add("a"));
     await add("a");
     const other = await add("b");
@@ -158,9 +155,9 @@ order.scenario(
 
 order.scenario(
   "each key gets its rate, and no more",
-  { needs: ["clock"], concurrency: 4, spec: { rateLimit: { perKey: { perSecond: 2 } } } },
+  { needs: ["clock"], concurrency: 4, spec: { rateLimit: { perTenant: { perSecond: 2 } } } },
   async (queue) => {
-    for (const name of "abababab") await queue.add({ name }, { fairnessKey: name });
+    for (const name of "abababab") await queue.add({ name }, { tenant: name });
     await queue.firstStarted(2);
     await queue.wait(1_200);
     expect(queue.started.toSorted().join("")).toBe("aaabbb");

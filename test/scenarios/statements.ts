@@ -149,7 +149,7 @@ rule("no function is public, and one with its owner's rights has a path", async 
 });
 
 rule("spillway.add refuses what a client would not even send", async (bare, queue) => {
-  const keys = ["fairness_key", "ordering_key", "idempotency_key"];
+  const keys = ["tenant", "ordering_key", "idempotency_key"];
   const invalid = [
     ...keys.flatMap((key) => ["''", "repeat('k', 257)", "chr(127)"].map((it) => `${key} => ${it}`)),
     ...["''", "'send mail'", "repeat('k', 65)"].map((it) => `kind => ${it}`),
@@ -296,7 +296,7 @@ rule("a new primary reads the leases, and the last outcomes that fit", async (ba
 });
 
 rule("a load reads the first unknown rows of its lane, within its bytes", async (bare) => {
-  for (const it of ["priority => 5", "fairness_key => 'other'"]) await bare.add(it);
+  for (const it of ["priority => 5", "tenant => 'other'"]) await bare.add(it);
   await bare.add("", since("delayed", "0"));
   const known = await bare.add();
   const second = await bare.add();
@@ -346,7 +346,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
   const claim = "select spillway.claim(id, 'a', 1, 0, true) from unnest($1::int[]) id";
   const terms = (await queue.sql(claim, demands)).map((it) => it.claim.term);
   const adds = [0, 0, 1, 1].map((at, n) => {
-    return { at, receipt: `${n % 2}`, options: { orderingKey: "k", fairnessKey: `f${at}` } };
+    return { at, receipt: `${n % 2}`, options: { orderingKey: "k", tenant: `f${at}` } };
   });
   const addAll = "select row_id::int from spillway.add_all($1, $2, $3, false)";
   const ids = idsOf(await queue.sql(addAll, demands, described(...adds), request));
@@ -367,7 +367,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
 });
 
 rule("a write frees all next rows, but its response stays small", async (bare, queue) => {
-  const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, fairness_key => 'f' || n)";
+  const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, tenant => 'f' || n)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, bare.name);
   const term = await bare.claim();
   const ids = await bare.column("jobs", "row_id");
@@ -378,13 +378,10 @@ rule("a write frees all next rows, but its response stays small", async (bare, q
 });
 
 rule("a scan goes round the lanes, and names the waiting rows that are overdue", async (bare) => {
-  for (const key of "abbc") await bare.add(`fairness_key => '${key}'`);
-  await bare.add("fairness_key => 'b'", "ready_at = spillway.from_us(7)");
-  const overdue = await bare.add(
-    "priority => 5, fairness_key => 'd'",
-    `deadline_at = ${ago("1 s")}`,
-  );
-  await bare.add("fairness_key => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
+  for (const key of "abbc") await bare.add(`tenant => '${key}'`);
+  await bare.add("tenant => 'b'", "ready_at = spillway.from_us(7)");
+  const overdue = await bare.add("priority => 5, tenant => 'd'", `deadline_at = ${ago("1 s")}`);
+  await bare.add("tenant => 'e'", `${since("running", "0")}, deadline_at = ${ago("1 s")}`);
   const scan = (most: number, key?: string) =>
     bare.call("scan", JSON.stringify([{ priority: 4, key }]), most);
   const pages = [await scan(9), await scan(2), await scan(2, "b"), await scan(9, "a")];
@@ -395,8 +392,8 @@ rule("a scan goes round the lanes, and names the waiting rows that are overdue",
 });
 
 rule("a scan leaves the lanes after a time to the next round", async (bare) => {
-  for (const key of "abcde") await bare.add(`fairness_key => '${key}'`);
-  await bare.update("jobs", "ready_at = spillway.from_us(7)", "fairness_key = 'd'");
+  for (const key of "abcde") await bare.add(`tenant => '${key}'`);
+  await bare.update("jobs", "ready_at = spillway.from_us(7)", "tenant = 'd'");
   const cursors = JSON.stringify([{ priority: 4, key: "b", untilUs: 9 }]);
   const { lanes } = await bare.call("scan", cursors, 3);
   expect(lanes.map((it: Json) => `${it.key}${it.roundUs ? " begins" : ""}`)).toEqual([
@@ -420,7 +417,7 @@ rule("the counts of a report have each state, kind and failure", async (bare) =>
   for (const [state, count] of Object.entries(rows)) {
     for (let n = 0; n < count; n++) {
       const columns = `${since(state, "0")}, code = 'NO', is_retry = ${String(n === 0)}`;
-      await bare.add(`fairness_key => '${n}', kind => 'k${n}'`, columns);
+      await bare.add(`tenant => '${n}', kind => 'k${n}'`, columns);
     }
   }
   const counts = {
@@ -439,7 +436,7 @@ rule("the counts of a report have each state, kind and failure", async (bare) =>
 });
 
 rule("a search goes both ways, finds any key, and stays within its range", async (bare) => {
-  const keys = ["fairness_key", "ordering_key", "idempotency_key", "traceparent"];
+  const keys = ["tenant", "ordering_key", "idempotency_key", "traceparent"];
   for (const key of keys) await bare.add(`${key} => 'account'`);
   const [first, second, third] = await bare.column("jobs", "row_id::int");
   const find = (filter: object, ...range: unknown[]) =>

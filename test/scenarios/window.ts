@@ -38,7 +38,7 @@ window.scenario("a job that is larger than the window runs", { spec: small }, as
 
 window.scenario("a full window still takes an urgent job", { spec: small }, async (queue) => {
   await queue.pause();
-  await addRows(queue, 8, { ...large, name: "usual" }, "fairness_key => n::text");
+  await addRows(queue, 8, { ...large, name: "usual" }, "tenant => n::text");
   await queue.wait(500);
   await queue.add({ name: "urgent" }, { priority: 9 });
   await queue.wait(200);
@@ -48,9 +48,9 @@ window.scenario("a full window still takes an urgent job", { spec: small }, asyn
 
 window.scenario("a small tenant passes a backlog", { spec: small }, async (queue) => {
   await queue.pause();
-  await addRows(queue, 8, { ...large, name: "large" }, "fairness_key => 'large'");
+  await addRows(queue, 8, { ...large, name: "large" }, "tenant => 'large'");
   await queue.wait(300);
-  await queue.add({ name: "small" }, { fairnessKey: "small" });
+  await queue.add({ name: "small" }, { tenant: "small" });
   await queue.wait(300);
   await queue.resume();
   expect(await queue.firstStarted(2)).toContain("small");
@@ -80,12 +80,12 @@ window.scenario(
 
 window.scenario(
   "the jobs of keys at their limit leave room for others, and come back",
-  { spec: { ...small, maxRunning: { perKey: 1 } }, concurrency: 12 },
+  { spec: { ...small, maxRunning: { perTenant: 1 } }, concurrency: 12 },
   async (queue) => {
-    const running = await addRows(queue, 10, { hang: true }, "fairness_key => n::text");
-    const waiting = await addRows(queue, 10, large, "fairness_key => n::text");
+    const running = await addRows(queue, 10, { hang: true }, "tenant => n::text");
+    const waiting = await addRows(queue, 10, large, "tenant => n::text");
     for (const id of running) await queue.seen("started", id);
-    await queue.addEnded(large, { fairnessKey: "free" });
+    await queue.addEnded(large, { tenant: "free" });
     for (const id of running) await queue.finish(id);
     for (const id of waiting) await queue.result(id);
     expect(queue.events("started")).toHaveLength(21);

@@ -175,8 +175,8 @@ export class DemandRig {
     return replyIn(this.handle({ ...input, call: this.#call }), this.#call);
   }
 
-  liftHolds(fairnessKey?: string): DemandReply | undefined {
-    const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey } as const;
+  liftHolds(tenant?: string): DemandReply | undefined {
+    const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", tenant } as const;
     return this.call({ type: "admin", request: { case: "liftHolds", value } });
   }
 

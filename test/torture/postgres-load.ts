@@ -60,7 +60,7 @@ export class Load {
         await client.query("begin");
         await client.query("insert into orders values ($1)", [key]);
         const { rows } = await client.query(
-          "select spillway.add($1, $2, ordering_key => $3, fairness_key => $4)",
+          "select spillway.add($1, $2, ordering_key => $3, tenant => $4)",
           [
             demand,
             this.#request(key, orderingKey),

@@ -144,7 +144,7 @@ export const opsRoutes = [
       ["POST", "pause", "pauses the Demand"],
       ["POST", "resume", "ends that pause"],
       ["GET", "batches/{id}", "shows a batch"],
-      ["POST", "lift-holds", "ends holds of fairness keys"],
+      ["POST", "lift-holds", "ends holds of tenants"],
     ] as const
   ).map(([method, route, what]) => ({
     method,
@@ -259,7 +259,7 @@ const pushAnswers = [
   ],
   [
     "one of these statuses with a header such as `Spillway-Hold-Key: 30s`",
-    "As `fail` with `holdKey`: no job of this fairness key starts for that long, and no attempt " +
+    "As `fail` with `holdKey`: no job of this tenant starts for that long, and no attempt " +
       "is counted. A value that is no duration is ignored",
   ],
   [

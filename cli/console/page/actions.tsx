@@ -63,9 +63,9 @@ export function LiftHolds({
   onEnd,
   ...body
 }: Changes["lift-holds"] & { readonly onEnd: () => void }) {
-  const verb = body.fairnessKey === undefined ? "Lift all holds" : "Lift the hold";
+  const verb = body.tenant === undefined ? "Lift all holds" : "Lift the hold";
   const action = {
-    question: `${verb} of ${body.fairnessKey === undefined ? body.demand : "this fairness key"}?`,
+    question: `${verb} of ${body.tenant === undefined ? body.demand : "this tenant"}?`,
     consequence: "Held jobs start at once. A worker may hold their key again.",
     verb,
     isFinal: false,

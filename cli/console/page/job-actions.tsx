@@ -190,9 +190,9 @@ const batchConsequence =
   "parent that waits for it goes on to its next step. This cannot be undone.";
 
 /** Such as `mails with the kind “welcome” and the error “BAD”`. */
-function describeFilter({ demand, kind, batch, fairnessKey, code }: BulkFilter): string {
+function describeFilter({ demand, kind, batch, tenant, code }: BulkFilter): string {
   const name = batch && (parseBatchId(batch)?.name ?? batch);
-  const fields = { kind, batch: name, "fairness key": fairnessKey, error: code };
+  const fields = { kind, batch: name, tenant, error: code };
   const parts = Object.entries(fields).flatMap(([label, it]) => (it ? `the ${label} “${it}”` : []));
   return parts.length === 0 ? demand : `${demand} with ${parts.join(" and ")}`;
 }

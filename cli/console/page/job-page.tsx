@@ -46,12 +46,12 @@ export function JobPage({ id }: { readonly id: string }) {
 type DetailProps = JobDetail & { readonly job: ListedJob; readonly onChange: () => void };
 
 function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps) {
-  const { id, demand, state, fairnessKey = "" } = job;
+  const { id, demand, state, tenant = "" } = job;
   const batches = checkpoint?.steps?.filter((it) => it.type === "batch").filter(mayBeOpen) ?? [];
   return (
     <div class="buttons">
       {reasons.some(({ code }) => code === "KEY_HELD") && (
-        <LiftHolds demand={demand} fairnessKey={fairnessKey} onEnd={onChange} />
+        <LiftHolds demand={demand} tenant={tenant} onEnd={onChange} />
       )}
       <JobButtons jobs={[job]} detail={detail} onEnd={onChange} />
       {batches.length > 0 && statesOf.cancel.includes(state) && (
@@ -63,7 +63,7 @@ function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps)
 
 /** It leaves out the labels and keys that the job does not have. */
 function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: number }) {
-  const { demand, kind, batch, fairnessKey } = job;
+  const { demand, kind, batch, tenant } = job;
   const { name, parent } = parseBatchId(batch ?? "") ?? {};
   const listLink = (text: string | undefined, filter: JobFilter) =>
     text && <Link href={paths.jobs({ demand, ...filter })}>{text}</Link>;
@@ -77,7 +77,7 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
     ["Priority", job.priority],
     ["Idempotency key", keyLink(job.idempotencyKey)],
     ["Ordering key", keyLink(job.orderingKey)],
-    ["Fairness key", listLink(fairnessKey, { fairnessKey })],
+    ["Tenant", listLink(tenant, { tenant })],
     ["Unique key", keyLink(job.uniqueKey)],
   ] as const;
   return <Facts of={facts.filter(([, value]) => value !== undefined)} />;

@@ -23,7 +23,7 @@ const fieldLabels = {
   demand: "Demand",
   kind: "Kind",
   batch: "Batch",
-  fairnessKey: "Fairness key",
+  tenant: "Tenant",
   key: "Any key",
   code: "Error code",
   worker: "Worker",
@@ -34,9 +34,9 @@ const pageSize = 100;
 
 export function JobsPage({ query }: { readonly query: URLSearchParams }) {
   const given = Object.fromEntries([...query].filter(([, value]) => value !== ""));
-  const { demand, kind, batch, fairnessKey, key, code, worker, search, cursor } = given;
+  const { demand, kind, batch, tenant, key, code, worker, search, cursor } = given;
   const state = states.find((it) => it === query.get("state"));
-  const filter: JobFilter = { demand, state, kind, batch, fairnessKey, key, code, worker, search };
+  const filter: JobFilter = { demand, state, kind, batch, tenant, key, code, worker, search };
   const address = paths.jobs({ ...filter, cursor });
   // Only the first page can get new rows.
   const reading = useRead("jobs", { ...filter, cursor }, cursor === undefined ? 5_000 : undefined);
@@ -131,7 +131,7 @@ function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?:
         onSubmit={(event) => navigate(paths.jobs({ ...takeFields(event), state: filter.state }))}
       >
         {(["demand", "kind", "worker"] as const).map(menu)}
-        {(["search", "key", "fairnessKey", "batch", "code"] as const).map(field)}
+        {(["search", "key", "tenant", "batch", "code"] as const).map(field)}
         <button type="submit">Filter</button>
       </form>
     </>
@@ -314,8 +314,8 @@ function jobColumns(nowMs: number): readonly Column<ListedJob>[] {
     { title: "Kind", cell: ({ kind }) => kind ?? <None /> },
     {
       title: "Key",
-      cell: ({ idempotencyKey, orderingKey, uniqueKey, fairnessKey }) => {
-        const key = idempotencyKey ?? orderingKey ?? uniqueKey ?? fairnessKey;
+      cell: ({ idempotencyKey, orderingKey, uniqueKey, tenant }) => {
+        const key = idempotencyKey ?? orderingKey ?? uniqueKey ?? tenant;
         if (key === undefined) return <None />;
         return (
           <span class="clip short" title={key}>

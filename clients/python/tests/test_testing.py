@@ -244,7 +244,7 @@ def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environmen
 def test_sleeps_and_batches_follow_the_clock(environment: Environment, runs_async: bool) -> None:
     def order(addresses: list[str]) -> int:
         attempt = spillway.current_attempt()
-        sent = attempt.batch("send", mails, addresses, each=lambda it: {"fairness_key": it})
+        sent = attempt.batch("send", mails, addresses, each=lambda it: {"tenant": it})
         attempt.sleep("wait", 3600)
         return sent.done
 
@@ -258,8 +258,8 @@ def test_sleeps_and_batches_follow_the_clock(environment: Environment, runs_asyn
     advance(3600)
     assert [it.state for it in environment.added(orders)] == ["delayed"]
     assert [(it.state, it.options) for it in environment.added(mails)] == [
-        ("done", {"fairness_key": "a"}),
-        ("done", {"fairness_key": "b"}),
+        ("done", {"tenant": "a"}),
+        ("done", {"tenant": "b"}),
     ]
     advance(1)
     assert handle.done() and handle.result() == 2

@@ -17,8 +17,8 @@ export interface JobOptions {
   readonly idempotencyKey?: string;
   /** Jobs with the same key run one at a time, in the order of adding. */
   readonly orderingKey?: string;
-  /** Within a priority, keys such as tenants take turns. Jobs without one share a key. */
-  readonly fairnessKey?: string;
+  /** Within a priority, tenants take turns. Jobs without one count as one tenant. */
+  readonly tenant?: string;
   /**
    * If a job with this key and kind waits, also for a retry, the add gets its id, and replaces
    * its request, delay, deadline and trace context. Its priority and other keys stay.
@@ -67,7 +67,7 @@ export const jobOptionTypes: OptionTypes<JobOptions> = {
   ifExists: "string",
   idempotencyKey: "string",
   orderingKey: "string",
-  fairnessKey: "string",
+  tenant: "string",
   uniqueKey: "string",
   priority: "number",
   delayMs: "number",
@@ -85,7 +85,7 @@ export function validateAdd(request: Uint8Array, options: JobOptions): SystemErr
   const message =
     validateKey("idempotencyKey", options.idempotencyKey) ??
     validateKey("orderingKey", options.orderingKey) ??
-    validateKey("fairnessKey", options.fairnessKey) ??
+    validateKey("tenant", options.tenant) ??
     validateKey("uniqueKey", options.uniqueKey) ??
     validateIfExists(options) ??
     validateKind(options.kind) ??
@@ -113,7 +113,7 @@ export function addMessage(request: Uint8Array, options: JobOptions): Add {
       keepExisting: options.ifExists === "keep" || undefined,
       idempotencyKey: options.idempotencyKey,
       orderingKey: options.orderingKey,
-      fairnessKey: options.fairnessKey,
+      tenant: options.tenant,
       uniqueKey: options.uniqueKey,
       priority: options.priority,
       delayMs: roundUp(options.delayMs),

@@ -61,7 +61,7 @@ export async function addRow(
   job: { readonly demand: string; readonly json: string } & JobOptions,
 ): Promise<string> {
   const times = [job.runAt?.getTime(), job.delayMs, job.deadlineMs];
-  const keys = [job.fairnessKey, job.orderingKey, job.idempotencyKey, job.traceparent];
+  const keys = [job.tenant, job.orderingKey, job.idempotencyKey, job.traceparent];
   const given = [job.demand, job.json, job.priority, ...times, ...keys];
   const named = [job.kind, job.maxAttempts, job.uniqueKey, job.ifExists];
   const values = [...given, ...named].map((it) => it ?? null);

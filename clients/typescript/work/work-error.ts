@@ -60,8 +60,8 @@ export class RetryableError extends Error {
   /** Delay before the next attempt, in ms. @default `retry.backoff` of the Demand */
   readonly delayMs: number | undefined;
   /**
-   * No job with this job's fairness key starts for this long, in ms, and the attempt is not
-   * counted. Use it for a 429 of another API. Jobs without a fairness key share one. If each pod
+   * No job with this job's tenant starts for this long, in ms, and the attempt is not
+   * counted. Use it for a 429 of another API. Jobs without a tenant share one. If each pod
    * has its own queue, only the job's queue holds the key. @default none
    */
   readonly holdKeyMs: number | undefined;

@@ -36,7 +36,7 @@ export interface DemandSettings {
   readonly queue: {
     /** Most jobs that the queue may have at once: ready, delayed and running. 1 to 1,000,000. @default 100,000 */
     readonly maxJobs: number;
-    /** Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
+    /** Most of these jobs that one tenant may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
     readonly maxJobsPerKey?: number;
     /** Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
     readonly maxBytes: number;
@@ -72,8 +72,8 @@ export interface DemandSettings {
   readonly maxRunning?: {
     /** Most jobs of the whole queue that run at once. 1 to 1,000,000. */
     readonly demand?: number;
-    /** Most jobs of one fairness key that run at once. Jobs without one share a key. 1 to 1,000,000. */
-    readonly perKey?: number;
+    /** Most jobs of one tenant that run at once. Jobs without one count as one tenant. 1 to 1,000,000. */
+    readonly perTenant?: number;
   };
   /** How fast jobs are given to workers. Every attempt counts. */
   readonly rateLimit?: {
@@ -84,8 +84,8 @@ export interface DemandSettings {
       /** Jobs that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
       readonly burst: number;
     };
-    /** The rate of each fairness key. Jobs without one share a key. */
-    readonly perKey?: {
+    /** The rate of each tenant. Jobs without one count as one tenant. */
+    readonly perTenant?: {
       /** Jobs given to worker pods per second, on average. 0.001 to 1,000,000. */
       readonly perSecond: number;
       /** Jobs that may be given out at once after a pause. 1 to 1,000,000. @default 1 */
@@ -210,7 +210,7 @@ export const demandSettings: Settings<DemandSettings> = {
       is: "group",
       fields: [
         { name: "demand", is: "number", isWhole: true, min: 1, max: 1000000 },
-        { name: "perKey", is: "number", isWhole: true, min: 1, max: 1000000 },
+        { name: "perTenant", is: "number", isWhole: true, min: 1, max: 1000000 },
       ],
       isOptional: true,
     },
@@ -235,7 +235,7 @@ export const demandSettings: Settings<DemandSettings> = {
           isOptional: true,
         },
         {
-          name: "perKey",
+          name: "perTenant",
           is: "group",
           fields: [
             {

@@ -45,8 +45,8 @@ export interface Usage {
   fullAtMs: number;
 }
 
-/** The state of one fairness key. */
-export class FairnessKey<T extends Queued> implements Usage {
+/** The state of one tenant. */
+export class Tenant<T extends Queued> implements Usage {
   /** Empty for the jobs without a key. */
   readonly name: string;
   /** One for each priority that the key has used. */
@@ -66,7 +66,7 @@ export class FairnessKey<T extends Queued> implements Usage {
   /** The sequence of its hold's record. */
   holdSequence: number | undefined;
   /** The heap that has its timer, if any. */
-  timers: IndexedHeap<FairnessKey<T>> | undefined;
+  timers: IndexedHeap<Tenant<T>> | undefined;
   timerIndex = -1;
   dueMs = Infinity;
 
@@ -77,7 +77,7 @@ export class FairnessKey<T extends Queued> implements Usage {
 
 /** The grantable jobs of one key and one priority, first in, first out. */
 export class Lane<T extends Queued> {
-  readonly key: FairnessKey<T>;
+  readonly key: Tenant<T>;
   readonly level: Level<T>;
   readonly firstAttempts = new IndexedHeap<T>(byOrder);
   /** The jobs that have failed before. Most lanes never have one. */
@@ -89,7 +89,7 @@ export class Lane<T extends Queued> {
   order = 0;
   ageIndex = -1;
 
-  constructor(key: FairnessKey<T>, level: Level<T>) {
+  constructor(key: Tenant<T>, level: Level<T>) {
     this.key = key;
     this.level = level;
   }

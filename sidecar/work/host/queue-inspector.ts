@@ -204,7 +204,7 @@ export class QueueInspector implements InspectionService {
       attemptCount: job.acquired,
       idempotencyKey: details.idempotencyKey,
       orderingKey: details.orderingKey,
-      fairnessKey: details.fairnessKey,
+      tenant: details.tenant,
       uniqueKey: details.uniqueKey,
       worker: details.attempts.at(-1)?.worker || undefined,
       code: details.failure?.code,

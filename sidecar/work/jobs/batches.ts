@@ -83,7 +83,7 @@ export const unknownBatch: BatchMessage = {
 export interface LevelUsage {
   jobs: number;
   bytes: number;
-  /** The jobs by their fairness keys. No count is 0. */
+  /** The jobs by their tenants. No count is 0. */
   readonly byKey: Map<string | undefined, number>;
 }
 
@@ -244,16 +244,16 @@ export class Batches {
   }
 
   /** Counts a job that has become open (1), or is no longer open (-1). */
-  countOpen({ batch: id, request, fairnessKey }: Job, change: 1 | -1): void {
+  countOpen({ batch: id, request, tenant }: Job, change: 1 | -1): void {
     if (id === undefined) return;
     const batch = this.#batch(id);
     const usage = this.usageOf(id);
     batch.state.open += change;
     usage.jobs += change;
     usage.bytes += change * request.length;
-    const ofKey = (usage.byKey.get(fairnessKey) ?? 0) + change;
-    if (ofKey === 0) usage.byKey.delete(fairnessKey);
-    else usage.byKey.set(fairnessKey, ofKey);
+    const ofKey = (usage.byKey.get(tenant) ?? 0) + change;
+    if (ofKey === 0) usage.byKey.delete(tenant);
+    else usage.byKey.set(tenant, ofKey);
     if (batch.state.open <= 1) this.#review(batch);
   }
 

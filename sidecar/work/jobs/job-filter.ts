@@ -37,7 +37,7 @@ export interface JobFilter {
   readonly state?: JobState | undefined;
   readonly kind?: string | undefined;
   readonly batch?: string | undefined;
-  readonly fairnessKey?: string | undefined;
+  readonly tenant?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly orderingKey?: string | undefined;
@@ -47,11 +47,11 @@ export interface JobFilter {
 }
 
 export function validateFilter(filter: JobFilter): WorkRefusal | undefined {
-  const { kind, batch, fairnessKey, code, olderThanMs = 0, ids } = filter;
+  const { kind, batch, tenant, code, olderThanMs = 0, ids } = filter;
   return (
     invalid(validateKind(kind || undefined)) ??
     (batch === undefined ? undefined : validateBatchId(batch)) ??
-    validateString("fairnessKey", fairnessKey || undefined) ??
+    validateString("tenant", tenant || undefined) ??
     validateString("idempotencyKey", filter.idempotencyKey) ??
     validateString("uniqueKey", filter.uniqueKey) ??
     validateString("orderingKey", filter.orderingKey) ??
@@ -113,12 +113,12 @@ function openJobsOfKey({ ready }: JobStore, { uniqueKey, orderingKey }: JobFilte
 
 /** Tests all fields of a filter but its ids. */
 export function matchesFilter(job: KnownJob, filter: JobFilter, nowMs: number): boolean {
-  const { state, kind, batch, fairnessKey, code, olderThanMs } = filter;
+  const { state, kind, batch, tenant, code, olderThanMs } = filter;
   return (
     (state === undefined || job.state === state) &&
     (kind === undefined || (job.kind ?? "") === kind) &&
     (batch === undefined || job.batch === batch) &&
-    (fairnessKey === undefined || (job.fairnessKey ?? "") === fairnessKey) &&
+    (tenant === undefined || (job.tenant ?? "") === tenant) &&
     hasKeys(job, filter) &&
     (!olderThanMs || (job instanceof Job ? failedAtMs(job) : job.atMs) <= nowMs - olderThanMs) &&
     (code === undefined || hasCode(failureOf(job), code))

@@ -1,6 +1,6 @@
 /**
  * The limits on grants: `maxRunning` and `rateLimit`, each for the whole queue and for each
- * fairness key, and holds of single keys.
+ * tenant, and holds of single keys.
  *
  * **Keys.** A key at a limit is blocked: its lanes leave the round (fairness.ts), so it holds up no
  * other key, and no grant looks at it. The end of one of its leases or a timer lets it join again.
@@ -23,15 +23,15 @@ import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { Rate } from "../../../runtime/pure/token-bucket.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import { FairnessKey, type Usage } from "../core/fairness.ts";
+import { Tenant, type Usage } from "../core/fairness.ts";
 import type { Job } from "../core/job.ts";
 import { maxDurationMs } from "../core/limits.ts";
 import type { ReadyQueue } from "./ready-queue.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 import { optionsMessage } from "../core/add-options.ts";
 
-type Key = FairnessKey<Job>;
-type Scope = "demand" | "perKey";
+type Key = Tenant<Job>;
+type Scope = "demand" | "perTenant";
 
 /** The most keys without jobs that are remembered for their bucket or their hold. */
 export const maxIdleKeys = 100_000;
@@ -46,9 +46,9 @@ export type ReachedLimit =
 /** The limits, by the names that users write. */
 export const limitNames = [
   "maxRunning.demand",
-  "maxRunning.perKey",
+  "maxRunning.perTenant",
   "rateLimit.demand",
-  "rateLimit.perKey",
+  "rateLimit.perTenant",
   "holdKey",
 ] as const;
 
@@ -63,14 +63,14 @@ const byDueTime: HeapAccess<Key> = {
   },
 };
 
-/** Owns the fairness keys of a queue. Each change costs O(log n) in their number. */
+/** Owns the tenants of a queue. Each change costs O(log n) in their number. */
 export class Limiter {
   /** Whether grants leave the pod only at `grantsSent`. */
   holdsGrants = false;
   readonly #ready: ReadyQueue;
   readonly #records: StateRecords;
   readonly #demand: Usage = { running: 0, unsent: 0, fullAtMs: -Infinity };
-  readonly #none: Key = new FairnessKey("");
+  readonly #none: Key = new Tenant("");
   readonly #named = new ChurnMap<string, Key>();
   /** Keys that are blocked until some time, and keys that will be forgotten at some time. */
   readonly #waking = new IndexedHeap(byDueTime);
@@ -102,7 +102,7 @@ export class Limiter {
   /** Whether a key that is not known would have a token now. */
   get allowsNewKey(): boolean {
     const usage = { running: 0, unsent: 0, fullAtMs: this.#newKeyFullAtMs };
-    return tokenAtMs(usage, this.#rateLimit.perKey) <= this.#nowMs;
+    return tokenAtMs(usage, this.#rateLimit.perTenant) <= this.#nowMs;
   }
 
   /** The memory of the keys, with or without jobs. */
@@ -116,15 +116,15 @@ export class Limiter {
     this.#maxRunning = maxRunning;
     this.#rateLimit = rateLimit;
     if (!sameRate(before.rateLimit.demand, rateLimit.demand)) this.#emptyDemandBucket();
-    if (!sameRate(before.rateLimit.perKey, rateLimit.perKey)) this.#emptyKeyBuckets();
-    if (before.maxRunning.perKey === maxRunning.perKey) return;
+    if (!sameRate(before.rateLimit.perTenant, rateLimit.perTenant)) this.#emptyKeyBuckets();
+    if (before.maxRunning.perTenant === maxRunning.perTenant) return;
     for (const key of this.#keys()) this.#review(key);
   }
 
   dropTokens(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#emptyDemandBucket();
-    if (this.#rateLimit.perKey !== undefined) this.#emptyKeyBuckets();
+    if (this.#rateLimit.perTenant !== undefined) this.#emptyKeyBuckets();
   }
 
   /** Begins a tick. */
@@ -156,7 +156,7 @@ export class Limiter {
    * a key is reviewed only when its bucket is full.
    */
   isBlocked(key: Key): boolean {
-    const isAtMax = key.running >= (this.#maxRunning.perKey ?? Infinity);
+    const isAtMax = key.running >= (this.#maxRunning.perTenant ?? Infinity);
     return isAtMax || this.#freeAtMs(key) > this.#nowMs;
   }
 
@@ -188,12 +188,12 @@ export class Limiter {
   countRunning(key: Key, change: 1 | -1): void {
     this.#demand.running += change;
     key.running += change;
-    if (this.#maxRunning.perKey !== undefined) this.#review(key);
+    if (this.#maxRunning.perTenant !== undefined) this.#review(key);
   }
 
   /** Reserves the tokens for the grant with this number. */
   granted(key: Key, number: number): void {
-    if (this.#rateLimit.demand === undefined && this.#rateLimit.perKey === undefined) return;
+    if (this.#rateLimit.demand === undefined && this.#rateLimit.perTenant === undefined) return;
     this.#demand.unsent += 1;
     key.unsent += 1;
     if (this.holdsGrants) this.#unsent.push({ number, key });
@@ -213,10 +213,10 @@ export class Limiter {
 
   /** Gives back the tokens of a grant whose attempt has done no work. */
   returnTokens(key: Key): void {
-    const { demand, perKey } = this.#rateLimit;
+    const { demand, perTenant } = this.#rateLimit;
     if (demand !== undefined) this.#demand.fullAtMs -= intervalMs(demand);
-    if (perKey === undefined) return;
-    key.fullAtMs -= intervalMs(perKey);
+    if (perTenant === undefined) return;
+    key.fullAtMs -= intervalMs(perTenant);
     this.#review(key);
   }
 
@@ -247,7 +247,7 @@ export class Limiter {
 
   restoreHold(restored: RestoredRecord): void {
     const { options, readyInMs } = restored.record;
-    const key = this.#key(options?.fairnessKey || undefined);
+    const key = this.#key(options?.tenant || undefined);
     const untilMs = restored.recordedAtMs + Math.min(readyInMs, maxDurationMs);
     key.heldUntilMs = Math.max(key.heldUntilMs, untilMs);
     this.#records.remove(key.holdSequence);
@@ -263,7 +263,7 @@ export class Limiter {
     if (key.heldUntilMs > nowMs) {
       limits.push({ code: "KEY_HELD", remainingMs: key.heldUntilMs - nowMs });
     }
-    limits.push(...this.#reachedIn("perKey", key, nowMs));
+    limits.push(...this.#reachedIn("perTenant", key, nowMs));
     return [...limits, ...this.#reachedIn("demand", this.#demand, nowMs)];
   }
 
@@ -271,7 +271,7 @@ export class Limiter {
   limited(nowMs: number): DemandReport["limited"] {
     const names = new Set(this.#reachedIn("demand", this.#demand, nowMs).map(nameOf));
     let jobs = names.size > 0 ? this.#ready.grantable : 0;
-    const mayBeBlocked = this.#waking.size > 0 || this.#maxRunning.perKey !== undefined;
+    const mayBeBlocked = this.#waking.size > 0 || this.#maxRunning.perTenant !== undefined;
     for (const key of mayBeBlocked ? this.#keys() : []) {
       if (!key.isBlocked || key.queuedJobs === 0) continue;
       const reached = this.reached(key, nowMs);
@@ -293,9 +293,10 @@ export class Limiter {
   /** How many jobs unlimited credit would get now. Scans the keys if they have limits. */
   runnableJobs(nowMs: number): number {
     const most = Math.min(this.#ready.grantable, this.#room(this.#demand, "demand", nowMs));
-    if (this.#maxRunning.perKey === undefined && this.#rateLimit.perKey === undefined) return most;
+    if (this.#maxRunning.perTenant === undefined && this.#rateLimit.perTenant === undefined)
+      return most;
     const runnable = (key: Key): number =>
-      key.isBlocked ? 0 : Math.min(key.queuedJobs, this.#room(key, "perKey", nowMs));
+      key.isBlocked ? 0 : Math.min(key.queuedJobs, this.#room(key, "perTenant", nowMs));
     let sum = runnable(this.#none);
     for (const key of this.#named.values()) {
       if (sum >= most) break;
@@ -313,7 +314,7 @@ export class Limiter {
   }
 
   #freeAtMs(key: Key): number {
-    return Math.max(key.heldUntilMs, tokenAtMs(key, this.#rateLimit.perKey));
+    return Math.max(key.heldUntilMs, tokenAtMs(key, this.#rateLimit.perTenant));
   }
 
   /** Blocks, unblocks or forgets a key, and sets its timer. */
@@ -362,7 +363,7 @@ export class Limiter {
 
   #useTokens(key: Key, nowMs: number): void {
     useToken(this.#demand, this.#rateLimit.demand, nowMs);
-    useToken(key, this.#rateLimit.perKey, nowMs);
+    useToken(key, this.#rateLimit.perTenant, nowMs);
   }
 
   #emptyDemandBucket(): void {
@@ -370,7 +371,7 @@ export class Limiter {
   }
 
   #emptyKeyBuckets(): void {
-    this.#newKeyFullAtMs = this.#nowMs + fillTimeMs(this.#rateLimit.perKey);
+    this.#newKeyFullAtMs = this.#nowMs + fillTimeMs(this.#rateLimit.perTenant);
     const keys = this.#keys();
     for (const key of keys) key.fullAtMs = this.#newKeyFullAtMs;
     for (const key of keys) this.#review(key);
@@ -384,7 +385,7 @@ export class Limiter {
     if (name === undefined) return this.#none;
     const known = this.#named.get(name);
     if (known !== undefined) return known;
-    const key: Key = new FairnessKey(name);
+    const key: Key = new Tenant(name);
     key.fullAtMs = this.#newKeyFullAtMs;
     this.#named.set(name, key);
     this.#nameLengths += name.length;
@@ -401,7 +402,7 @@ function holdRecord(key: Key): Recorded {
   return {
     fields: (nowMs) => ({
       state: "hold",
-      options: optionsMessage({ fairnessKey: key.name || undefined }),
+      options: optionsMessage({ tenant: key.name || undefined }),
       readyInMs: key.heldUntilMs - nowMs,
     }),
   };

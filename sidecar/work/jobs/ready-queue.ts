@@ -4,7 +4,7 @@
  * weighted round robin: while k lower priorities wait, each gets one of 9 + k grants. Time plays no
  * part, so a backlog of any age never delays an urgent job. A new primary counts from 0.
  *
- * Within a priority the fairness keys are served round-robin (fairness.ts), and each key is first
+ * Within a priority the tenants are served round-robin (fairness.ts), and each key is first
  * in, first out. A job that puts its key on hold goes to the back. That does not help the key's
  * jobs of lower priorities, so the first grant after a hold goes to the key's oldest job.
  *
@@ -14,7 +14,7 @@
  * A unique key has such a list too (unique-keys.ts). Both follow positions, so they never deadlock.
  */
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/collections/indexed-heap.ts";
-import { type FairnessKey, Lane, Level } from "../core/fairness.ts";
+import { type Tenant, Lane, Level } from "../core/fairness.ts";
 import { type Job, laneOf } from "../core/job.ts";
 import { UniqueKeys } from "./unique-keys.ts";
 
@@ -46,8 +46,8 @@ export class ReadyQueue {
   }
 
   /** Lists a new or redriven job under its keys. Its position is the highest so far. */
-  join(job: Job, fairnessKey: FairnessKey<Job>): void {
-    job.lane = this.#lane(fairnessKey, job.priority);
+  join(job: Job, tenant: Tenant<Job>): void {
+    job.lane = this.#lane(tenant, job.priority);
     this.uniqueKeys.join(job);
     const name = job.orderingKey;
     if (name === undefined) return;
@@ -99,7 +99,7 @@ export class ReadyQueue {
   }
 
   /** Takes the jobs of a key out of the round, or puts them back, without touching any. */
-  setBlocked(key: FairnessKey<Job>, isBlocked: boolean): void {
+  setBlocked(key: Tenant<Job>, isBlocked: boolean): void {
     if (key.isBlocked === isBlocked) return;
     key.isBlocked = isBlocked;
     this.#grantable += isBlocked ? -key.queuedJobs : key.queuedJobs;
@@ -182,7 +182,7 @@ export class ReadyQueue {
     if (!lane.key.isBlocked) this.#grantable += change;
   }
 
-  #lane(key: FairnessKey<Job>, priority: number): Lane<Job> {
+  #lane(key: Tenant<Job>, priority: number): Lane<Job> {
     for (const lane of key.lanes) if (lane.level.priority === priority) return lane;
     const level = this.#levels.find((it) => it.priority === priority) ?? new Level<Job>(priority);
     if (!this.#levels.includes(level)) {

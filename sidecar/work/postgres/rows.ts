@@ -19,7 +19,7 @@ export interface Columns {
   readonly secret: Buffer;
   readonly state: Row["state"];
   readonly priority: number;
-  readonly fairness_key: string;
+  readonly tenant: string;
   readonly ready_us: number;
   readonly has_job: boolean;
   readonly is_of_key: boolean;
@@ -45,7 +45,7 @@ export interface Columns {
 }
 
 export const columnNames =
-  "row_id, secret, state, priority, fairness_key, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
+  "row_id, secret, state, priority, tenant, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
   "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, " +
   "kind, batch, options, request, record, is_of_key, unique_key, keeps_existing, " +
   "merged_into, running_row_id, added_ms_ago";
@@ -90,7 +90,7 @@ export class RowJobIdIssuer {
 }
 
 export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: RequestReader): Row {
-  const { state, priority, fairness_key: key, ready_us: fromUs, request, contract_tag } = columns;
+  const { state, priority, tenant: key, ready_us: fromUs, request, contract_tag } = columns;
   const { rowId, jobId } = idIssuer.nameOf(columns.row_id, columns.secret);
   const uniqueKey = columns.is_of_key ? `${columns.kind ?? ""} ${columns.unique_key}` : undefined;
   const mergedInto = columns.merged_into ?? undefined;
@@ -145,7 +145,7 @@ function newRecord(columns: Columns): JobRecord {
     priority: columns.priority === defaultPriority ? undefined : columns.priority,
     runAtEpochMs: columns.run_at_ms === null ? undefined : Math.round(columns.run_at_ms),
     kind: columns.kind ?? undefined,
-    fairnessKey: columns.fairness_key || undefined,
+    tenant: columns.tenant || undefined,
     orderingKey: columns.ordering_key ?? undefined,
     idempotencyKey: columns.idempotency_key ?? undefined,
     uniqueKey: columns.unique_key ?? undefined,

@@ -24,7 +24,7 @@ type BatchInput = Extract<DemandInput, { readonly type: "batch" }>;
 
 /** The jobs that want to join a batch. */
 export interface BatchGrowth extends Growth {
-  /** Their numbers by fairness key. */
+  /** Their numbers by tenant. */
   readonly byKey: ReadonlyMap<string | undefined, number>;
 }
 
@@ -108,7 +108,7 @@ function pageRefusal(state: DemandState, { id, page }: BatchCall): WorkRefusal |
   if (jobs.length === 0) return undefined;
   const byKey = new Map<string | undefined, number>();
   for (const { options } of jobs) {
-    const key = options?.fairnessKey;
+    const key = options?.tenant;
     byKey.set(key, (byKey.get(key) ?? 0) + 1);
   }
   const bytes = jobs.reduce((sum, { request }) => sum + request.length, 0);
@@ -149,7 +149,7 @@ function validateShare(state: DemandState, id: string, growth: BatchGrowth) {
   return (
     validate("jobs", growth.jobs, "maxJobs", maxJobs) ??
     validate("bytes", growth.bytes, "maxBytes", maxBytes) ??
-    validate("jobs of one fairness key", mostOfKey, "maxJobsPerKey", maxJobsPerKey)
+    validate("jobs of one tenant", mostOfKey, "maxJobsPerKey", maxJobsPerKey)
   );
 }
 

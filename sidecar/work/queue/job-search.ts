@@ -108,5 +108,5 @@ function textMatcher(text: string): (job: KnownJob, queue: DemandQueue) => boole
 
 function hasKey(job: KnownJob, key: string): boolean {
   if (job.idempotencyKey === key || job.orderingKey === key) return true;
-  return job.fairnessKey === key || job.uniqueKey === key;
+  return job.tenant === key || job.uniqueKey === key;
 }

@@ -52,7 +52,7 @@ export function validateJob(
     (options.runAtEpochMs === undefined ? validateTimes(options) : validateRunAt(options)) ??
     validateString("idempotencyKey", options.idempotencyKey) ??
     validateString("orderingKey", options.orderingKey) ??
-    validateString("fairnessKey", options.fairnessKey) ??
+    validateString("tenant", options.tenant) ??
     validateString("uniqueKey", options.uniqueKey) ??
     validateKeyPair(options) ??
     invalid(validateKind(options.kind)) ??

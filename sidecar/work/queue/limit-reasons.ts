@@ -11,7 +11,7 @@ export type LimitReason =
   | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly jobId: string }
   /** Jobs of a higher priority wait too, so the job's priority gets one of `oneIn` grants. */
   | { readonly code: "LOWER_PRIORITY"; readonly priority: number; readonly oneIn: number }
-  /** Other fairness keys have jobs of the same priority, and each gets one grant in a round. */
+  /** Other tenants have jobs of the same priority, and each gets one grant in a round. */
   | { readonly code: "TAKING_TURNS"; readonly otherKeys: number };
 
 /** @param job must be open. */

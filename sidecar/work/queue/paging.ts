@@ -170,7 +170,7 @@ export class Paging {
     return (lane?.firstAttempts.size ?? 0) + (lane?.retries?.size ?? 0);
   }
 
-  /** The fairness keys that are held or at a limit. Scans the keys. */
+  /** The tenants that are held or at a limit. Scans the keys. */
   blockedKeys(): string[] {
     return this.#state.store.limiter.blockedKeys();
   }

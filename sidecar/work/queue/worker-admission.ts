@@ -207,7 +207,7 @@ export function sendChangedSettings(state: DemandState, before: DemandOptions): 
 
 /** A job that is leased ahead would use up a limit before it has started. */
 function mayLeaseAhead({ maxRunning, rateLimit }: DemandOptions): boolean {
-  return [maxRunning, rateLimit].every((it) => (it?.demand ?? it?.perKey) === undefined);
+  return [maxRunning, rateLimit].every((it) => (it?.demand ?? it?.perTenant) === undefined);
 }
 
 function admit(state: DemandState, channel: DemandChannel, renewed: Lease[]): void {

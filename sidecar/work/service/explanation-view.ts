@@ -8,7 +8,7 @@ import { oneLine } from "../core/one-line.ts";
 /** An application's text is truncated to this length in the message. The facts have all of it. */
 const maxDetailLength = 300;
 
-const scopeNames = { demand: "the Demand", perKey: "its fairness key" } as const;
+const scopeNames = { demand: "the Demand", perTenant: "its tenant" } as const;
 
 type ReasonView = ExplanationView["reasons"][number];
 
@@ -61,7 +61,7 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
     }
     case "KEY_HELD": {
       const until = dateAfter(reason.remainingMs, nowEpochMs);
-      const message = `a worker has put its fairness key on hold until ${until}`;
+      const message = `a worker has put its tenant on hold until ${until}`;
       return { code: reason.code, message, facts: { until } };
     }
     case "RATE_LIMITED": {
@@ -125,7 +125,7 @@ function messageOf(
     case "LOWER_PRIORITY":
       return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that start`;
     case "TAKING_TURNS":
-      return `its fairness key takes turns with ${formatCount(reason.otherKeys, "other key")}`;
+      return `its tenant takes turns with ${formatCount(reason.otherKeys, "other key")}`;
     case "SCHEDULED":
       return `the schedule ${reason.schedule} has added it, and adds no other until it has ended or waits for a retry`;
     case "PAUSED":

@@ -16,8 +16,8 @@ export function resultOf({ outcome }: JobInfo): Uint8Array | string {
 
 /** The size of what a list has of a job's payloads and errors. */
 export function listedBytes(job: JobInfo): number {
-  const { request = "", fairnessKey = "", failure } = job;
-  const textLength = fairnessKey.length + (failure?.message.length ?? 0);
+  const { request = "", tenant = "", failure } = job;
+  const textLength = tenant.length + (failure?.message.length ?? 0);
   return resultOf(job).length + request.length + textLength;
 }
 

@@ -13,15 +13,15 @@ export const reasonCodes = [
   "ORDERING_KEY_BLOCKED",
   /** An earlier job with the same unique key has not ended yet. */
   "UNIQUE_KEY_BLOCKED",
-  /** A worker has failed a job with `holdKey`, so no job of that fairness key starts. */
+  /** A worker has failed a job with `holdKey`, so no job of that tenant starts. */
   "KEY_HELD",
-  /** As many jobs run as `maxRunning` allows, for the Demand or for the job's fairness key. */
+  /** As many jobs run as `maxRunning` allows, for the Demand or for the job's tenant. */
   "MAX_RUNNING",
-  /** `rateLimit` allows no job yet, for the Demand or for the job's fairness key. */
+  /** `rateLimit` allows no job yet, for the Demand or for the job's tenant. */
   "RATE_LIMITED",
   /** Jobs of a higher priority wait too. The job's priority gets only its share. */
   "LOWER_PRIORITY",
-  /** Other fairness keys have waiting jobs too. Each key gets one job in a round. */
+  /** Other tenants have waiting jobs too. Each tenant gets one job in a round. */
   "TAKING_TURNS",
   /** A schedule has added the job. It skips times until the job ends or waits for a retry. */
   "SCHEDULED",

@@ -106,7 +106,7 @@ export interface RowChange {
   readonly isNew: boolean;
   /** It was redriven, and goes behind the others of its lane and of its ordering key. */
   readonly isRedriven: boolean;
-  /** It has held its fairness key, or sleeps, and goes behind the others of its lane when due. */
+  /** It has held its tenant, or sleeps, and goes behind the others of its lane when due. */
   readonly goesBack: boolean;
   /** It is delayed, and no worker has its kind. */
   readonly isUnserved: boolean;

@@ -380,14 +380,14 @@ export class Window {
   /** Drops the jobs of blocked keys, and then those beyond the share of their lane. */
   #shed(nowMs: number): void {
     const { paging } = this.queue;
-    const byLane = Map.groupBy(paging.readyJobs(), (it) => `${it.priority}${it.fairnessKey ?? ""}`);
+    const byLane = Map.groupBy(paging.readyJobs(), (it) => `${it.priority}${it.tenant ?? ""}`);
     const shares = new Map<number, number>();
     let hasDropped = false;
     for (const jobs of byLane.values()) {
-      const { priority = 0, fairnessKey = "" } = jobs[0] ?? {};
+      const { priority = 0, tenant = "" } = jobs[0] ?? {};
       const share = shares.get(priority) ?? this.#lanes.shareOf(priority, this.#maxBytes);
       shares.set(priority, share);
-      for (const job of jobs.slice(paging.isBlocked(fairnessKey) ? 0 : share)) {
+      for (const job of jobs.slice(paging.isBlocked(tenant) ? 0 : share)) {
         if (this.#rows.drop(job, nowMs)) hasDropped = true;
       }
     }

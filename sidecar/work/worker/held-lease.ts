@@ -87,7 +87,7 @@ export interface PoolChannel {
   backlog: number;
   /** As the last Admit said. */
   mayLeaseAhead: boolean;
-  /** The lease that has held a fairness key. Deliveries go back until its Fail is confirmed. */
+  /** The lease that has held a tenant. Deliveries go back until its Fail is confirmed. */
   holdToken?: string | undefined;
   /**
    * When the demand last went from no credit to some, had credit withdrawn, or delivered a job.

@@ -57,7 +57,7 @@ type Rig = Awaited<ReturnType<typeof start>>;
 async function fill({ pool }: Rig, count: number): Promise<void> {
   await pool.query(
     `insert into spillway.jobs
-      (row_id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, request)
+      (row_id, demand, secret, state, priority, tenant, ready_at, recorded_at, request)
     select nextval('spillway.row_ids'), (select id from spillway.demands), int8send(n), 'ready', 4,
       'large', clock_timestamp(), clock_timestamp(), convert_to($1, 'UTF8')
     from generate_series(1, $2::bigint) n`,
@@ -150,7 +150,7 @@ async function besideBacklog({ nodes, pool }: Rig, plan: Plan, figures: Figures)
   const small = "commit to start of a small tenant";
   for (let round = 0; round < 10 * plan.rounds; round++) {
     await delay(100 + ((round * 37) % 100));
-    await pool.query(`select spillway.add('work', '{"isMarked": true}', fairness_key => 'small')`);
+    await pool.query(`select spillway.add('work', '{"isMarked": true}', tenant => 'small')`);
     const committedAtMs = Date.now();
     const startedAtMs = await eventually(async () => (await ask(worker)).markedAtMs[0]);
     figures.add(small, "spillway", "ms", startedAtMs - committedAtMs);

@@ -8,7 +8,7 @@ import { concurrency, payloadBytes } from "./system.ts";
 import { contract } from "./through-sidecars.ts";
 
 export type Command =
-  /** Adds jobs with this many fairness keys, and awaits their ids. */
+  /** Adds jobs with this many tenants, and awaits their ids. */
   | { readonly type: "fill"; readonly count: number; readonly keys: number }
   | { readonly type: "addSmall" }
   /** Adds a job every 10 ms, until `rest` responds with the longest wait for an id, in ms. */
@@ -33,10 +33,10 @@ let adds = 0;
 let stopTrickle: () => Promise<number>;
 let release: () => Promise<number>;
 
-function add(fairnessKey: string, request = value): Promise<unknown> {
+function add(tenant: string, request = value): Promise<unknown> {
   const index = adds++ % names.length;
   const demand = (demands[index] ??= new Demand({ ...contract, name: names[index] ?? "" }));
-  return demand.add({ value: request }, { fairnessKey });
+  return demand.add({ value: request }, { tenant });
 }
 
 async function fill(count: number, keys: number): Promise<void> {

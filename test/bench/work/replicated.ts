@@ -1,6 +1,6 @@
 /**
  * Question: how long do adds wait when the primary of a replicated queue changes, and is the queue
- * fair and as fast with many fairness keys?
+ * fair and as fast with many tenants?
  * Method: three producer pods and a worker under `spillway up`, all with the SDK. Each producer
  * adds a job every 10 ms, except while its own sidecar is down, as its program would be. A
  * rollout sends SIGTERM to each sidecar in turn, and waits until the queue is redundant again. `up`
@@ -139,11 +139,10 @@ export async function measureReplicated(
   await withPods(1, async (pods) => {
     // Round 0 warms the sidecars up.
     for (let round = 0; round <= rounds; round += 1) {
-      progress(`fairness keys: round ${round} of ${rounds}`);
+      progress(`tenants: round ${round} of ${rounds}`);
       for (const keys of [1, jobs]) {
         const { eachUs, cpuEachUs } = await grantTime(pods, jobs, keys);
-        const name =
-          keys === 1 ? "a grant with one fairness key" : `a grant with ${count} fairness keys`;
+        const name = keys === 1 ? "a grant with one tenant" : `a grant with ${count} tenants`;
         if (round > 0) figures.add(name, system, "µs", eachUs);
         if (round > 0) figures.add(`${name}, CPU`, system, "µs", cpuEachUs);
       }
@@ -159,8 +158,8 @@ export async function measureReplicated(
   });
   const { rows } = figures;
   const worst = (name: string): number => rows.find((it) => it.case === name)?.max ?? Number.NaN;
-  const many = `${count} fairness keys`;
-  const one = "one fairness key";
+  const many = `${count} tenants`;
+  const one = "one tenant";
   const slowdown =
     figures.median(`a grant with ${many}`, system) / figures.median(`a grant with ${one}`, system);
   const ratios = [

@@ -165,20 +165,20 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
 
   test("slices cover the rows that existed at the first, however far apart they are", async () => {
     const { call, bulk, list } = producer("backlog");
-    await add("backlog", 1_100, "fairness_key => 'wrong'");
+    await add("backlog", 1_100, "tenant => 'wrong'");
     await sql(`insert into spillway.jobs
-        (row_id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, state_at,
+        (row_id, demand, secret, state, priority, tenant, ready_at, recorded_at, state_at,
           request)
       select nextval('spillway.row_ids'), id, int8send(n), 'delayed', 4, '', now(), now(),
         now() + interval '1 hour', '{}'
       from spillway.demands, generate_series(1, 101000::bigint) n where name = 'backlog'`);
-    const far = await add("backlog", 2, "fairness_key => 'wrong', kind => 'rare'");
-    const filter = { fairnessKey: "wrong" };
+    const far = await add("backlog", 2, "tenant => 'wrong', kind => 'rare'");
+    const filter = { tenant: "wrong" };
     expect(idsOf(await list({ kind: "rare" }))).toEqual(far);
     expect(await bulk("count", {})).toBe(102_102);
     const first = await call("bulk", { action: "cancel", filter, limit: 50 });
     expect(first.counts.ready).toBe(50);
-    const late = await add("backlog", 1, "fairness_key => 'wrong'");
+    const late = await add("backlog", 1, "tenant => 'wrong'");
     let cancelled = 50;
     let { next: cursor } = first;
     while (cursor !== undefined) {

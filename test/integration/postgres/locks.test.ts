@@ -67,7 +67,7 @@ skipUnless(hasPostgres(), needsPostgres)("the locks of a primary", () => {
   test("a scan holds no lock of a due row while it sends lanes", async () => {
     const { id } = await newDemand("due");
     await sql("select spillway.add('due', '{}') from generate_series(1, 100)");
-    const due = "state = 'delayed', state_at = now(), fairness_key = repeat('x', 2000) || row_id";
+    const due = "state = 'delayed', state_at = now(), tenant = repeat('x', 2000) || row_id";
     await sql(`update spillway.jobs set ${due} where demand = $1`, id);
     const call = { id, cursors: [{ priority: 4 }], maxLanes: 500, unservedKinds: [], probes: 0 };
     const calls = JSON.stringify(Array(80).fill(call));

@@ -20,7 +20,7 @@ const states = "ready delayed blocked running done dead cancelled expired merged
 
 /** Fills all tables for a Demand. The first ten rows of each state are old. */
 function fill(demand: number, perState: number): string {
-  return `insert into spillway.jobs (row_id, position, demand, state, priority, secret, fairness_key,
+  return `insert into spillway.jobs (row_id, position, demand, state, priority, secret, tenant,
       ready_at, recorded_at, added_at, state_at, deadline_at, merged_into, kind, batch,
       ordering_key, unique_key, idempotency_key, receipt, code, is_retry, request)
     select row_id, row_id, ${demand}, state::spillway.state, 4, '', 'f' || n % 5, at, at, at, at, at, 1,
@@ -44,7 +44,7 @@ function fill(demand: number, perState: number): string {
 
 /** A search changes its method when this many rows have a state. */
 const backlog = `insert into spillway.jobs
-    (row_id, demand, state, priority, secret, fairness_key, ready_at, recorded_at)
+    (row_id, demand, state, priority, secret, tenant, ready_at, recorded_at)
   select 20000 + n, 1, 'ready', 0, '', '', now(), now() from generate_series(1, 10000) n`;
 
 const empty =

@@ -147,10 +147,10 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   });
 
   test("an urgent job and a small tenant pass a backlog that exceeds the window", async () => {
-    await add("fair", 15_000, "fairness_key => 'large'");
+    await add("fair", 15_000, "tenant => 'large'");
     await work("fair", 1);
-    const [small] = await add("fair", 1, "fairness_key => 'small'");
-    const [urgent] = await add("fair", 1, "fairness_key => 'large', priority => 9");
+    const [small] = await add("fair", 1, "tenant => 'small'");
+    const [urgent] = await add("fair", 1, "tenant => 'large', priority => 9");
     const awaited = new Set([small, urgent]);
     let done = 1;
     for (; awaited.size > 0 && done < 400; done += 1) awaited.delete((await work("fair", 1))[0]);
@@ -200,7 +200,7 @@ skipUnless(hasPostgres(), needsPostgres)("a queue in PostgreSQL", () => {
   });
 
   test("a paused Demand takes adds and starts none, and the console lists its rows", async () => {
-    const ids = await add("paused", 3, "fairness_key => 'k' || n % 2");
+    const ids = await add("paused", 3, "tenant => 'k' || n % 2");
     await expectCounts("paused", { ready: 3 });
     expect(await pull("paused", 1, "500ms")).toEqual([]);
     const primary = await nodes.primaryOf("paused");

@@ -18,7 +18,7 @@ async function takeRows(): Promise<Json[]> {
     `with gone as (delete from spillway.jobs returning *)
     select spillway.job_id('mails', row_id, secret) as id, convert_from(request, 'UTF8')::json as request,
       options -> 'maxAttempts' as max_attempts,
-      kind, priority, fairness_key, ordering_key, idempotency_key, unique_key, keeps_existing,
+      kind, priority, tenant, ordering_key, idempotency_key, unique_key, keeps_existing,
       round(date_part('epoch', ready_at - recorded_at) / 60) as delay_minutes,
       round(date_part('epoch', deadline_at - recorded_at) / 60) as deadline_minutes
     from gone order by row_id`,
@@ -28,7 +28,7 @@ async function takeRows(): Promise<Json[]> {
 
 /** What both clients must make of the same options. */
 const rowWithOptions = {
-  ...{ priority: 7, fairness_key: "f", ordering_key: "o", idempotency_key: "i" },
+  ...{ priority: 7, tenant: "f", ordering_key: "o", idempotency_key: "i" },
   ...{ delay_minutes: 10, deadline_minutes: 60 },
 };
 const rowWithKind = { kind: "mail", max_attempts: 2, unique_key: "u", keeps_existing: true };
@@ -41,7 +41,7 @@ from google.protobuf.duration_pb2 import Duration
 
 uri, ids, codes = sys.argv[1], [], []
 mails = spillway.Demand("mails")
-options = dict(priority=7, fairness_key="f", ordering_key="o", idempotency_key="i")
+options = dict(priority=7, tenant="f", ordering_key="o", idempotency_key="i")
 with psycopg.connect(uri, row_factory=psycopg.rows.dict_row) as connection:
     mails.add_in_transaction(connection, "rolled back")
     connection.rollback()
@@ -97,7 +97,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     await mails.addInTransaction(client, "rolled back");
     await client.query("rollback");
     await client.query("begin");
-    const keys = { fairnessKey: "f", orderingKey: "o", idempotencyKey: "i" };
+    const keys = { tenant: "f", orderingKey: "o", idempotencyKey: "i" };
     const options = { ...keys, priority: 7, delayMs: 600_000, deadlineMs: 3_600_000 };
     const { id } = await mails.addInTransaction(client, [{ to: "é\\u0000" }], options);
     const own = { kind: "mail", maxAttempts: 2, uniqueKey: "u", ifExists: "keep" } as const;

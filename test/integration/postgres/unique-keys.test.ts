@@ -185,7 +185,7 @@ skipUnless(hasPostgres(), needsPostgres)("unique keys in PostgreSQL", () => {
       create trigger slow before update on spillway.jobs
         for each row when (old.state = 'unmerged') execute function slow()`);
     await sql(`insert into spillway.jobs (row_id, position, demand, state, state_at, ready_at,
-        recorded_at, added_at, priority, secret, fairness_key, unique_key, request)
+        recorded_at, added_at, priority, secret, tenant, unique_key, request)
       select row_id, row_id, (select id from spillway.demands where name = 'imported'), 'unmerged',
         now(), now() + '1 day', now(), now(), 4, spillway.new_secret(), '', row_id::text, '1'
       from (select nextval('spillway.row_ids') as row_id from generate_series(1, 50000)) ids`);

@@ -17,7 +17,7 @@ createServer((request, response) => response.end()).listen(Number(process.env.PO
 
 const demand = demandManifest(({ spec }) => {
   spec.queue = { maxJobsPerKey: 2 };
-  spec.maxRunning = { perKey: 1 };
+  spec.maxRunning = { perTenant: 1 };
   spec.lease = { duration: "1h" };
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
 });
@@ -46,7 +46,7 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     return JSON.parse((await socketCall(sidecars[at]?.socketPath ?? "", { path, ...post })).text);
   };
   const add = (at: number) =>
-    call(at, "/v1/demands/thumbnails/jobs", {}, { "spillway-fairness-key": "tenant" });
+    call(at, "/v1/demands/thumbnails/jobs", {}, { "spillway-tenant": "tenant" });
   await add(0);
   const { id } = await add(1);
   expect(await add(2)).toMatchObject({ code: "QUEUE_FULL" });
@@ -56,10 +56,13 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
   const next = expect.stringMatching(/-02-29T03:00:00/);
   for (const at of [0, 1, 2]) {
     const { reasons } = await call(at, `/v1/jobs/${id}/explain`);
-    expect(reasons[0]).toMatchObject({ code: "MAX_RUNNING", facts: { scope: "perKey", limit: 1 } });
+    expect(reasons[0]).toMatchObject({
+      code: "MAX_RUNNING",
+      facts: { scope: "perTenant", limit: 1 },
+    });
     expect(await call(at, "/v1/demands/thumbnails")).toMatchObject({
       maxProviders: 1_000,
-      limited: { jobs: 1, by: ["maxRunning.perKey"] },
+      limited: { jobs: 1, by: ["maxRunning.perTenant"] },
       schedules: [{ name: "leap", timeZone: "Asia/Tokyo", added: 0, skipped: 0, next }],
     });
   }
@@ -68,7 +71,7 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     expect(stdout).toContain("no problems");
     return stdout;
   });
-  expect(status).toMatch(/primary web-\d, backup web-\d {2}1 held back by maxRunning.perKey/);
+  expect(status).toMatch(/primary web-\d, backup web-\d {2}1 held back by maxRunning.perTenant/);
   const scrapes = sidecars.map(async ({ adminUrl }) => (await fetch(`${adminUrl}/metrics`)).text());
   const metrics = (await Promise.all(scrapes)).join("");
   expect(metrics.match(/^spillway_(demand_limited_jobs|schedule_times)\b.*/gm)).toEqual([

@@ -74,7 +74,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
   });
 
   async function add(to: string, length = 1): Promise<string[]> {
-    const jobs = Array.from({ length }, () => ({ request: { to }, options: { fairnessKey: to } }));
+    const jobs = Array.from({ length }, () => ({ request: { to }, options: { tenant: to } }));
     const { text } = await socketCall(socketPath, {
       method: "POST",
       path: "/v1/demands/mails/jobs/bulk",

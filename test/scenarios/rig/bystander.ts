@@ -5,7 +5,7 @@
 export const addBystander = `do $$ begin
   insert into spillway.demands values (-1, 'bystander', 'default', 1, '1 ms');
   insert into spillway.terms values (-1, 1, 'test', 1, 'epoch', pg_postmaster_start_time());
-  insert into spillway.jobs (row_id, position, demand, secret, state, priority, fairness_key,
+  insert into spillway.jobs (row_id, position, demand, secret, state, priority, tenant,
     ordering_key, kind, batch, code, is_retry, request, ready_at, state_at, recorded_at, deadline_at)
   select nextval('spillway.row_ids'), 0, -1, '12345678', state, 4, key, nullif(key, ''), 'mail',
     'send', 'NO', true, '{"name": "bystander"}', 'epoch', 'epoch', 'epoch', 'epoch'

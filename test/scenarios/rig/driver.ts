@@ -20,7 +20,7 @@ export interface Task {
   readonly failures?: number;
   /** The delay after each such failure, and after a hold. @default the Demand's backoff */
   readonly retryMs?: number;
-  /** The attempt fails with `TOO_FAST`, and holds the fairness key for this long. */
+  /** The attempt fails with `TOO_FAST`, and holds the tenant for this long. */
   readonly holdKeyMs?: number;
   /** The worker throws an error of its language, which has this message and no code. */
   readonly throws?: string;
@@ -54,7 +54,7 @@ export interface FunctionStep
   extends Pick<Task, "hang" | "steps" | "failures" | "retryMs" | "reject"> {
   readonly step: string;
   readonly maxAttempts?: number;
-  /** So many of its runs hold the fairness key for a moment. */
+  /** So many of its runs hold the tenant for a moment. */
   readonly holds?: number;
 }
 

@@ -421,7 +421,7 @@ export class DatabaseModel {
         secret,
         state,
         priority,
-        fairness_key: key,
+        tenant: key,
         ready_us: fromUs,
         has_job: hasJob,
       },

@@ -41,8 +41,8 @@ export function missingAtExtremes(
   const delayed = open.filter((it) => state(it) === "delayed" && backoffMs(it) > longMs);
   const held = new Set([...running, ...delayed].map((it) => it.orderingKey ?? it));
   const isLimited =
-    [rateLimit?.demand, rateLimit?.perKey].some((it) => it && 1_000 / it.perSecond > longMs) ||
-    [maxRunning?.demand, maxRunning?.perKey].some((it) => it && running.length >= it);
+    [rateLimit?.demand, rateLimit?.perTenant].some((it) => it && 1_000 / it.perSecond > longMs) ||
+    [maxRunning?.demand, maxRunning?.perTenant].some((it) => it && running.length >= it);
   const stuck = open.find((it) => !isLimited && !held.has(it.orderingKey ?? it));
   if (stuck) return new Violation("liveness", `job ${stuck.number} stays ${state(stuck)}`);
   return promises.missing(new Set(open.map(({ id }) => id)));

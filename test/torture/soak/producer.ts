@@ -31,7 +31,7 @@ function times(count: number, act: () => Promise<unknown>): Promise<unknown> {
 }
 
 function newKeys() {
-  return { kind: fresh(), orderingKey: fresh(), fairnessKey: fresh(), idempotencyKey: fresh() };
+  return { kind: fresh(), orderingKey: fresh(), tenant: fresh(), idempotencyKey: fresh() };
 }
 
 /** Adds a job that must run. */

@@ -71,8 +71,8 @@ function demand(name: string, role: string, store: string): string {
     retry: { maxAttempts: 100, backoff: { max: "1s" } },
     deadLetter: { maxAge: "30s" },
     retention: { maxAge: "20s", keys: { maxAge: "30s" } },
-    maxRunning: { perKey: 1_000 },
-    rateLimit: { perKey: { perSecond: 100, burst: 100 } },
+    maxRunning: { perTenant: 1_000 },
+    rateLimit: { perTenant: { perSecond: 100, burst: 100 } },
     schedules: [{ name: "each-minute", cron: "* * * * *" }],
   });
 }

@@ -19,7 +19,7 @@ async function run({ id, act }: Task, job: WorkContext, children: Demand<Task, s
   if (act === "batch") {
     const acts = ["plain", "fail", "reject"] as const;
     const tasks = acts.map((it): Task => ({ id: `${id}/${it}`, act: it }));
-    await job.batch(id, children, tasks, () => ({ fairnessKey: fresh() }));
+    await job.batch(id, children, tasks, () => ({ tenant: fresh() }));
     for (const child of tasks) record({ type: "acknowledged", id: child.id });
   }
   record({ type: "ran", id });

@@ -22,7 +22,7 @@ class AddOptions(TypedDict, total=False):
     """Adds with the same key, kind and request are one job. At most 256 characters."""
     ordering_key: str | None
     """Jobs with the same key run one at a time, in order. At most 256 characters."""
-    fairness_key: str | None
+    tenant: str | None
     """Within a priority, keys such as tenants take turns. At most 256 characters."""
     unique_key: str | None
     """Replaces the request and delay of a job with this key and kind that waits, also for a
@@ -58,7 +58,7 @@ def check_add_options(options: Mapping[str, object]) -> None:
                 check_whole(name, value, 0, 9)
             elif name == "max_attempts":
                 check_whole(name, value, 1, 100)
-            elif name.endswith("_key") or name in ("kind", "traceparent"):
+            elif name.endswith("_key") or name in ("tenant", "kind", "traceparent"):
                 check_text(name, value)
             elif name == "if_exists":
                 check_option(name, value, value in ("keep", "replace"), "keep or replace")
@@ -96,7 +96,7 @@ def encode_add(
         message = pb.AddOptions(
             idempotency_key=options.get("idempotency_key"),
             ordering_key=options.get("ordering_key"),
-            fairness_key=options.get("fairness_key"),
+            tenant=options.get("tenant"),
             unique_key=options.get("unique_key"),
             kind=options.get("kind"),
             max_attempts=options.get("max_attempts"),

@@ -29,7 +29,7 @@ _TEXT_FIELDS = {
     "state": "state",
     "kind": "kind",
     "batch_id": "batch",
-    "fairness_key": "fairness_key",
+    "tenant": "tenant",
     "code": "code",
 }
 
@@ -47,7 +47,7 @@ class JobFilter(TypedDict, total=False):
     """An empty string selects the jobs without a kind."""
     batch_id: str | None
     """The batch that has added the jobs."""
-    fairness_key: str | None
+    tenant: str | None
     """An empty string selects the jobs without one."""
     idempotency_key: str | None
     """The key of the add that made the job. Without `kind`, it selects jobs of all kinds."""
@@ -62,7 +62,7 @@ class JobFilter(TypedDict, total=False):
     ids: Collection[str] | None
     """The ids of 1 to 1,000 jobs."""
     all: bool | None
-    """True confirms an empty filter, `kind` or `fairness_key` in a call that changes jobs."""
+    """True confirms an empty filter, `kind` or `tenant` in a call that changes jobs."""
 
 
 class Admin:

@@ -141,8 +141,8 @@ class RetryableError(_CodedError):
 
     Args:
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
-        hold_key_seconds: No job with this job's fairness key starts for this long, and the
-            attempt is not counted. Use it for a 429 of another API. Jobs without a fairness key
+        hold_key_seconds: No job with this job's tenant starts for this long, and the
+            attempt is not counted. Use it for a 429 of another API. Jobs without a tenant
             share one.
     """
 

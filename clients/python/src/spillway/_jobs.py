@@ -69,7 +69,7 @@ class JobStatus(Generic[Request, Result]):
         kind: As in its add.
         batch_id: The batch that has added it.
         batches: Those that it has begun as a parent, also once it has ended. A list has none.
-        fairness_key: Only a list has it, for open and dead jobs.
+        tenant: Only a list has it, for open and dead jobs.
         created_at: When it was added, in UTC.
         attempts: The attempts that have begun since it was added or last redriven.
         failed_attempts: How many of them have failed since the last one that saved something new.
@@ -85,7 +85,7 @@ class JobStatus(Generic[Request, Result]):
     kind: str | None
     batch_id: str | None
     batches: tuple[JobBatch, ...]
-    fairness_key: str | None
+    tenant: str | None
     created_at: datetime
     attempts: int
     failed_attempts: int
@@ -134,7 +134,7 @@ class RedriveResult(BulkResult):
 
     Attributes:
         skipped: The dead jobs that stay dead, because their unique keys have newer requests.
-        is_full: Some jobs stay dead, because the queue or their fairness key is full.
+        is_full: Some jobs stay dead, because the queue or their tenant is full.
     """
 
     skipped: int
@@ -195,7 +195,7 @@ def read_status(
         kind=job.kind or None,
         batch_id=job.batch or None,
         batches=tuple(JobBatch(it.name, it.demand, it.id) for it in job.batches),
-        fairness_key=job.fairness_key or None,
+        tenant=job.tenant or None,
         created_at=datetime.fromtimestamp(job.created_epoch_ms / 1000, UTC),
         attempts=job.attempts,
         failed_attempts=job.failed_attempts,

@@ -28,7 +28,7 @@ _FIELDS = (
     "priority",
     "run_at_epoch_ms",
     "deadline_ms",
-    "fairness_key",
+    "tenant",
     "ordering_key",
     "idempotency_key",
     "traceparent",

@@ -56,7 +56,7 @@ def check_bulk(bulk: pb.Bulk) -> None:
     for name, value in fields.items():
         if name == "state":
             check_option(name, value, value in states, f"one of these: {', '.join(states)}")
-        elif name in ("kind", "fairness_key") and value == "":
+        elif name in ("kind", "tenant") and value == "":
             wanted = f"confirmed with all, because it would {action} the jobs without one"
             check_option(name, value, is_confirmed, wanted)
         else:
@@ -66,6 +66,6 @@ def check_bulk(bulk: pb.Bulk) -> None:
 
 
 def _check_form(name: str, value: object) -> None:
-    if form := _KEY if name.endswith("_key") else _FORMS.get(name):
+    if form := _KEY if name.endswith("_key") or name == "tenant" else _FORMS.get(name):
         pattern, wanted = form
         check_option(name, value, re.fullmatch(pattern, str(value), re.ASCII) is not None, wanted)

@@ -367,7 +367,7 @@ spec:
                       default: 100000
                       format: int32
                     maxJobsPerKey:
-                      description: "Most of these jobs that one fairness key may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."
+                      description: "Most of these jobs that one tenant may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -496,11 +496,11 @@ spec:
                       maximum: 1000000
                       description: Most jobs of the whole queue that run at once.
                       format: int32
-                    perKey:
+                    perTenant:
                       type: integer
                       minimum: 1
                       maximum: 1000000
-                      description: Most jobs of one fairness key that run at once. Jobs without one share a key.
+                      description: Most jobs of one tenant that run at once. Jobs without one count as one tenant.
                       format: int32
                 rateLimit:
                   type: object
@@ -527,11 +527,11 @@ spec:
                           description: Jobs that may be given out at once after a pause.
                           default: 1
                           format: int32
-                    perKey:
+                    perTenant:
                       type: object
                       required:
                         - perSecond
-                      description: The rate of each fairness key. Jobs without one share a key.
+                      description: The rate of each tenant. Jobs without one count as one tenant.
                       properties:
                         perSecond:
                           type: number

@@ -100,7 +100,7 @@ export class ProducerCalls {
       kind,
       batch,
       request,
-      fairnessKey: job.fairnessKey,
+      tenant: job.tenant,
       attempts: job.acquired,
       failedAttempts: job.failed,
       progress: progress?.text,

@@ -42,11 +42,11 @@ const ordering = {
     "Jobs with the same key are done one after the other, in the order in which they were " +
     "added.",
 } as const;
-const fairness = {
+const tenant = {
   ...key,
   description:
-    "Within a priority, keys such as tenants take turns. The Demand's limits `perKey` count for " +
-    "each. Jobs without one share a key.",
+    "Within a priority, tenants take turns. The Demand's limits `perTenant` count for " +
+    "each. Jobs without one count as one tenant.",
 } as const;
 const unique = {
   ...key,
@@ -101,7 +101,7 @@ export const addHeadersSchema = {
     "spillway-delay": delay,
     "spillway-deadline": deadline,
     "spillway-ordering-key": keyHeader(ordering),
-    "spillway-fairness-key": keyHeader(fairness),
+    "spillway-tenant": keyHeader(tenant),
     "spillway-unique-key": keyHeader(unique),
     "spillway-if-exists": ifExists,
     "spillway-kind": kind,
@@ -126,7 +126,7 @@ export const addOptionsSchema = {
     runAt,
     deadline,
     orderingKey: ordering,
-    fairnessKey: fairness,
+    tenant,
     uniqueKey: unique,
     ifExists,
     kind,
@@ -144,7 +144,7 @@ export interface AddOptionsInput {
   readonly runAt?: string | undefined;
   readonly deadline?: string | undefined;
   readonly orderingKey?: string | undefined;
-  readonly fairnessKey?: string | undefined;
+  readonly tenant?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly ifExists?: "replace" | "keep" | undefined;
   readonly kind?: string | undefined;
@@ -159,7 +159,7 @@ export interface AddHeaders {
   readonly "spillway-delay"?: string;
   readonly "spillway-deadline"?: string;
   readonly "spillway-ordering-key"?: string;
-  readonly "spillway-fairness-key"?: string;
+  readonly "spillway-tenant"?: string;
   readonly "spillway-unique-key"?: string;
   readonly "spillway-if-exists"?: "replace" | "keep";
   readonly "spillway-kind"?: string;
@@ -179,7 +179,7 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
     delay: headers["spillway-delay"],
     deadline: headers["spillway-deadline"],
     orderingKey: decodeKeyHeader(headers["spillway-ordering-key"]),
-    fairnessKey: decodeKeyHeader(headers["spillway-fairness-key"]),
+    tenant: decodeKeyHeader(headers["spillway-tenant"]),
     uniqueKey: decodeKeyHeader(headers["spillway-unique-key"]),
     ifExists: headers["spillway-if-exists"],
     kind: headers["spillway-kind"],
@@ -195,7 +195,7 @@ const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, stri
   delay: "Spillway-Delay",
   deadline: "Spillway-Deadline",
   orderingKey: "Spillway-Ordering-Key",
-  fairnessKey: "Spillway-Fairness-Key",
+  tenant: "Spillway-Tenant",
   uniqueKey: "Spillway-Unique-Key",
   ifExists: "Spillway-If-Exists",
   kind: "Spillway-Kind",
@@ -219,7 +219,7 @@ export function addOptionsOfJson(input: AddOptionsInput, at: string): Result<Add
   return resolveAddOptions(input, (field) => `${at}.${field}`);
 }
 
-const keyFields = ["idempotencyKey", "orderingKey", "fairnessKey", "uniqueKey"] as const;
+const keyFields = ["idempotencyKey", "orderingKey", "tenant", "uniqueKey"] as const;
 
 function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<AddOptions> {
   for (const field of keyFields) {
@@ -249,7 +249,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     runAtEpochMs: input.runAt === undefined ? undefined : Date.parse(input.runAt),
     deadlineMs: deadlineMs.value,
     orderingKey: input.orderingKey,
-    fairnessKey: input.fairnessKey,
+    tenant: input.tenant,
     uniqueKey: input.uniqueKey,
     keepExisting: input.ifExists === "keep" || undefined,
     kind: input.kind,

@@ -61,7 +61,7 @@ const changeFields = {
   },
   all: {
     type: "boolean",
-    description: "Confirms an empty filter, `kind` or `fairnessKey`, which is refused otherwise.",
+    description: "Confirms an empty filter, `kind` or `tenant`, which is refused otherwise.",
   },
   limit: { ...count, description: "The most jobs that this call changes. Default: no limit." },
   ...sliceFields,
@@ -306,16 +306,17 @@ function getBatchRoute(app: FastifyInstance, { node }: WorkContext): void {
 }
 
 function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
-  const description = "Only this key. The empty string means the jobs without one. Default: all.";
-  app.route<DemandRoute & { Body: { readonly fairnessKey?: string } }>({
+  const description =
+    "Only this tenant. The empty string means the jobs without one. Default: all.";
+  app.route<DemandRoute & { Body: { readonly tenant?: string } }>({
     method: "POST",
     url: "/v1/demands/:demand/lift-holds",
     schema: {
       ...tag,
       operationId: "liftHolds",
-      summary: "Ends the holds that workers have put on fairness keys with `holdKey`.",
+      summary: "Ends the holds that workers have put on tenants with `holdKey`.",
       params: demandParams,
-      body: closedObject({ fairnessKey: { type: "string", maxLength: maxKeyLength, description } }),
+      body: closedObject({ tenant: { type: "string", maxLength: maxKeyLength, description } }),
       response: {
         200: jsonResponse("How many keys were held.", {
           type: "object",
@@ -325,8 +326,8 @@ function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
         ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
       },
     },
-    handler: async ({ params: { demand }, body: { fairnessKey } }, reply) => {
-      const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", fairnessKey } as const;
+    handler: async ({ params: { demand }, body: { tenant } }, reply) => {
+      const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", tenant } as const;
       const result = await node.work.call({ demand, case: "liftHolds", value });
       if (!result.ok) return sendProblem(reply, result.refusal);
       return reply.send({ lifted: result.value });

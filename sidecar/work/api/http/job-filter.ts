@@ -16,7 +16,7 @@ export const filterFields = {
   state: { ...jobStateSchema, description: "Only jobs in this state." },
   kind: { ...text, description: "Only jobs of this kind. Empty: those without one." },
   batch: { ...batchIdSchema, description: "Only the jobs of the batch with this id." },
-  fairnessKey: { ...text, description: "Only jobs with this key. Empty: those without one." },
+  tenant: { ...text, description: "Only jobs of this tenant. Empty: those without one." },
   idempotencyKey: { ...key, description: "Only jobs that an add with this key has made." },
   uniqueKey: { ...key, description: "Only jobs with this unique key." },
   orderingKey: { ...key, description: "Only jobs with this ordering key." },
@@ -43,8 +43,8 @@ export interface FilterInput extends Omit<JobFilter, "olderThanMs"> {
 /** Ignores other fields. Refusal: INVALID_ARGUMENT. */
 export function parseFilter(input: FilterInput): Result<JobFilter> {
   const { state, kind, batch, code, ids } = input;
-  const { fairnessKey, idempotencyKey, uniqueKey, orderingKey } = input;
-  const keys = { fairnessKey, idempotencyKey, uniqueKey, orderingKey };
+  const { tenant, idempotencyKey, uniqueKey, orderingKey } = input;
+  const keys = { tenant, idempotencyKey, uniqueKey, orderingKey };
   const olderThan = parseDurationField(input.olderThan, "olderThan");
   if (!olderThan.ok) return olderThan;
   const olderThanMs = olderThan.value;

@@ -54,7 +54,7 @@ export function payloadBytesOf({ outcome, request }: JobInfo): number {
 /** Expensive, because it decodes the result, or the request. */
 function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): object {
   const { id, demand, state, acquired, failed, priority, worker, progress, outcome } = job;
-  const { kind, batch, fairnessKey, failure, request, lastAttempts } = job;
+  const { kind, batch, tenant, failure, request, lastAttempts } = job;
   return {
     id,
     demand,
@@ -62,7 +62,7 @@ function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): obj
     kind,
     batch,
     batches: job.batches?.length ? job.batches : undefined,
-    fairnessKey,
+    tenant,
     attempts: { acquired, failed },
     priority,
     createdAt:

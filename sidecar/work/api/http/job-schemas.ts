@@ -121,7 +121,7 @@ export const jobSchema = {
         },
       },
     },
-    fairnessKey: { type: "string", description: "Only in a list, for an open or dead job." },
+    tenant: { type: "string", description: "Only in a list, for an open or dead job." },
     attempts: {
       type: "object",
       required: ["acquired", "failed"],

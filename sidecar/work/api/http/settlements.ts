@@ -52,9 +52,9 @@ export const settlementSchemas = {
       type: "string",
       maxLength: 64,
       description:
-        "No job with this job's fairness key starts for this long, such as 30s, and a " +
+        "No job with this job's tenant starts for this long, such as 30s, and a " +
         "retryable attempt is not counted. Use it for a 429 of another API. Jobs without a " +
-        "fairness key share one.",
+        "tenant share one.",
     },
     error: applicationErrorSchema,
   }),

@@ -3,7 +3,7 @@
  * - The header `Spillway-Sleep` or `Spillway-Unknown-Kind` gives the job back, with any status.
  * - 2xx completes the job.
  * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
- *   `Spillway-Hold-Key`, it also holds the job's fairness key.
+ *   `Spillway-Hold-Key`, it also holds the job's tenant.
  * - Every other status rejects the job.
  * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */

@@ -99,7 +99,7 @@ create or replace function spillway.add(
   priority int default null,
   run_at timestamptz default null,
   deadline_at timestamptz default null,
-  fairness_key text default null,
+  tenant text default null,
   ordering_key text default null,
   idempotency_key text default null,
   traceparent text default null,
@@ -160,14 +160,14 @@ begin
       'when the job can start, and by at most 7 days.', deadline_at, job.ready_at));
   end if;
   perform spillway.check_key(k.name, k.key) from (values
-    ('fairness_key', fairness_key), ('ordering_key', ordering_key), ('unique_key', unique_key),
+    ('tenant', tenant), ('ordering_key', ordering_key), ('unique_key', unique_key),
     ('idempotency_key', idempotency_key)) k (name, key)
   where k.key is not null;
   job.demand := target.id;
   job.priority := coalesce(priority, 4);
   job.run_at := run_at;
   job.deadline_at := coalesce(deadline_at, job.ready_at + target.default_deadline);
-  job.fairness_key := coalesce(fairness_key, '');
+  job.tenant := coalesce(tenant, '');
   job.ordering_key := ordering_key;
   job.idempotency_key := idempotency_key;
   job.unique_key := unique_key;
@@ -213,7 +213,7 @@ begin
   end if;
   with inserted as (
     insert into spillway.jobs as i (row_id, demand, secret, position, state, state_at, recorded_at,
-      added_at, run_at, ready_at, deadline_at, contract_tag, priority, fairness_key, ordering_key,
+      added_at, run_at, ready_at, deadline_at, contract_tag, priority, tenant, ordering_key,
       idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
     select row_ids[n], demands[at + 1], substr(sha256(seed || int8send(n)), 1, 8),
       case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then row_ids[n] end,
@@ -223,10 +223,10 @@ begin
       case when num_nonnulls(receipt, o ->> 'idempotencyKey', unique_key) > 0 then t end,
       run_at, ready_at,
       coalesce(t + spillway.ms((o ->> 'deadlineMs')::float8), ready_at + deadlines[at + 1]),
-      tag, coalesce((o ->> 'priority')::int, 4), coalesce(o ->> 'fairnessKey', ''),
+      tag, coalesce((o ->> 'priority')::int, 4), coalesce(o ->> 'tenant', ''),
       o ->> 'orderingKey', o ->> 'idempotencyKey', unique_key, (o ->> 'keepExisting')::boolean,
       digest, receipt, o ->> 'kind',
-      nullif(o - array['priority', 'delayMs', 'runAtEpochMs', 'deadlineMs', 'fairnessKey',
+      nullif(o - array['priority', 'delayMs', 'runAtEpochMs', 'deadlineMs', 'tenant',
         'orderingKey', 'idempotencyKey', 'kind', 'uniqueKey', 'keepExisting'], '{}'),
       of_batch, substr(requests, start, length)
     from (

@@ -100,12 +100,12 @@ begin
         select row_id, state, demand = d and state = any (states)
           and (filter ->> 'kind' is null or coalesce(kind, '') = filter ->> 'kind')
           and (filter ->> 'batch' is null or batch = filter ->> 'batch')
-          and (filter ->> 'fairnessKey' is null or fairness_key = filter ->> 'fairnessKey')
+          and (filter ->> 'tenant' is null or tenant = filter ->> 'tenant')
           and (filter ->> 'idempotencyKey' is null or idempotency_key = filter ->> 'idempotencyKey')
           and (filter ->> 'uniqueKey' is null or unique_key = filter ->> 'uniqueKey')
           and (filter ->> 'orderingKey' is null or ordering_key = filter ->> 'orderingKey')
           and (filter ->> 'key' is null
-            or filter ->> 'key' in (fairness_key, ordering_key, idempotency_key, unique_key))
+            or filter ->> 'key' in (tenant, ordering_key, idempotency_key, unique_key))
           and (filter ->> 'code' is null or code = filter ->> 'code'
             or (pattern is not null and left(code, -9) = filter ->> 'code'))
           and (older_than is null or coalesce(since_at, least(recorded_at, state_at)) <= older_than)

@@ -69,12 +69,12 @@ return case when i.idempotency_key is not null then i.added_at + spillway.ms(key
 create or replace function spillway.receipt_until(i spillway.jobs) returns timestamptz language sql stable
 return case when i.receipt is not null then i.added_at + interval '10 minutes' end;
 
--- `free` counts the ready rows whose fairness key is not among `blocked_keys`.
+-- `free` counts the ready rows whose tenant is not among `blocked_keys`.
 create or replace function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb
 language plpgsql as $$
 begin
   return (select jsonb_build_object('ready', count(*),
-    'free', count(*) filter (where fairness_key not in (select unnest(blocked_keys))),
+    'free', count(*) filter (where tenant not in (select unnest(blocked_keys))),
     'blocked', (select count(*) from spillway.jobs where demand = d and state = 'blocked'),
     'delayed', (select count(*) from spillway.jobs where demand = d and state = 'delayed'))
   from spillway.jobs where demand = d and state = 'ready');

@@ -1,7 +1,7 @@
 -- A row as a primary reads it. Its durations count from `age_ms` ago. A volatile function such as
 -- clock_timestamp() would keep the planner from using the order of an index through this view.
 create or replace view spillway.loaded as select
-  row_id, demand, secret, state, priority, fairness_key, ordering_key, position, ready_at, state_at,
+  row_id, demand, secret, state, priority, tenant, ordering_key, position, ready_at, state_at,
   true as has_job,
   -- The job of such a row is read by `key_rows`, together with the others of its unique key.
   unique_key is not null and position is not null and (state < 'done' or state = 'dead') as is_of_key,

@@ -59,7 +59,7 @@ begin
   for r in select found.* from unnest(priorities, keys, from_us, counts) l (priority, key, us, count),
     lateral (select * from spillway.loaded i
       where i.demand = d and i.state = 'ready' and i.priority = l.priority
-        and i.fairness_key = l.key and i.ready_at >= spillway.from_us(l.us - 1)
+        and i.tenant = l.key and i.ready_at >= spillway.from_us(l.us - 1)
         and i.row_id not in (select unnest(known))
       order by i.ready_at, i.row_id limit l.count) found
   loop
@@ -239,12 +239,12 @@ begin
     update spillway.jobs i set state = 'ready'
     where i.row_id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
       and i.state::text = 'blocked'
-    returning i.priority, i.fairness_key, i.ready_at
+    returning i.priority, i.tenant, i.ready_at
   )
   select jsonb_agg(jsonb_build_object(
-    'priority', priority, 'key', fairness_key, 'fromUs', spillway.to_us(ready_at)))
-    into result from (select priority, fairness_key, min(ready_at) as ready_at from freed
-      group by priority, fairness_key limit 64) lanes;
+    'priority', priority, 'key', tenant, 'fromUs', spillway.to_us(ready_at)))
+    into result from (select priority, tenant, min(ready_at) as ready_at from freed
+      group by priority, tenant limit 64) lanes;
   return result;
 end $$;
 
@@ -258,7 +258,7 @@ declare
   changed bigint;
 begin
   insert into spillway.jobs
-    (row_id, demand, secret, state, priority, fairness_key, ready_at, recorded_at, run_at, deadline_at,
+    (row_id, demand, secret, state, priority, tenant, ready_at, recorded_at, run_at, deadline_at,
       kind, contract_tag, request)
   select a."rowId", d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
     to_timestamp(a."runAtEpochMs" / 1000), t + spillway.ms(a."deadlineMs"), a.kind, 0,
@@ -364,7 +364,7 @@ begin
     as c (priority smallint, key text, "untilUs" bigint)
     -- Most priorities have no rows. A lookup from the end crosses few dead ones.
     where (select true from spillway.jobs where demand = d and state = 'ready'
-      and priority = c.priority order by fairness_key desc, ready_at desc limit 1)
+      and priority = c.priority order by tenant desc, ready_at desc limit 1)
   loop
     until := coalesce(spillway.from_us(level."untilUs"), 'infinity');
     after := level.key;
@@ -372,22 +372,22 @@ begin
     for count in 1 .. most loop
       round := '{}';
       if after is not null then
-        select fairness_key, ready_at into lane from spillway.jobs
-        where demand = d and state = 'ready' and priority = level.priority and fairness_key > after
+        select tenant, ready_at into lane from spillway.jobs
+        where demand = d and state = 'ready' and priority = level.priority and tenant > after
           and ready_at <= until
-        order by fairness_key, ready_at limit 1;
+        order by tenant, ready_at limit 1;
       end if;
       if after is null or not found then
         -- Without a cursor, the first lane is known not to come again.
         exit when level.key is null and first is not null;
         until := 'infinity';
         round := jsonb_build_object('roundUs', spillway.to_us(t));
-        select fairness_key, ready_at into lane from spillway.jobs
+        select tenant, ready_at into lane from spillway.jobs
         where demand = d and state = 'ready' and priority = level.priority
-        order by fairness_key, ready_at limit 1;
+        order by tenant, ready_at limit 1;
       end if;
-      exit when not found or lane.fairness_key = first;
-      after := lane.fairness_key;
+      exit when not found or lane.tenant = first;
+      after := lane.tenant;
       first := coalesce(first, after);
       lanes := lanes || (round || jsonb_build_object(
         'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at)));

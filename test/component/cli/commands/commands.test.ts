@@ -72,7 +72,7 @@ test.each([
   [["redrive", "a", "b", "--all", "--limit", "-1"], facts("-1", "whole number")],
   [["cancel", "a", "b", "--limit", "5"], "--all"],
   [["cancel", "a", "b", "--kind", ""], "--all"],
-  [["discard", "a", "b", "--kind", "mail", "--fairness-key", ""], "--all"],
+  [["discard", "a", "b", "--kind", "mail", "--tenant", ""], "--all"],
   [["cancel", "a", "b", "--all", "--with-batches"], "id"],
   [["cancel", "a", "b", "--state", "dead"], facts("dead", "ready", "running")],
   [["jobs", "a", "--older-than", "soon"], "--older-than"],

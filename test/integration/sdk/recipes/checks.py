@@ -43,7 +43,7 @@ def test_a_429_holds_the_tenant(spillway_environment):
         server.shutdown()
     [job] = spillway_environment.added(webhooks.webhooks)
     assert raised.value.hold_key_ms == 60_000
-    assert job.options == {"fairness_key": "ann"}
+    assert job.options == {"tenant": "ann"}
     assert job.outcome.result() is None
 
 

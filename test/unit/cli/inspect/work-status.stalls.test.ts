@@ -85,9 +85,9 @@ test.each<{ when: string; more?: object; options?: AddOptions; programs?: Progra
   { when: "the program wants no more", programs: [{ takes: 1 }] },
   { when: "the Demand is paused", more: { paused: true } },
   { when: "a rate limit holds them", more: { rateLimit: { demand: { perSecond: 0.001 } } } },
-  { when: "their key has a rate limit", more: { rateLimit: { perKey: { perSecond: 0.001 } } } },
+  { when: "their key has a rate limit", more: { rateLimit: { perTenant: { perSecond: 0.001 } } } },
   { when: "maxRunning holds them", more: { maxRunning: { demand: 1 } } },
-  { when: "their key has maxRunning", more: { maxRunning: { perKey: 1 } } },
+  { when: "their key has maxRunning", more: { maxRunning: { perTenant: 1 } } },
   { when: "they are ordered", options: { orderingKey: "one" } },
   { when: "they are delayed", options: { delayMs: 600_000 } },
   {

@@ -165,10 +165,10 @@ export function unblockedJobs(player: QueuePlayer): SeenJob[] {
   });
 }
 
-/** Adds with few fairness keys, priorities and ordering keys, so that they meet. */
+/** Adds with few tenants, priorities and ordering keys, so that they meet. */
 export const mixedAdds: fc.Arbitrary<AddOptions> = fc.record(
   {
-    fairnessKey: fc.constantFrom("a", "a", "b", "c"),
+    tenant: fc.constantFrom("a", "a", "b", "c"),
     priority: fc.constantFrom(4, 4, 4, 7),
     orderingKey: fc.integer({ min: 1, max: 8 }).map(String),
     delayMs: fc.constantFrom(0, 0, 0, 300),

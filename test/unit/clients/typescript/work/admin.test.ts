@@ -13,7 +13,7 @@ async function mixed() {
   app.worker("photos", { good: () => 1, bad: () => Promise.reject(new RejectError("NO", "No.")) });
   await photos.addMany([0, 1], { kind: "good" });
   const bad = await photos.addMany([2, 3, 4], { kind: "bad" });
-  await photos.add(5, { kind: "late", delayMs: 1_000, fairnessKey: "ann" });
+  await photos.add(5, { kind: "late", delayMs: 1_000, tenant: "ann" });
   await app.environment.runDue();
   return { ...app, photos, ids: bad.map(({ id }) => id) };
 }
@@ -21,8 +21,8 @@ async function mixed() {
 test("one filter serves counts and lists", async () => {
   const { photos, ids, environment } = await mixed();
   expect(await photos.counts()).toEqual({ ...zero, done: 2, dead: 3, delayed: 1 });
-  expect(await photos.counts({ fairnessKey: "ann" })).toEqual({ ...zero, delayed: 1 });
-  expect((await photos.list({ state: "delayed" })).jobs).toMatchObject([{ fairnessKey: "ann" }]);
+  expect(await photos.counts({ tenant: "ann" })).toEqual({ ...zero, delayed: 1 });
+  expect((await photos.list({ state: "delayed" })).jobs).toMatchObject([{ tenant: "ann" }]);
   expect(await photos.counts({ olderThanMs: 1 })).toEqual(zero);
   const first = await photos.list({ code: "NO" }, { limit: 2 });
   const second = await photos.list({ code: "NO" }, { cursor: first.next });

@@ -126,7 +126,7 @@ export async function requestsFitTheirKinds(
   // @ts-expect-error The same.
   await photos.addMany([bare], resize);
   // @ts-expect-error The same.
-  await photos.addMany([bare], ({ id }) => ({ kind: "resize", fairnessKey: id }));
+  await photos.addMany([bare], ({ id }) => ({ kind: "resize", tenant: id }));
   // @ts-expect-error The same.
   await job.batch("a", photos, [bare], resize);
   // @ts-expect-error The same.

@@ -4,7 +4,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 import { mixedAdds, QueuePlayer, type SeenJob, stepsOf, unblockedJobs } from "../queue-steps.ts";
 
 const priorityOf = ({ options }: SeenJob): number => options.priority ?? 4;
-const laneOf = (job: SeenJob): string => `${priorityOf(job)}/${job.options.fairnessKey ?? ""}`;
+const laneOf = (job: SeenJob): string => `${priorityOf(job)}/${job.options.tenant ?? ""}`;
 
 test("while a key waits, no other key of its priority is granted twice", () => {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
@@ -44,8 +44,8 @@ test("while a key waits, no other key of its priority is granted twice", () => {
 
 test("a small tenant's job is the second grant behind 10,000 of another", () => {
   const rig = new DemandRig({ queue: { maxJobs: 20_000 } });
-  for (let count = 0; count < 10_000; count++) rig.add({ fairnessKey: "large" });
-  const small = rig.add({ fairnessKey: "small" });
+  for (let count = 0; count < 10_000; count++) rig.add({ tenant: "large" });
+  const small = rig.add({ tenant: "small" });
   expect(rig.queue.explain(small, rig.nowMs)?.reasons).toEqual([
     { code: "NO_WORKER" },
     { code: "TAKING_TURNS", otherKeys: 1 },
@@ -58,10 +58,10 @@ test("a key has at most maxJobsPerKey open jobs, and is refused only then", () =
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer({ queue: { maxJobsPerKey: 3 } });
     const count = (key: string | undefined): number =>
-      player.inState("ready", "delayed", "running").filter((it) => it.options.fairnessKey === key)
+      player.inState("ready", "delayed", "running").filter((it) => it.options.tenant === key)
         .length;
     for (const step of steps) {
-      const isFull = step.is === "add" && count(step.options.fairnessKey) === 3;
+      const isFull = step.is === "add" && count(step.options.tenant) === 3;
       player.play(step);
       if (step.is === "add") expect(player.adds.at(-1)?.id === undefined).toBe(isFull);
       expect(Math.max(...["a", "b", "c", undefined].map(count))).toBeLessThanOrEqual(3);
@@ -72,23 +72,23 @@ test("a key has at most maxJobsPerKey open jobs, and is refused only then", () =
 
 test("a full key is named in the refusal, and does not block other keys", () => {
   const rig = new DemandRig({ queue: { maxJobsPerKey: 1, overflow: "wait" } });
-  rig.add({ fairnessKey: "a" });
+  rig.add({ tenant: "a" });
   const detail = expect.stringMatching(/"a".*queue.maxJobsPerKey is 1/) as string;
-  expect(rig.tryAdd({ fairnessKey: "a" })).toMatchObject({
+  expect(rig.tryAdd({ tenant: "a" })).toMatchObject({
     refusal: { code: "QUEUE_FULL", detail },
   });
-  expect(rig.tryAdd({ fairnessKey: "b" })?.kind).toBe("added");
-  expect(rig.tryAdd({ fairnessKey: "" })).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
+  expect(rig.tryAdd({ tenant: "b" })?.kind).toBe("added");
+  expect(rig.tryAdd({ tenant: "" })).toMatchObject({ refusal: { code: "INVALID_ARGUMENT" } });
 });
 
 test("a redrive of all dead jobs skips those of a full key", () => {
   const rig = new DemandRig({ queue: { maxJobsPerKey: 1 } });
   const worker = rig.worker("worker-0", 2);
-  for (const fairnessKey of ["a", "b"]) {
-    rig.add({ fairnessKey });
+  for (const tenant of ["a", "b"]) {
+    rig.add({ tenant });
     worker.reject();
   }
-  rig.add({ fairnessKey: "a" });
+  rig.add({ tenant: "a" });
   expect(rig.bulk("redrive", {}, { limit: 1 })).toMatchObject({ isFull: true });
   expect(rig.sequences({ state: "dead" })).toEqual([1]);
 });

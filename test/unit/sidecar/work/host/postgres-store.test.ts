@@ -40,15 +40,15 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
   return runnableSeconds >= 60;
 }
 
-const running = (fairnessKey: string) => (rig: DemandRig) => {
+const running = (tenant: string) => (rig: DemandRig) => {
   const worker = rig.worker("worker-0", 1);
-  rig.add({ fairnessKey });
+  rig.add({ tenant });
   worker.started();
   return worker;
 };
 
-const held = (fairnessKey: string) => (rig: DemandRig) => {
-  const worker = running(fairnessKey)(rig);
+const held = (tenant: string) => (rig: DemandRig) => {
+  const worker = running(tenant)(rig);
   worker.fail(worker.lease(), { holdKeyMs: 600_000 });
 };
 
@@ -58,7 +58,7 @@ function useHourlyToken(rig: DemandRig): void {
 }
 
 function dropJob(rig: DemandRig): void {
-  rig.queue.paging.forget(rig.add({ fairnessKey: "a" }));
+  rig.queue.paging.forget(rig.add({ tenant: "a" }));
 }
 
 type Case = [string, PartialDemandOptions, ((rig: DemandRig) => unknown)?];
@@ -66,11 +66,15 @@ type Case = [string, PartialDemandOptions, ((rig: DemandRig) => unknown)?];
 describe("a row that the window does not load", () => {
   test.for<Case>([
     ["there is no limit", {}],
-    ["maxRunning is not reached", { maxRunning: { demand: 2, perKey: 2 } }, running("a")],
-    ["rateLimit is not reached", { rateLimit: { demand: fast, perKey: fast } }],
-    ["another key is at its limit", { maxRunning: { perKey: 1 } }, running("b")],
+    ["maxRunning is not reached", { maxRunning: { demand: 2, perTenant: 2 } }, running("a")],
+    ["rateLimit is not reached", { rateLimit: { demand: fast, perTenant: fast } }],
+    ["another key is at its limit", { maxRunning: { perTenant: 1 } }, running("b")],
     ["another key is held", {}, held("b")],
-    ["its key has tokens again", { rateLimit: { perKey: { perSecond: 1, burst: 999 } } }, dropJob],
+    [
+      "its key has tokens again",
+      { rateLimit: { perTenant: { perSecond: 1, burst: 999 } } },
+      dropJob,
+    ],
   ])("is a stall if %s", async ([, limits, prepare]) => {
     expect(await reportsStall(limits, prepare)).toBe(true);
   });
@@ -79,9 +83,9 @@ describe("a row that the window does not load", () => {
     ["the Demand is paused", { paused: true }],
     ["the Demand is at maxRunning", { maxRunning: { demand: 1 } }, running("b")],
     ["the Demand has no token", { rateLimit: { demand: hourly } }],
-    ["its key is at maxRunning", { maxRunning: { perKey: 1 } }, running("a")],
-    ["its key has used its token", { rateLimit: { perKey: hourly } }, useHourlyToken],
-    ["no key has a token yet", { rateLimit: { perKey: hourly } }],
+    ["its key is at maxRunning", { maxRunning: { perTenant: 1 } }, running("a")],
+    ["its key has used its token", { rateLimit: { perTenant: hourly } }, useHourlyToken],
+    ["no key has a token yet", { rateLimit: { perTenant: hourly } }],
     ["its key is held", {}, held("a")],
   ])("is no stall if %s", async ([, limits, prepare]) => {
     expect(await reportsStall(limits, prepare)).toBe(false);

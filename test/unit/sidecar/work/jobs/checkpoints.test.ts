@@ -298,7 +298,7 @@ describe("a sleep", () => {
     expect(queue.take()?.lease?.sequence).toBe(1n);
   });
 
-  describe.each(["demand", "perKey"])("with a rate limit of %s", (scope) => {
+  describe.each(["demand", "perTenant"])("with a rate limit of %s", (scope) => {
     test.each([
       [ReleaseCause.LOOK, true],
       [ReleaseCause.UNKNOWN_KIND, true],

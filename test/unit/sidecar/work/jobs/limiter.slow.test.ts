@@ -15,11 +15,11 @@ import {
 } from "../queue-steps.ts";
 import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts";
 
-const keyOf = ({ options }: SeenJob): string => options.fairnessKey ?? "";
+const keyOf = ({ options }: SeenJob): string => options.tenant ?? "";
 /** Intervals are whole milliseconds, so that the model and the engine round alike. */
 const rates = fc.record({ perSecond: fc.constantFrom(2, 5, 20), burst: fc.constantFrom(1, 2, 4) });
 const scoped = <T>(limit: fc.Arbitrary<T>) =>
-  fc.record({ demand: limit, perKey: limit }, { requiredKeys: [] });
+  fc.record({ demand: limit, perTenant: limit }, { requiredKeys: [] });
 const anyLimits = fc.record({
   maxRunning: scoped(fc.integer({ min: 1, max: 4 })),
   rateLimit: scoped(rates),
@@ -42,7 +42,11 @@ test("through failovers, a job is granted exactly if no limit forbids it", () =>
     const grants: { readonly key: string; readonly atMs: number }[] = [];
     let beganAtMs = player.rig.nowMs;
     let earlierGrants = 0;
-    const allows = (scope: "demand" | "perKey", key: string, more: readonly string[]): boolean => {
+    const allows = (
+      scope: "demand" | "perTenant",
+      key: string,
+      more: readonly string[],
+    ): boolean => {
       const counts = (it: string): boolean => scope === "demand" || it === key;
       const running = [...player.inState("running").map(keyOf), ...more].filter(counts).length;
       // A queue begins as if a whole burst had just been granted.
@@ -56,10 +60,11 @@ test("through failovers, a job is granted exactly if no limit forbids it", () =>
     for (const step of steps) {
       const runnable: string[] = [];
       for (const key of step.is === "pull" ? unblockedJobs(player).map(keyOf) : []) {
-        if (allows("demand", key, runnable) && allows("perKey", key, runnable)) runnable.push(key);
+        if (allows("demand", key, runnable) && allows("perTenant", key, runnable))
+          runnable.push(key);
       }
       const allowed = ["a", "b", "c", ""].filter(
-        (key) => runnable.length > 0 && allows("perKey", key, []),
+        (key) => runnable.length > 0 && allows("perTenant", key, []),
       );
       const { counts, blockedJobs } = player.rig.queue.snapshot(player.rig.nowMs);
       const job = player.play(step);
@@ -86,12 +91,12 @@ test("through failovers, a job is granted exactly if no limit forbids it", () =>
 
 test("grants that wait for the backup obey the rate when they are sent, and all are sent", () => {
   const stalls = fc.array(fc.tuple(fc.nat(1_500), fc.nat(3)), { maxLength: 20 });
-  const scopes = fc.constantFrom("demand", "perKey");
+  const scopes = fc.constantFrom("demand", "perTenant");
   const property = fc.property(scopes, rates, stalls, (scope, rate, waits) => {
     const rig = new DemandRig({ rateLimit: { [scope]: rate }, lease: { durationMs: 1e9 } });
     rig.queue.holdGrants();
     rig.worker("worker-0", 100);
-    for (let count = 0; count < 20; count++) rig.add({ fairnessKey: "a" });
+    for (let count = 0; count < 20; count++) rig.add({ tenant: "a" });
     const sentAtMs: number[] = [];
     for (const [waitMs, behind] of [...waits, ...Array<[number, number]>(21).fill([500, 0])]) {
       rig.elapse(waitMs);
@@ -105,7 +110,7 @@ test("grants that wait for the backup obey the rate when they are sent, and all 
   fc.assert(property);
 });
 
-test.each(["demand", "perKey"])("a timer grants at the full rate of %s", (scope) => {
+test.each(["demand", "perTenant"])("a timer grants at the full rate of %s", (scope) => {
   const rig = new DemandRig({ rateLimit: { [scope]: { perSecond: 7, burst: 3 } } });
   const worker = rig.worker("worker-0", 100);
   for (let count = 0; count < 100; count++) rig.add();
@@ -114,9 +119,9 @@ test.each(["demand", "perKey"])("a timer grants at the full rate of %s", (scope)
 });
 
 test("a queue has no tokens after a failover, however long it was idle", () => {
-  const options = { rateLimit: { perKey: { perSecond: 1, burst: 5 } } };
+  const options = { rateLimit: { perTenant: { perSecond: 1, burst: 5 } } };
   const from = new DemandRig(options);
-  from.add({ fairnessKey: "a" });
+  from.add({ tenant: "a" });
   from.elapse(60_000);
   const to = restoreQueue(from, new DemandRig(options));
   const worker = to.worker("worker-0", 9);
@@ -127,19 +132,19 @@ test("a queue has no tokens after a failover, however long it was idle", () => {
 });
 
 test("a key that was evicted by a flood of other keys gets no new burst", () => {
-  const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 0.001, burst: 1 } } });
+  const rig = new DemandRig({ rateLimit: { perTenant: { perSecond: 0.001, burst: 1 } } });
   const worker = rig.worker("worker-0", 9);
   rig.elapse(1_000_000);
-  rig.add({ fairnessKey: "a" });
+  rig.add({ tenant: "a" });
   worker.complete();
   rig.elapse(1);
   for (let count = 0; count < maxIdleKeys; count++) {
     rig.effects.length = 0;
     worker.credit(1);
-    rig.cancel(rig.add({ fairnessKey: String(count) }));
+    rig.cancel(rig.add({ tenant: String(count) }));
   }
-  const again = rig.add({ fairnessKey: "a" });
-  const unknown = rig.add({ fairnessKey: "b" });
+  const again = rig.add({ tenant: "a" });
+  const unknown = rig.add({ tenant: "b" });
   rig.elapse(999_998);
   expect([rig.job(again).state, rig.job(unknown).state]).toEqual(["ready", "ready"]);
   rig.elapse(1);
@@ -147,35 +152,35 @@ test("a key that was evicted by a flood of other keys gets no new burst", () => 
 });
 
 test("new limits apply at once, and so does their removal", () => {
-  const rig = new DemandRig({ maxRunning: { perKey: 1 } });
+  const rig = new DemandRig({ maxRunning: { perTenant: 1 } });
   const worker = rig.worker("worker-0", 9);
-  for (let count = 0; count < 5; count++) rig.add({ fairnessKey: "a" });
+  for (let count = 0; count < 5; count++) rig.add({ tenant: "a" });
   const grantedWith = (options: PartialDemandOptions): number => {
     rig.handle({ type: "configure", contract: rigContract, options: queueOptions(options) });
     return worker.deliveries().length;
   };
-  expect(grantedWith({ maxRunning: { perKey: 2 } })).toBe(2);
-  expect(grantedWith({ rateLimit: { perKey: { perSecond: 1, burst: 9 } } })).toBe(2);
+  expect(grantedWith({ maxRunning: { perTenant: 2 } })).toBe(2);
+  expect(grantedWith({ rateLimit: { perTenant: { perSecond: 1, burst: 9 } } })).toBe(2);
   expect(grantedWith({})).toBe(5);
 });
 
 test("an explanation names each limit that stops the job", () => {
   const rateLimit = { demand: { perSecond: 1, burst: 1 } };
-  const rig = new DemandRig({ maxRunning: { perKey: 1 }, rateLimit });
+  const rig = new DemandRig({ maxRunning: { perTenant: 1 }, rateLimit });
   rig.worker("worker-0", 9);
   rig.add();
   const second = rig.add();
   rig.elapse(1_400);
   expect(rig.queue.explain(second, rig.nowMs)?.reasons).toEqual([
-    { code: "MAX_RUNNING", scope: "perKey", limit: 1 },
+    { code: "MAX_RUNNING", scope: "perTenant", limit: 1 },
     { code: "RATE_LIMITED", scope: "demand", remainingMs: 600 },
   ]);
 });
 
 test("a window may load a key without jobs at its first token, before its bucket is full", () => {
-  const rig = new DemandRig({ rateLimit: { perKey: { perSecond: 1, burst: 100 } } });
+  const rig = new DemandRig({ rateLimit: { perTenant: { perSecond: 1, burst: 100 } } });
   const { paging } = rig.queue;
-  paging.forget(rig.add({ fairnessKey: "a" }));
+  paging.forget(rig.add({ tenant: "a" }));
   expect(paging.isBlocked("a")).toBe(true);
   rig.queue.advance(rig.nowMs + 1_000);
   expect(paging.isBlocked("a")).toBe(false);
@@ -185,7 +190,7 @@ describe("fail with holdKey", () => {
   function held(fields: { readonly retryable?: boolean } = {}) {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
     const worker = rig.worker("worker-0", 1);
-    for (const fairnessKey of ["a", "a", "b"]) rig.add({ fairnessKey });
+    for (const tenant of ["a", "a", "b"]) rig.add({ tenant });
     worker.started();
     worker.fail(worker.lease(), { holdKeyMs: 10_000, ...fields });
     return { rig, worker };
@@ -209,7 +214,7 @@ describe("fail with holdKey", () => {
 
   /** The first job is always held, and the others are done. @returns sequence/holds by grant. */
   function grantsOf(adds: readonly AddOptions[], failsOver: boolean): string[] {
-    const player = new QueuePlayer({ maxRunning: { perKey: 1 } });
+    const player = new QueuePlayer({ maxRunning: { perTenant: 1 } });
     for (const options of adds) player.play({ is: "add", options });
     return Array.from({ length: 5 }, () => {
       player.play({ is: "pull" });
@@ -259,7 +264,7 @@ describe("fail with holdKey", () => {
     rig.elapse(4_000);
     const next = restoreQueue(rig, new DemandRig());
     next.worker("worker-0", 9);
-    const later = next.add({ fairnessKey: "a" });
+    const later = next.add({ tenant: "a" });
     next.elapse(5_999);
     expect(next.job(later).state).toBe("ready");
     next.elapse(1);
@@ -268,18 +273,18 @@ describe("fail with holdKey", () => {
 });
 
 test("the snapshot counts the jobs that limits stop, and names only limits that are reached", () => {
-  const rig = new DemandRig({ maxRunning: { demand: 2, perKey: 1 } });
+  const rig = new DemandRig({ maxRunning: { demand: 2, perTenant: 1 } });
   const snapshot = () => rig.queue.snapshot(rig.nowMs);
-  for (const fairnessKey of "aaa") rig.add({ fairnessKey });
+  for (const tenant of "aaa") rig.add({ tenant });
   expect(snapshot().limited).toBeUndefined();
   rig.worker("worker-0", 10);
   expect(snapshot()).toMatchObject({
     blockedJobs: 2,
-    limited: { jobs: 2, by: ["maxRunning.perKey"] },
+    limited: { jobs: 2, by: ["maxRunning.perTenant"] },
   });
-  for (const fairnessKey of "bc") rig.add({ fairnessKey });
+  for (const tenant of "bc") rig.add({ tenant });
   expect(snapshot()).toMatchObject({
     blockedJobs: 3,
-    limited: { jobs: 3, by: ["maxRunning.demand", "maxRunning.perKey"] },
+    limited: { jobs: 3, by: ["maxRunning.demand", "maxRunning.perTenant"] },
   });
 });

@@ -3,7 +3,7 @@ import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../queue-steps.ts";
 
 const request = Uint8Array.from({ length: 50_000 }, (_, index) => index);
-const keys = { fairnessKey: "customer-7", uniqueKey: "cart-7" };
+const keys = { tenant: "customer-7", uniqueKey: "cart-7" };
 
 function finish(rig: DemandRig, count: number): number[] {
   const worker = rig.worker("worker", count);

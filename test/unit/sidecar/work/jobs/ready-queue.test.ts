@@ -49,9 +49,9 @@ describe("priority", () => {
   });
 
   test("a lower priority gets its share also if each grant blocks their common key", () => {
-    const rig = new DemandRig({ maxRunning: { perKey: 1 } });
-    const low = rig.add({ priority: 0, fairnessKey: "a" });
-    for (let count = 0; count < 20; count++) rig.add({ fairnessKey: "a" });
+    const rig = new DemandRig({ maxRunning: { perTenant: 1 } });
+    const low = rig.add({ priority: 0, tenant: "a" });
+    for (let count = 0; count < 20; count++) rig.add({ tenant: "a" });
     const worker = rig.worker("worker-0", 99);
     for (let count = 0; count < 9; count++) worker.complete();
     expect(Number(worker.lease().sequence)).toBe(low);

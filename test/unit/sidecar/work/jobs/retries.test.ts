@@ -125,12 +125,12 @@ test.each([
 
 test("the hold of one key can be lifted, or all holds", () => {
   const { rig, worker, take } = queue();
-  for (const options of [{ fairnessKey: "a" }, { fairnessKey: "b" }, { fairnessKey: "c" }, {}]) {
+  for (const options of [{ tenant: "a" }, { tenant: "b" }, { tenant: "c" }, {}]) {
     rig.add(options);
     worker.fail(take(), { holdKeyMs: hourMs });
   }
-  const steps = ["unknown", "a", "", undefined].map((fairnessKey) => {
-    const reply = rig.liftHolds(fairnessKey);
+  const steps = ["unknown", "a", "", undefined].map((tenant) => {
+    const reply = rig.liftHolds(tenant);
     return [reply, rig.queue.report(rig.nowMs).limited?.jobs ?? 0];
   });
   const expected = [

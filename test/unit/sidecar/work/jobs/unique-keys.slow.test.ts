@@ -151,9 +151,9 @@ test("a job behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is refu
 
 test("an add replaces all options of a job but its priority and its keys", () => {
   const rig = new DemandRig();
-  const fixed = { uniqueKey: "x", priority: 7, fairnessKey: "a", idempotencyKey: "first" };
+  const fixed = { uniqueKey: "x", priority: 7, tenant: "a", idempotencyKey: "first" };
   const sequence = rig.add({ ...fixed, maxAttempts: 2, traceparent: "old" });
-  rig.add({ uniqueKey: "x", priority: 1, fairnessKey: "b", idempotencyKey: "b", maxAttempts: 3 });
+  rig.add({ uniqueKey: "x", priority: 1, tenant: "b", idempotencyKey: "b", maxAttempts: 3 });
   const { options } = rig.queue.record(sequence, rig.nowMs) ?? {};
   expect(options).toMatchObject({ ...fixed, maxAttempts: 3 });
   expect(options?.traceparent).toBeUndefined();

@@ -20,11 +20,11 @@ describe("the share of batches", () => {
   test.each([
     [{ maxJobs: 32 }, {}],
     [{ maxBytes: 320 }, { request: new Uint8Array(10) }],
-    [{ maxJobsPerKey: 32 }, { fairnessKey: "tenant" }],
+    [{ maxJobsPerKey: 32 }, { tenant: "tenant" }],
   ])("halves with each level under %o, and leaves room for an ordinary add", (queue, child) => {
     const rig = new DemandRig({ queue });
     expect([1, 2, 3, 4].map((level) => fill(rig, level, child))).toEqual([16, 8, 4, 2]);
-    expect(rig.tryAdd({ fairnessKey: "tenant" })?.kind).toBe("added");
+    expect(rig.tryAdd({ tenant: "tenant" })?.kind).toBe("added");
   });
 
   test("is a half of the memory too", () => {
@@ -93,7 +93,7 @@ test.each([
   [{}, 1, Array<Child>(5).fill({ request: new Uint8Array(4 * mebibyte) }), 16 * mebibyte - 131_072],
   [{ maxJobs: 8 }, 2, Array<Child>(3).fill({}), 2],
   [{ maxBytes: 100 }, 1, [{ request: new Uint8Array(51) }], 50],
-  [{ maxJobsPerKey: 4 }, 1, Array<Child>(3).fill({ fairnessKey: "a" }), 2],
+  [{ maxJobsPerKey: 4 }, 1, Array<Child>(3).fill({ tenant: "a" }), 2],
   [{ maxPayloadBytes: 10 }, 1, [{ request: new Uint8Array(11) }], 10],
 ])("a page that can never fit gets the limit: %o at level %d", (queue, level, children, bound) => {
   const rig = new DemandRig({ queue });

@@ -10,8 +10,8 @@ test("keys of finished jobs are retained only within the retention limits", () =
   const keys = { maxJobs: 1_000, maxAgeMs: 86_400_000 };
   const rig = new DemandRig({
     retention: { maxJobs: 0, keys },
-    maxRunning: { perKey: 1 },
-    rateLimit: { perKey: { perSecond: 1, burst: 1 } },
+    maxRunning: { perTenant: 1 },
+    rateLimit: { perTenant: { perSecond: 1, burst: 1 } },
   });
   const worker = rig.worker("worker-0");
   const heapBytesAfter = (from: number, to: number): number => {
@@ -21,7 +21,7 @@ test("keys of finished jobs are retained only within the retention limits", () =
       rig.elapse(1);
       worker.credit(1);
       const inLine = count % 2 === 0 ? { uniqueKey: key } : { orderingKey: key };
-      rig.cancel(rig.add({ fairnessKey: key, idempotencyKey: key, kind: key, ...inLine }));
+      rig.cancel(rig.add({ tenant: key, idempotencyKey: key, kind: key, ...inLine }));
     }
     collectGarbage();
     return process.memoryUsage().heapUsed;
@@ -41,13 +41,13 @@ function heapBytes(): number {
 const keyOf = (count: number): string => Buffer.from(String(count).padEnd(36, "-")).toString();
 
 test("with default limits, distinct keys stay below 140 MiB, and all of it is counted", () => {
-  const perKey = { perSecond: 0.001, burst: 1 };
-  const rig = new DemandRig({ retention: { maxJobs: 0 }, rateLimit: { perKey } });
+  const perTenant = { perSecond: 0.001, burst: 1 };
+  const rig = new DemandRig({ retention: { maxJobs: 0 }, rateLimit: { perTenant } });
   const beforeBytes = heapBytes();
   for (let count = 0; count < jobs; count++) {
     const key = keyOf(count);
     rig.effects.length = 0;
-    rig.cancel(rig.add({ fairnessKey: key, uniqueKey: key, idempotencyKey: key }));
+    rig.cancel(rig.add({ tenant: key, uniqueKey: key, idempotencyKey: key }));
   }
   const usedBytes = heapBytes() - beforeBytes;
   const { open, ended } = rig.queue.bytes;

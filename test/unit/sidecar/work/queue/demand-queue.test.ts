@@ -271,7 +271,7 @@ describe("changed options of a running queue", () => {
   test("a new limit tells the admitted workers to lease nothing ahead", () => {
     const rig = new DemandRig();
     const worker = rig.worker("worker-0", 1);
-    const options = queueOptions({ maxRunning: { perKey: 1 } });
+    const options = queueOptions({ maxRunning: { perTenant: 1 } });
     const effects = rig.handle({ type: "configure", contract: rigContract, options });
     expect(sentTo(effects, worker.channel)).toMatchObject([
       { case: "admit", value: { mayLeaseAhead: false } },

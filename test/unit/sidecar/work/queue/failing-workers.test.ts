@@ -96,15 +96,15 @@ describe("a retry", () => {
 
   test("holds up no first attempt, of any key or priority", () => {
     const { rig, broken, retry } = retryWaits();
-    const added = [{}, { fairnessKey: "other" }, { priority: 0 }].map((it) => rig.add(it));
+    const added = [{}, { tenant: "other" }, { priority: 0 }].map((it) => rig.add(it));
     expect(sequencesOf(broken)).toEqual([retry, ...added]);
   });
 
-  test("loses no turn of its fairness key to the first attempts that pass it", () => {
+  test("loses no turn of its tenant to the first attempts that pass it", () => {
     const { rig, good, broken, retry } = retryWaits();
     broken.credit(-99);
     rig.add();
-    rig.add({ fairnessKey: "other" });
+    rig.add({ tenant: "other" });
     broken.credit(1);
     good.credit(1);
     expect(sequencesOf(good).at(-1)).toBe(retry);

@@ -13,7 +13,7 @@ describe("the filter", () => {
   function mixed(): DemandRig {
     const queue = new FailingOver();
     const { rig, worker } = queue;
-    const adds = [{ kind: "a", fairnessKey: "x" }, { kind: "b", fairnessKey: "x" }, { kind: "a" }];
+    const adds = [{ kind: "a", tenant: "x" }, { kind: "b", tenant: "x" }, { kind: "a" }];
     for (const [index, end] of (["reject", "complete", "fail"] as const).entries()) {
       rig.add(adds[index]);
       queue.take();
@@ -30,11 +30,11 @@ describe("the filter", () => {
     [{ kind: "a" }, [1, 3]],
     [{ kind: "" }, [5]],
     [{ batch }, [5]],
-    [{ fairnessKey: "x" }, [1, 2]],
-    [{ fairnessKey: "" }, [3, 5]],
+    [{ tenant: "x" }, [1, 2]],
+    [{ tenant: "" }, [3, 5]],
     [{ code: "BAD" }, [1, 3]],
     [{ olderThanMs: 10 }, [1, 2, 3]],
-    [{ kind: "a", fairnessKey: "x" }, [1]],
+    [{ kind: "a", tenant: "x" }, [1]],
   ])("%o selects the same jobs for a list, a count and a cancel", (filter, sequences) => {
     const rig = mixed();
     expect(rig.sequences(filter)).toEqual(sequences);
@@ -79,7 +79,7 @@ describe("the filter", () => {
     { action: "cancel", filter: {} },
     { action: "discard", filter: { kind: undefined } },
     { action: "cancel", filter: { kind: "" } },
-    { action: "redrive", filter: { kind: "mail", fairnessKey: "" } },
+    { action: "redrive", filter: { kind: "mail", tenant: "" } },
     { action: "discard", filter: { code: "" } },
     { action: "cancel", filter: { batch: "" } },
     { action: "cancel", filter: { ids: [] } },
@@ -93,7 +93,7 @@ describe("the filter", () => {
     expect(validateBulk(bulk)?.code).toBe("INVALID_ARGUMENT");
   });
 
-  test.each([{}, { kind: "", fairnessKey: "" }])("may be %j for a count, or with all", (filter) => {
+  test.each([{}, { kind: "", tenant: "" }])("may be %j for a count, or with all", (filter) => {
     expect(validateBulk({ action: "count", filter })).toBeUndefined();
     expect(validateBulk({ action: "cancel", filter, all: true })).toBeUndefined();
   });

@@ -42,7 +42,7 @@ test("each filter finds its jobs, including finished ones, newest first", () => 
 test("a text finds a short id, a part of an error, a Demand, and a finished job's key", () => {
   const rig = new DemandRig();
   const worker = rig.worker("worker", 2);
-  const done = rig.add({ fairnessKey: "customer-7" });
+  const done = rig.add({ tenant: "customer-7" });
   worker.complete();
   const dead = rig.add();
   worker.reject();

@@ -28,9 +28,9 @@ test("a full queue takes 16 MiB more for each half of its reserve", () => {
   expect(shares.map((reserveShare) => fill(rig, { reserveShare }, request))).toEqual([2, 16, 16]);
 });
 
-test("the reserve extends the limit of a fairness key", () => {
+test("the reserve extends the limit of a tenant", () => {
   const rig = new DemandRig({ queue: { maxJobsPerKey: 3 } });
-  const counts = shares.map((reserveShare) => fill(rig, { reserveShare, fairnessKey: "ann" }));
+  const counts = shares.map((reserveShare) => fill(rig, { reserveShare, tenant: "ann" }));
   expect(counts).toEqual([3, 2_000, 2_000]);
 });
 

@@ -31,7 +31,7 @@ test("the charge returns to nothing when the jobs and their outcomes are gone", 
   const rig = new PodsRig({
     retention: { maxAgeMs: 1_000, keys: { maxJobs: 9, maxAgeMs: 1_000 } },
   });
-  rig.add("a", { idempotencyKey: "one", orderingKey: "a", fairnessKey: "b" }, 5_000);
+  rig.add("a", { idempotencyKey: "one", orderingKey: "a", tenant: "b" }, 5_000);
   rig.add("a", { uniqueKey: "c" }, 5_000);
   rig.add("a", { uniqueKey: "c" }, 50);
   for (const sequence of rig.queue.sequences())

@@ -62,7 +62,7 @@ function damage(message: PodMessage, place: number, choice: number): void {
 
 /** Jobs in every state, two failovers, and a worker at each primary. */
 function useQueue(rig: PodsRig): void {
-  const keys = { idempotencyKey: "once", orderingKey: "order", fairnessKey: "tenant" };
+  const keys = { idempotencyKey: "once", orderingKey: "order", tenant: "tenant" };
   const adds = [keys, {}, {}, {}, { delayMs: 500, uniqueKey: "u" }, { deadlineMs: 900 }];
   rig.give("b", ...adds.map((it) => rig.addInput(it)));
   for (const next of ["stopping", "ended", undefined] as const) {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 
 const complete = { kind: "complete", result: new Uint8Array() } as const;
-const tenant = { fairnessKey: "ann" };
+const tenant = { tenant: "ann" };
 const error = { code: "TOO_MANY_REQUESTS", message: "", retryable: true, details: "" };
 const hold = { kind: "fail", error, holdKeyMs: 60_000 } as const;
 
@@ -85,7 +85,7 @@ test.each([
   expect(seen.mostLeased).toBe(1);
 });
 
-test("no job that was leased ahead starts after its worker has held the fairness key", async () => {
+test("no job that was leased ahead starts after its worker has held the tenant", async () => {
   const { time, starts, seen, startWorker } = await rig(100);
   await startWorker("worker", () => 1, 30);
   await time.elapse(3_000);

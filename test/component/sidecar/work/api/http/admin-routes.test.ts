@@ -83,7 +83,7 @@ describe("a call that changes jobs by a filter", () => {
   test("passes on the whole filter", async () => {
     const fixture = await withDeadJobs();
     const calls = vi.spyOn(fixture.node.work, "call");
-    const filter = { state: "dead", kind: "", batch: "b", fairnessKey: "k", ids: ["t9"] };
+    const filter = { state: "dead", kind: "", batch: "b", tenant: "k", ids: ["t9"] };
     await post(fixture, "redrive", { ...filter, code: "BAD", olderThan: "1h", restart: true });
     const whole = { ...filter, code: "BAD", olderThanMs: 3_600_000 };
     const value = { action: "redrive", filter: whole, restart: true };

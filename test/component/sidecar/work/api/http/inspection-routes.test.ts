@@ -215,12 +215,12 @@ describe("with a token", () => {
     expect((await valueOf(fetchJobs(ops, { search: "a&b=ü" }))).jobs).toEqual([jobs[2]]);
   });
 
-  test("a list takes the kind, the batch and the fairness key", async () => {
+  test("a list takes the kind, the batch and the tenant", async () => {
     const { cluster, web, ops, ready } = await rig();
-    const id = await cluster.add(web, "echo", { kind: "resize", fairnessKey: "ann" });
+    const id = await cluster.add(web, "echo", { kind: "resize", tenant: "ann" });
     const list = async (query: JobQuery) => (await valueOf(fetchJobs(ops, query))).jobs;
     expect(await list({ kind: "resize" })).toMatchObject([{ id, kind: "resize" }]);
-    expect(await list({ fairnessKey: "ann" })).toMatchObject([{ id }]);
+    expect(await list({ tenant: "ann" })).toMatchObject([{ id }]);
     expect(await list({ kind: "", state: "ready" })).toMatchObject([{ id: ready }]);
     expect(await list({ batch: `1.${ready}.0.send` })).toEqual([]);
   });
@@ -330,7 +330,7 @@ describe("with a token", () => {
 describe("of a replicated queue", () => {
   async function withEndedJobs() {
     const pods = await ReplicatedPods.start();
-    for (const pod of pods.all.slice(1)) await pods.add(pod, { fairnessKey: "ann" });
+    for (const pod of pods.all.slice(1)) await pods.add(pod, { tenant: "ann" });
     const done = await pods.work();
     const dead = await pods.work({ kind: "reject", error });
     return { pods, done, dead, opsOf: (pod: ClusterNode) => endpointOf(pods.cluster, pod) };
@@ -364,7 +364,7 @@ describe("of a replicated queue", () => {
     await pods.cluster.time.elapse(10_000);
     const ops = opsOf(pods.role("primary"));
     expect(await Promise.all([done, dead].map((id) => valueOf(fetchJob(ops, id))))).toMatchObject([
-      { attempts: [{ worker: "worker", end: "done" }], fairnessKey: "ann" },
+      { attempts: [{ worker: "worker", end: "done" }], tenant: "ann" },
       { attempts: [{ worker: "worker", end: "failed", code: "BAD" }] },
     ]);
     const [queue] = (await valueOf(fetchActivity(ops, { demand: "echo", steps: true }))).queues;

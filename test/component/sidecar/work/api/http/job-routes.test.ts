@@ -106,9 +106,9 @@ describe("POST jobs", () => {
     "treats the key %.6s in %s as the same key as in a bulk add",
     async (key, encoding) => {
       const fixture = await apiFixture();
-      const options = { idempotencyKey: key, orderingKey: key, fairnessKey: key };
+      const options = { idempotencyKey: key, orderingKey: key, tenant: key };
       const header = Buffer.from(key, encoding).toString("latin1");
-      const names = ["idempotency-key", "spillway-ordering-key", "spillway-fairness-key"];
+      const names = ["idempotency-key", "spillway-ordering-key", "spillway-tenant"];
       const seen = watchOptions(fixture);
       const id = await added(fixture, {
         body: {},
