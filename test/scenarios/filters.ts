@@ -51,6 +51,15 @@ filters.scenario("a list has the request, the labels and the failure of a job", 
   ]);
 });
 
+filters.scenario("a job has its tenant in a list after it has ended", async (queue) => {
+  await queue.addEnded({}, { tenant: "ann" });
+  await queue.cancel(await queue.add({}, { delayMs: hourMs, tenant: "bob" }));
+  expect((await queue.list()).jobs).toMatchObject([
+    { state: "done", tenant: "ann" },
+    { state: "cancelled", tenant: "bob" },
+  ]);
+});
+
 filters.scenario("an error without a code is found by the name of its class", async (queue) => {
   const id = await queue.addEnded({ throws: "Order 12 broke." }, { maxAttempts: 1 });
   await queue.addEnded({ reject: { ...reject, code: "Error_12345678" } });

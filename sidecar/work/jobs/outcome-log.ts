@@ -142,7 +142,7 @@ export class OutcomeLog {
       if (!(entry instanceof EndedJob) || excerptSizeOf(entry) === 0) continue;
       this.#excerptBytes -= excerptSizeOf(entry);
       this.#strippedThrough = entry.outcomeNumber;
-      entry.request = entry.tenant = entry.uniqueKey = undefined;
+      entry.request = entry.uniqueKey = undefined;
       out.push(entry);
     }
     return out;
@@ -229,10 +229,10 @@ function isDead(entry: Entry | undefined): entry is DeadEntry {
 
 function sizeOf(known: KnownJob): number {
   const dead = known instanceof EndedJob ? undefined : known;
-  const ownKeyChars = (dead?.tenant?.length ?? 0) + (dead?.uniqueKey?.length ?? 0);
+  const ownKeyChars = dead?.uniqueKey?.length ?? 0;
   const ownBytes = (dead?.request.length ?? 0) + checkpointBytes(known) + 2 * ownKeyChars;
-  const { orderingKey = "", kind = "", batch = "" } = known;
-  const keyBytes = 2 * (orderingKey.length + kind.length + batch.length);
+  const { orderingKey = "", tenant = "", kind = "", batch = "" } = known;
+  const keyBytes = 2 * (orderingKey.length + tenant.length + kind.length + batch.length);
   return (
     entryOverheadBytes + ownBytes + keyBytes + attemptBytes(known) + outcomeBytes(known.outcome)
   );
@@ -240,9 +240,9 @@ function sizeOf(known: KnownJob): number {
 
 function excerptSizeOf(known: KnownJob): number {
   if (!(known instanceof EndedJob)) return 0;
-  const { request, tenant = "", uniqueKey = "" } = known;
+  const { request, uniqueKey = "" } = known;
   const requestBytes = request === undefined ? 0 : viewOverheadBytes + request.length;
-  return requestBytes + 2 * (tenant.length + uniqueKey.length);
+  return requestBytes + 2 * uniqueKey.length;
 }
 
 function outcomeBytes(outcome: Outcome | undefined): number {

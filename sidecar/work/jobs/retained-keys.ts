@@ -11,6 +11,7 @@ import { optionsMessage } from "../core/add-options.ts";
 
 /** An add that had an idempotency key. */
 export interface KeyedAdd {
+  readonly tenant: string | undefined;
   readonly kind: string | undefined;
   readonly key: string;
   readonly digest: string;
@@ -21,10 +22,11 @@ export interface KeyedAdd {
 /** Expired keys are removed this much later, so that they need few ticks of their own. */
 const sweepDelayMs = 1_000;
 
-/** The memory of an entry besides its key and kind. A test compares it with the heap. */
+/** The memory of an entry besides its strings. A test compares it with the heap. */
 const entryOverheadBytes = 512;
 
 class RetainedKey implements KeyedAdd, Recorded {
+  readonly tenant: string | undefined;
   readonly kind: string | undefined;
   readonly key: string;
   readonly digest: string;
@@ -33,7 +35,8 @@ class RetainedKey implements KeyedAdd, Recorded {
   sequence = 0;
   heapIndex = -1;
 
-  constructor({ kind, key, digest, id, addedAtMs }: KeyedAdd) {
+  constructor({ tenant, kind, key, digest, id, addedAtMs }: KeyedAdd) {
+    this.tenant = tenant;
     this.kind = kind;
     this.key = key;
     this.digest = digest;
@@ -42,9 +45,9 @@ class RetainedKey implements KeyedAdd, Recorded {
   }
 
   fields(nowMs: number): ReturnType<Recorded["fields"]> {
-    const { kind, key: idempotencyKey, digest, id: receiptFor } = this;
+    const { tenant, kind, key: idempotencyKey, digest, id: receiptFor } = this;
     const createdMsAgo = nowMs - this.addedAtMs;
-    const options = optionsMessage({ kind, idempotencyKey });
+    const options = optionsMessage({ tenant, kind, idempotencyKey });
     return { state: "key", options, digest, receiptFor, createdMsAgo };
   }
 }
@@ -69,7 +72,7 @@ export class RetainedKeys {
     return this.#sizeBytes + this.#byKey.overheadBytes;
   }
 
-  /** The part of `sizeBytes` that the keys and their kinds take. */
+  /** The part of `sizeBytes` that the keys, their kinds and their tenants take. */
   get keyBytes(): number {
     return this.sizeBytes - this.#byAge.size * entryOverheadBytes;
   }
@@ -90,10 +93,10 @@ export class RetainedKeys {
 
   restore(restored: RestoredRecord): void {
     const { options, digest, receiptFor: id, createdMsAgo } = restored.record;
-    const { kind, idempotencyKey: key } = options ?? {};
+    const { tenant, kind, idempotencyKey: key } = options ?? {};
     if (key === undefined || id === "") return;
     const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
-    this.add({ kind, key, digest, id, addedAtMs }, restored);
+    this.add({ tenant: tenant || undefined, kind, key, digest, id, addedAtMs }, restored);
   }
 
   /** Evicts the keys that exceed the limits. */
@@ -127,6 +130,6 @@ export class RetainedKeys {
   }
 }
 
-function sizeOf({ kind = "", key }: KeyedAdd): number {
-  return entryOverheadBytes + 2 * (kind.length + key.length);
+function sizeOf({ tenant = "", kind = "", key }: KeyedAdd): number {
+  return entryOverheadBytes + 2 * (tenant.length + kind.length + key.length);
 }

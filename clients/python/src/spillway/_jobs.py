@@ -69,7 +69,7 @@ class JobStatus(Generic[Request, Result]):
         kind: As in its add.
         batch_id: The batch that has added it.
         batches: Those that it has begun as a parent, also once it has ended. A list has none.
-        tenant: Only a list has it, for open and dead jobs.
+        tenant: Only a list has it.
         created_at: When it was added, in UTC.
         attempts: The attempts that have begun since it was added or last redriven.
         failed_attempts: How many of them have failed since the last one that saved something new.

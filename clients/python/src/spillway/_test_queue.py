@@ -107,7 +107,7 @@ class AddedJob:
             kind=self._add.options.kind,
             batch=self.batch_id,
             batches=None if is_listed else self._batches(),
-            tenant=self._add.options.tenant if is_listed and has_request else None,
+            tenant=self._add.options.tenant if is_listed else None,
             created_epoch_ms=self._created_epoch_ms,
             attempts=self.attempts,
             failed_attempts=self._failed_attempts,

@@ -121,7 +121,7 @@ export const jobSchema = {
         },
       },
     },
-    tenant: { type: "string", description: "Only in a list, for an open or dead job." },
+    tenant: { type: "string", description: "Only in a list." },
     attempts: {
       type: "object",
       required: ["acquired", "failed"],

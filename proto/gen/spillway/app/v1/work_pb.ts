@@ -705,7 +705,7 @@ export type JobStatus = Message<"spillway.app.v1.JobStatus"> & {
   failure?: Refusal | undefined;
 
   /**
-   * Only in a list, for a job that is open or dead: as in the add.
+   * Only in a list: as in the add.
    *
    * @generated from field: optional string tenant = 12;
    */

@@ -40,7 +40,10 @@ test("excerpts displace no outcome: the oldest go first, from the replicas too",
   expect(rig.queue.bytes.ended).toBeLessThanOrEqual(8_000);
   expect(sequences.filter(hasExcerpt(rig))).toEqual([9, 10]);
   expect([...rig.queue.takeChanges()].sort()).toEqual([10, 8]);
-  expect(rig.queue.record(8, 0)).toMatchObject({ options: undefined, request: { length: 0 } });
+  expect(rig.queue.record(8, 0)).toMatchObject({
+    options: { tenant: keys.tenant, uniqueKey: undefined },
+    request: { length: 0 },
+  });
 });
 
 test("outcomes beyond maxJobs are evicted together: at 1 % more, or after a quiet second", () => {
