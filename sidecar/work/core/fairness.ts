@@ -1,8 +1,8 @@
 /**
- * Fairness between the keys of one queue. The grantable jobs of one key and one priority form a
+ * Fairness between the tenants of one queue. The grantable jobs of one tenant and one priority form a
  * lane, and the lanes of a priority are served in rotation. This is deficit round robin in which
  * every job costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so
- * its job waits for at most one grant of each other key.
+ * its job waits for at most one grant of each other tenant.
  *
  * Source: M. Shreedhar, G. Varghese, "Efficient Fair Queuing Using Deficit Round Robin", 1995.
  */
@@ -35,7 +35,7 @@ const byFirstJob: HeapAccess<{ readonly order: number; ageIndex: number }> = {
   },
 };
 
-/** The usage that counts against the limits of a key, or of a whole queue. See limiter.ts. */
+/** The usage that counts against the limits of a tenant, or of a whole queue. See limiter.ts. */
 export interface Usage {
   /** The number of live leases. */
   running: number;
@@ -47,9 +47,9 @@ export interface Usage {
 
 /** The state of one tenant. */
 export class Tenant<T extends Queued> implements Usage {
-  /** Empty for the jobs without a key. */
+  /** Empty for the jobs without a tenant. */
   readonly name: string;
-  /** One for each priority that the key has used. */
+  /** One for each priority that the tenant has used. */
   lanes: readonly Lane<T>[] = [];
   /** Its ready, delayed and running jobs. */
   openJobs = 0;
@@ -57,7 +57,7 @@ export class Tenant<T extends Queued> implements Usage {
   queuedJobs = 0;
   /** A limit keeps its lanes out of the round. */
   isBlocked = false;
-  /** A job has held the key, so its next grant goes to its oldest job of any priority. */
+  /** A job has held the tenant, so its next grant goes to its oldest job of any priority. */
   owesTurn = false;
   running = 0;
   unsent = 0;
@@ -75,9 +75,9 @@ export class Tenant<T extends Queued> implements Usage {
   }
 }
 
-/** The grantable jobs of one key and one priority, first in, first out. */
+/** The grantable jobs of one tenant and one priority, first in, first out. */
 export class Lane<T extends Queued> {
-  readonly key: Tenant<T>;
+  readonly tenant: Tenant<T>;
   readonly level: Level<T>;
   readonly firstAttempts = new IndexedHeap<T>(byOrder);
   /** The jobs that have failed before. Most lanes never have one. */
@@ -89,8 +89,8 @@ export class Lane<T extends Queued> {
   order = 0;
   ageIndex = -1;
 
-  constructor(key: Tenant<T>, level: Level<T>) {
-    this.key = key;
+  constructor(tenant: Tenant<T>, level: Level<T>) {
+    this.tenant = tenant;
     this.level = level;
   }
 
@@ -156,7 +156,7 @@ export class Level<T extends Queued> {
 
   /** Lets a lane join, stay or leave after it has changed. */
   update(lane: Lane<T>): void {
-    const first = lane.key.isBlocked ? undefined : lane.first();
+    const first = lane.tenant.isBlocked ? undefined : lane.first();
     const isMember = lane.ageIndex >= 0;
     if (first === undefined) {
       if (isMember) this.#leave(lane);

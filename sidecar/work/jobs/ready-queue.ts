@@ -4,9 +4,9 @@
  * weighted round robin: while k lower priorities wait, each gets one of 9 + k grants. Time plays no
  * part, so a backlog of any age never delays an urgent job. A new primary counts from 0.
  *
- * Within a priority the tenants are served round-robin (fairness.ts), and each key is first
- * in, first out. A job that puts its key on hold goes to the back. That does not help the key's
- * jobs of lower priorities, so the first grant after a hold goes to the key's oldest job.
+ * Within a priority the tenants are served round-robin (fairness.ts), and each tenant is first
+ * in, first out. A job that puts its tenant on hold goes to the back. That does not help the tenant's
+ * jobs of lower priorities, so the first grant after a hold goes to the tenant's oldest job.
  *
  * An ordering key lists all its open jobs by position, whether they are ready, delayed or running.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
@@ -98,12 +98,12 @@ export class ReadyQueue {
     if (next?.state === "ready" && next.readyIndex < 0) this.add(next);
   }
 
-  /** Takes the jobs of a key out of the round, or puts them back, without touching any. */
-  setBlocked(key: Tenant<Job>, isBlocked: boolean): void {
-    if (key.isBlocked === isBlocked) return;
-    key.isBlocked = isBlocked;
-    this.#grantable += isBlocked ? -key.queuedJobs : key.queuedJobs;
-    for (const lane of key.lanes) lane.level.update(lane);
+  /** Takes the jobs of a tenant out of the round, or puts them back, without touching any. */
+  setBlocked(tenant: Tenant<Job>, isBlocked: boolean): void {
+    if (tenant.isBlocked === isBlocked) return;
+    tenant.isBlocked = isBlocked;
+    this.#grantable += isBlocked ? -tenant.queuedJobs : tenant.queuedJobs;
+    for (const lane of tenant.lanes) lane.level.update(lane);
   }
 
   /** Chooses the next job, which the caller must grant. It looks at no more than ten levels. */
@@ -115,7 +115,7 @@ export class ReadyQueue {
 
   /**
    * The next job of the highest priority that has not failed before. Its grant takes no turn of
-   * its key or priority, because a retry that it passes could otherwise lose every turn.
+   * its tenant or priority, because a retry that it passes could otherwise lose every turn.
    */
   nextFirstAttempt(): Job | undefined {
     for (const level of this.#levels) {
@@ -158,10 +158,10 @@ export class ReadyQueue {
     if (due === undefined) for (const it of this.#levels) if (isWaiting(it)) it.passedOver += 1;
     chosen.passedOver = 0;
     const job = chosen.next();
-    const key = job?.lane?.key;
-    if (key?.owesTurn !== true) return job;
-    key.owesTurn = false;
-    const firsts = key.lanes.flatMap((lane) => lane.first() ?? []);
+    const tenant = job?.lane?.tenant;
+    if (tenant?.owesTurn !== true) return job;
+    tenant.owesTurn = false;
+    const firsts = tenant.lanes.flatMap((lane) => lane.first() ?? []);
     return firsts.sort((one, other) => one.order - other.order)[0];
   }
 
@@ -178,20 +178,20 @@ export class ReadyQueue {
 
   #count(lane: Lane<Job>, change: 1 | -1): void {
     lane.level.update(lane);
-    lane.key.queuedJobs += change;
-    if (!lane.key.isBlocked) this.#grantable += change;
+    lane.tenant.queuedJobs += change;
+    if (!lane.tenant.isBlocked) this.#grantable += change;
   }
 
-  #lane(key: Tenant<Job>, priority: number): Lane<Job> {
-    for (const lane of key.lanes) if (lane.level.priority === priority) return lane;
+  #lane(tenant: Tenant<Job>, priority: number): Lane<Job> {
+    for (const lane of tenant.lanes) if (lane.level.priority === priority) return lane;
     const level = this.#levels.find((it) => it.priority === priority) ?? new Level<Job>(priority);
     if (!this.#levels.includes(level)) {
       this.#levels.push(level);
       this.#levels.sort((one, other) => other.priority - one.priority);
     }
-    const lane = new Lane(key, level);
-    // `push` would reserve room for 16 more lanes in every key.
-    key.lanes = key.lanes.concat(lane);
+    const lane = new Lane(tenant, level);
+    // `push` would reserve room for 16 more lanes in every tenant.
+    tenant.lanes = tenant.lanes.concat(lane);
     return lane;
   }
 }

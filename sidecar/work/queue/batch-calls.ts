@@ -131,7 +131,7 @@ function hasRoom(state: DemandState, id: string, growth: BatchGrowth): boolean {
   }
   for (const [key, count] of growth.byKey) {
     const isKeyFull =
-      store.limiter.openJobs(key) + count > (options.queue.maxJobsPerKey ?? Infinity);
+      (store.tenants.find(key)?.openJobs ?? 0) + count > (options.queue.maxJobsPerKey ?? Infinity);
     if (isKeyFull && usage.byKey.has(key)) return false;
   }
   return isWithin(state, growth, options.queue) && hasMemory(state, growth);

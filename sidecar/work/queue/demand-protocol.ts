@@ -323,7 +323,7 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
       const delayMs =
         fail.delayMs === undefined ? undefined : Math.min(fail.delayMs, maxDurationMs);
       const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
-      if (holdMs > 0) state.store.limiter.hold(laneOf(job).key, nowMs + holdMs);
+      if (holdMs > 0) state.store.limiter.hold(laneOf(job).tenant, nowMs + holdMs);
       if (holdMs > 0 && error.retryable) {
         // A delay that the hold covers is left out, so that lifting the hold starts the job.
         const ownDelayMs = delayMs !== undefined && delayMs > holdMs ? delayMs : 0;

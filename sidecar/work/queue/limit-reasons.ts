@@ -17,11 +17,11 @@ export type LimitReason =
 /** @param job must be open. */
 export function limitReasons(state: DemandState, job: Job, nowMs: number): LimitReason[] {
   const { store, schedules } = state;
-  const { key, level } = laneOf(job);
-  const reasons: LimitReason[] = job.state === "ready" ? store.limiter.reached(key, nowMs) : [];
+  const { tenant, level } = laneOf(job);
+  const reasons: LimitReason[] = job.state === "ready" ? store.limiter.reached(tenant, nowMs) : [];
   const first = store.ready.uniqueKeys.first(job) ?? job;
   if (first !== job) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", jobId: first.id });
-  if (job.readyIndex >= 0 && !key.isBlocked) {
+  if (job.readyIndex >= 0 && !tenant.isBlocked) {
     const { priority } = job;
     const oneIn = store.ready.shareOf(priority);
     if (oneIn !== undefined) reasons.push({ code: "LOWER_PRIORITY", priority, oneIn });

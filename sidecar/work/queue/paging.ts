@@ -46,7 +46,7 @@ export class Paging {
   /** Whether any ready row could be granted now, unless its key is among `blockedKeys`. */
   get allowsGrant(): boolean {
     const { limiter } = this.#state.store;
-    return this.#state.isGranting && limiter.allowsGrant && limiter.allowsNewKey;
+    return this.#state.isGranting && limiter.allowsGrant && limiter.allowsNewTenant;
   }
 
   /** A sequence that no job has. Those of earlier terms may be anywhere. */
@@ -158,21 +158,21 @@ export class Paging {
 
   /** @param key is empty for the jobs without one. */
   isBlocked(key: string): boolean {
-    const { limiter } = this.#state.store;
-    const known = limiter.find(key);
+    const { tenants, limiter } = this.#state.store;
+    const known = tenants.find(key);
     return known !== undefined && limiter.isBlocked(known);
   }
 
   /** The number of jobs that wait for their turn in a lane. */
   jobsOf(priority: number, key: string): number {
-    const lanes = this.#state.store.limiter.find(key)?.lanes;
+    const lanes = this.#state.store.tenants.find(key)?.lanes;
     const lane = lanes?.find(({ level }) => level.priority === priority);
     return (lane?.firstAttempts.size ?? 0) + (lane?.retries?.size ?? 0);
   }
 
   /** The tenants that are held or at a limit. Scans the keys. */
   blockedKeys(): string[] {
-    return this.#state.store.limiter.blockedKeys();
+    return this.#state.store.limiter.blockedTenants();
   }
 
   /** See `Retries.failing`. */

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Rate } from "../../../../../runtime/pure/token-bucket.ts";
-import { maxIdleKeys } from "../../../../../sidecar/work/jobs/limiter.ts";
+import { maxIdleTenants } from "../../../../../sidecar/work/jobs/tenants.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import {
@@ -138,7 +138,7 @@ test("a key that was evicted by a flood of other keys gets no new burst", () => 
   rig.add({ tenant: "a" });
   worker.complete();
   rig.elapse(1);
-  for (let count = 0; count < maxIdleKeys; count++) {
+  for (let count = 0; count < maxIdleTenants; count++) {
     rig.effects.length = 0;
     worker.credit(1);
     rig.cancel(rig.add({ tenant: String(count) }));
