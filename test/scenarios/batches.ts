@@ -26,6 +26,18 @@ batches.scenario("a parent gets the counts of its children", async (queue) => {
   expect(seen).toMatchObject(Array(2).fill({ batchId: id, kind: "child" }));
 });
 
+batches.scenario("children have their parent's tenant, unless they name another", async (queue) => {
+  const child = { ...parentOf([{ name: "grandchild" }]), name: "child" };
+  const steps = [
+    { batch: "own", tasks: [child] },
+    { batch: "other", tasks: [{ name: "guest" }], options: { tenant: "globex" } },
+  ];
+  await queue.result(await queue.add({ name: "parent", steps }, { tenant: "acme" }));
+  const tenants = Object.fromEntries(queue.events("started").map((it) => [it.name, it.tenant]));
+  expect(tenants).toEqual({ parent: "acme", child: "acme", grandchild: "acme", guest: "globex" });
+  expect(await queue.counts({ tenant: "acme" })).toEqual({ done: 3 });
+});
+
 batches.scenario("an empty batch ends at once", async (queue) => {
   expect(await queue.result(await queue.add(parentOf([])))).toMatchObject({ result: [none] });
 });

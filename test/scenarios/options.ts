@@ -34,7 +34,7 @@ for (const add of ["add", "addInSql"] as const) {
 
   options.scenario(`${add}: a worker learns the options of its job`, plan, async (queue) => {
     const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-    const given = { kind: "mail", traceparent };
+    const given = { kind: "mail", tenant: "acme", traceparent };
     expect(await queue.seen("started", await queue[add]({}, given))).toMatchObject(given);
     const scheduledAt = "2020-01-31T08:00:00.123Z";
     const past = await queue[add]({}, { runAt: new Date(scheduledAt) });

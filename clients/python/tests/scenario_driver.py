@@ -130,7 +130,7 @@ class Driver:
 
     def work(self, task: Any) -> Any:
         attempt = spillway.current_attempt()
-        names = ("holds", "kind", "batch_id", "scheduled_at", "traceparent")
+        names = ("holds", "kind", "tenant", "batch_id", "scheduled_at", "traceparent")
         seen = {it: getattr(attempt, it) for it in names} | {"name": task.get("name")}
         self.report("started", attempt.id, attempt=attempt.attempt, **seen)
         results = self.run_calls(attempt, task)

@@ -5,7 +5,7 @@ import type { PulledJob } from "./work-service.ts";
 /** The fields of a pull in JSON. Those that are undefined are left out of it. */
 export function deliveryFields(job: PulledJob) {
   const { id, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = job;
-  const { kind, batch, generation } = job;
+  const { kind, tenant, batch, generation } = job;
   const deadline = deadlineMs === undefined ? undefined : formatDurationMs(deadlineMs);
   return {
     id,
@@ -18,6 +18,7 @@ export function deliveryFields(job: PulledJob) {
     scheduledAt: dateOf(job.scheduledEpochMs),
     traceparent,
     kind,
+    tenant,
     batch,
     generation,
   };
@@ -30,7 +31,7 @@ export function deliveryFields(job: PulledJob) {
 export function deliveryHeaders(job: PulledJob): Record<string, string> {
   const { deadline, createdAt, scheduledAt } = deliveryFields(job);
   const { id, lease, attempt, isLastAttempt, holds, traceparent } = job;
-  const { kind, batch, generation, checkpoint } = job;
+  const { kind, tenant, batch, generation, checkpoint } = job;
   return {
     "spillway-job-id": id,
     "spillway-lease": lease,
@@ -42,10 +43,16 @@ export function deliveryHeaders(job: PulledJob): Record<string, string> {
     ...(scheduledAt !== undefined && { "spillway-scheduled-at": scheduledAt }),
     ...(traceparent !== undefined && { traceparent }),
     ...(kind !== undefined && { "spillway-kind": kind }),
+    ...(tenant !== undefined && { "spillway-tenant": utf8Header(tenant) }),
     ...(batch !== undefined && { "spillway-batch": batch }),
     ...(generation !== undefined && { "spillway-generation": String(generation) }),
     ...(checkpoint !== undefined && { "spillway-checkpoint-bytes": String(checkpoint.length) }),
   };
+}
+
+/** Node sends each character of a header as one byte, and refuses those beyond Latin-1. */
+function utf8Header(text: string): string {
+  return Buffer.from(text).toString("latin1");
 }
 
 function dateOf(epochMs: number | undefined): string | undefined {

@@ -80,6 +80,7 @@ export interface DriverEvent {
   readonly attempt?: number;
   readonly holds?: number;
   readonly kind?: string | undefined;
+  readonly tenant?: string | undefined;
   readonly batchId?: string | undefined;
   readonly scheduledAt?: string | undefined;
   readonly traceparent?: string | undefined;

@@ -52,8 +52,8 @@ export class SdkDriver implements Driver {
   }
 
   async #work(task: Task, job: WorkContext): Promise<unknown> {
-    const { id, attempt, holds, kind, batchId, traceparent } = job;
-    const seen = { id, name: task.name, attempt, holds, kind, batchId, traceparent };
+    const { id, attempt, holds, kind, tenant, batchId, traceparent } = job;
+    const seen = { id, name: task.name, attempt, holds, kind, tenant, batchId, traceparent };
     this.#report({ type: "started", ...seen, scheduledAt: job.scheduledAt?.toISOString() });
     if (task.hang) await this.#hang(job);
     const results = await this.#calls(task.steps ?? [], job);

@@ -251,6 +251,8 @@ class Parent:
 
     def _append(self, page: pb.BatchPage, request: object, traceparent: str | None) -> AddOptions:
         own = self.options if self.each is None else self.options | self.each(request)
+        if own.get("tenant") is None and self.steps.job.tenant:
+            own = own | {"tenant": self.steps.job.tenant}
         try:
             add = encode_add(
                 self.demand._contract, request, own, own.get("traceparent") or traceparent

@@ -166,8 +166,8 @@ const pullSchema = {
     "message. The headers are `Spillway-Job-Id`, `Spillway-Lease`, `Spillway-Attempt`, " +
     "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
     "`Spillway-Kind`, `Spillway-Batch`, `Spillway-Generation`, `Spillway-Checkpoint-Bytes`, " +
-    "`Spillway-Created-At`, `Spillway-Contract` and `traceparent`. Status 204 means that there " +
-    "was no job.",
+    "`Spillway-Tenant` (in UTF-8), `Spillway-Created-At`, `Spillway-Contract` and `traceparent`. " +
+    "Status 204 means that there was no job.",
   params: capabilityParams,
   headers: {
     type: "object",
@@ -207,6 +207,7 @@ const pullSchema = {
               scheduledAt: { ...text, description: "The time of its schedule, or its `runAt`." },
               traceparent: text,
               kind: text,
+              tenant: text,
               batch: { ...text, description: "The id of the batch that has added it." },
               generation: { ...number, description: "How often it was restarted, if ever." },
               checkpoint: { ...text, description: "The last one that was saved, in base64." },

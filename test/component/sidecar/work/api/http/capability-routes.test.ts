@@ -88,7 +88,7 @@ describe("pull", () => {
 
   test("returns one job as protobuf with metadata in headers, or 204 if there is none", async () => {
     const fixture = await apiFixture();
-    const id = await addJob(fixture, { "spillway-deadline": "1s" });
+    const id = await addJob(fixture, { "spillway-deadline": "1s", "spillway-tenant": "acme" });
     const accept = { accept: "application/x-protobuf" };
     const answer = await pull(fixture, {}, accept);
     expect(answer.headers).toMatchObject({
@@ -97,6 +97,7 @@ describe("pull", () => {
       "spillway-lease": expect.stringContaining(id),
       "spillway-attempt": "1",
       "spillway-deadline": "1s",
+      "spillway-tenant": "acme",
     });
     expect(answer.rawPayload).toEqual(Buffer.from([0x0a, 1, 0x61, 0x10, 7]));
     expect((await pull(fixture, { wait: "0s" }, accept)).statusCode).toBe(204);

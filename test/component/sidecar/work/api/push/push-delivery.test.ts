@@ -534,3 +534,14 @@ test.each([
   expect(await eventually(() => node.settled[0])).toMatchObject(settlement);
   expect(kinds[0]).toBe("resize");
 });
+
+test("a push names the tenant in UTF-8", async () => {
+  const tenants: string[] = [];
+  const { port } = await application((request, response) => {
+    tenants.push(Buffer.from(String(request.headers["spillway-tenant"]), "latin1").toString());
+    response.end();
+  });
+  const { node } = deliverTo(port);
+  await node.add(new Uint8Array(), { tenant: "Müller 商店" });
+  expect(await eventually(() => tenants[0])).toBe("Müller 商店");
+});

@@ -66,6 +66,12 @@ describe("a message", () => {
     const messages = await rig.receive({ MaxNumberOfMessages: 3 });
     expect(messages.map(({ Body }) => Body).sort()).toEqual(["a", "a", "b"]);
   });
+
+  test("of another producer has its tenant as its group", async () => {
+    const rig = await SqsRig.start();
+    await rig.add("1", { tenant: "acme" });
+    expect((await rig.receiveOne()).Attributes?.MessageGroupId).toBe("acme");
+  });
 });
 
 describe("the hints of a body", () => {
