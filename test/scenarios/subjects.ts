@@ -18,6 +18,7 @@ import { options } from "./options.ts";
 import { order } from "./order.ts";
 import { outcomes } from "./outcomes.ts";
 import { retention } from "./retention.ts";
+import { room } from "./room.ts";
 import { runScenario, type Target } from "./rig/scenario.ts";
 import { statements } from "./statements.ts";
 import { steps } from "./steps.ts";
@@ -40,6 +41,7 @@ export const subjects = [
   waking,
   batches,
   retention,
+  room,
   failover,
   window,
   statements,

@@ -23,8 +23,8 @@
  * For the same reason, what an SQS worker sends may use half of it (../queue/queue-full.ts).
  *
  * **Finished jobs are evicted.** Outcomes, dead jobs and retained keys have limits for each Demand,
- * but many Demands share a pod. When it is nearly full, each primary evicts its part of the oldest
- * ones, until they take half of the charge. Beyond the reserve they keep only 1/32.
+ * but many Demands share a pod. When it is nearly full, each primary evicts its part of them
+ * (retention-shares.ts), until they take half of the charge. Beyond the reserve they keep 1/32.
  *
  * **Expendable records go first.** Nobody needs the records of ended batches
  * (../jobs/batches.ts). They are evicted above three quarters of the limit, down to none, and they

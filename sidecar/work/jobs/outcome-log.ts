@@ -1,6 +1,16 @@
+import { LinkedList } from "../../../runtime/pure/collections/linked-list.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { DemandSettings } from "../../../resources/settings/index.ts";
-import { checkpointBytes, EndedJob, type KnownJob, type Job, type Outcome } from "../core/job.ts";
+import {
+  checkpointBytes,
+  type DeadEntry,
+  EndedJob,
+  type KnownJob,
+  type Job,
+  type Outcome,
+  type OutcomeEntry,
+} from "../core/job.ts";
+import { RetentionShares } from "../core/retention-shares.ts";
 import { attemptBytes } from "./job-attempts.ts";
 
 /** The memory of an entry without its payloads: the job and its map entries. */
@@ -14,26 +24,22 @@ const viewOverheadBytes = 128;
  */
 const evictionBatch = { share: 0.01, delayMs: 1_000 } as const;
 
-/** A dead job, which can still be redriven or discarded. */
-interface DeadEntry {
-  readonly outcomeNumber: number;
-  readonly job: Job;
-  readonly atMs: number;
-}
-
 /** A removed entry leaves its outcome number behind, because the binary search needs it. */
 type Tombstone = number;
 
-type LiveEntry = EndedJob | DeadEntry;
-type Entry = LiveEntry | Tombstone;
+type Entry = OutcomeEntry | Tombstone;
+
+type Limits = Omit<DemandSettings["retention"], "keys">;
 
 /**
- * Ended jobs in the order of their outcomes, limited by count, bytes and age. The oldest are
- * evicted first. Excerpts (see `EndedJob`) get only the bytes that the outcomes leave free.
+ * Ended jobs in the order of their outcomes, limited by count, bytes and age.
+ * ../core/retention-shares.ts says which are evicted first. Excerpts (see `EndedJob`) get only the
+ * bytes that the outcomes leave free.
  */
 export class OutcomeLog {
-  /** The slots before `#first` are cleared, so that evicted jobs can be garbage collected. */
-  #entries: (Entry | undefined)[] = [];
+  /** All before `#first` are tombstones. */
+  #entries: Entry[] = [];
+  readonly #shares = new RetentionShares<OutcomeEntry>(() => new LinkedList(), numberOf);
   #first = 0;
   #live = 0;
   #bytes = 0;
@@ -82,46 +88,39 @@ export class OutcomeLog {
   /** Appends a job that has just received its outcome. */
   add(known: KnownJob, nowMs: number): void {
     const { outcomeNumber } = known;
-    this.#entries.push(
-      known instanceof EndedJob ? known : { outcomeNumber, job: known, atMs: nowMs },
-    );
+    const entry: OutcomeEntry =
+      known instanceof EndedJob
+        ? known
+        : { outcomeNumber, job: known, atMs: nowMs, older: undefined, newer: undefined };
+    this.#entries.push(entry);
     if (known instanceof EndedJob) this.#batchDueAtMs = nowMs + evictionBatch.delayMs;
-    this.#live += 1;
-    this.#count(known, 1);
-    this.#excerptBytes += excerptSizeOf(known);
+    this.#count(entry, 1);
   }
 
   /** Replaces the job's entry with a tombstone. Call this before clearing the job's outcome. */
   remove(job: KnownJob): void {
-    this.#entries[this.#lowerBound(job.outcomeNumber - 1)] = job.outcomeNumber;
-    this.#live -= 1;
-    this.#count(job, -1);
-    this.#excerptBytes -= excerptSizeOf(job);
+    this.#removeAt(this.#lowerBound(job.outcomeNumber - 1));
     this.#compact();
   }
 
   /**
    * Evicts the entries that exceed the limits.
-   * @returns their jobs, oldest first.
+   * @returns their jobs.
    */
-  trim(limits: Omit<DemandSettings["retention"], "keys">, nowMs: number): readonly KnownJob[] {
+  trim(limits: Limits, nowMs: number): readonly KnownJob[] {
     if (this.#isBatching(limits) && nowMs < this.nextDeadlineMs(limits)) return noJobs;
     let out: KnownJob[] | undefined;
-    for (;;) {
-      const entry = this.#head();
-      if (entry === undefined) break;
-      if (entry.atMs + limits.maxAgeMs > nowMs) {
+    for (let oldest = this.#head(); oldest !== undefined; oldest = this.#head()) {
+      let entry = oldest;
+      if (oldest.atMs + limits.maxAgeMs > nowMs) {
         if (!this.#exceeds(limits)) break;
         this.#overflowAtMs = nowMs;
+        entry = this.#victim(limits) ?? oldest;
       }
-      const known = jobOf(entry);
-      this.#dropFirst();
-      this.#live -= 1;
-      this.#count(known, -1);
-      this.#excerptBytes -= excerptSizeOf(known);
+      this.#removeAt(entry === oldest ? this.#first : this.#lowerBound(entry.outcomeNumber - 1));
       this.#dropped += 1;
       out ??= [];
-      out.push(known);
+      out.push(jobOf(entry));
     }
     if (out === undefined) return noJobs;
     this.#compact();
@@ -149,7 +148,7 @@ export class OutcomeLog {
   }
 
   /** When `trim` is next needed, or Infinity. */
-  nextDeadlineMs(limits: Omit<DemandSettings["retention"], "keys">): number {
+  nextDeadlineMs(limits: Limits): number {
     const entry = this.#head();
     if (entry === undefined) return Infinity;
     const expiresAtMs = entry.atMs + limits.maxAgeMs;
@@ -157,35 +156,49 @@ export class OutcomeLog {
     return this.#isBatching(limits) ? Math.min(expiresAtMs, this.#batchDueAtMs) : entry.atMs;
   }
 
-  #count(known: KnownJob, change: 1 | -1): void {
+  /** The entry that an exceeded limit evicts, unless that is the oldest of all. */
+  #victim({ maxJobs, maxBytes }: Limits): OutcomeEntry | undefined {
+    if (this.#bytes > maxBytes) return this.#shares.victim("bytes", maxBytes);
+    return this.#shares.victim("count", maxJobs);
+  }
+
+  #removeAt(index: number): void {
+    const entry = this.#entries[index];
+    if (!isLive(entry)) return;
+    this.#entries[index] = entry.outcomeNumber;
+    this.#count(entry, -1);
+  }
+
+  #count(entry: OutcomeEntry, change: 1 | -1): void {
+    const known = jobOf(entry);
     const requestBytes =
       (known instanceof EndedJob ? 0 : known.request.length) + checkpointBytes(known);
     const resultBytes = known.outcome?.kind === "result" ? known.outcome.result.length : 0;
-    this.#bytes += change * sizeOf(known);
+    const sizeBytes = sizeOf(known);
+    this.#live += change;
+    this.#bytes += change * sizeBytes;
+    this.#excerptBytes += change * excerptSizeOf(known);
     this.#payloadBytes += change * (requestBytes + resultBytes);
+    if (change > 0) this.#shares.add(known.tenant, entry, sizeBytes);
+    else this.#shares.remove(known.tenant, entry, sizeBytes);
   }
 
   /** Whether an excess may wait. That of dead jobs never does. */
-  #isBatching({ maxJobs, maxBytes }: Omit<DemandSettings["retention"], "keys">): boolean {
+  #isBatching({ maxJobs, maxBytes }: Limits): boolean {
     const isSlight = this.#live < maxJobs * (1 + evictionBatch.share) && this.#bytes <= maxBytes;
     return isSlight && this.#batchDueAtMs > -Infinity;
   }
 
-  #exceeds(limits: Omit<DemandSettings["retention"], "keys">): boolean {
+  #exceeds(limits: Limits): boolean {
     return this.#live > limits.maxJobs || this.#bytes > limits.maxBytes;
   }
 
-  #head(): LiveEntry | undefined {
+  #head(): OutcomeEntry | undefined {
     for (;;) {
       const entry = this.#entries[this.#first];
       if (typeof entry !== "number") return entry;
-      this.#dropFirst();
+      this.#first += 1;
     }
-  }
-
-  #dropFirst(): void {
-    this.#entries[this.#first] = undefined;
-    this.#first += 1;
   }
 
   /** The first index whose outcome number is above `after`. Entries are sorted by that number. */
@@ -201,7 +214,7 @@ export class OutcomeLog {
     return low;
   }
 
-  /** Removes cleared slots and tombstones once they make up half of the array. */
+  /** Removes the tombstones once they make up half of the array. */
   #compact(): void {
     if (this.#entries.length < 256 || this.#entries.length < 2 * this.#live) return;
     this.#entries = this.#entries.filter(isLive);
@@ -211,7 +224,7 @@ export class OutcomeLog {
 
 const noJobs: readonly KnownJob[] = [];
 
-function jobOf(entry: LiveEntry): KnownJob {
+function jobOf(entry: OutcomeEntry): KnownJob {
   return entry instanceof EndedJob ? entry : entry.job;
 }
 
@@ -219,7 +232,7 @@ function numberOf(entry: Entry): number {
   return typeof entry === "number" ? entry : entry.outcomeNumber;
 }
 
-function isLive(entry: Entry | undefined): entry is LiveEntry {
+function isLive(entry: Entry | undefined): entry is OutcomeEntry {
   return entry !== undefined && typeof entry !== "number";
 }
 

@@ -1,13 +1,15 @@
 /**
  * Idempotency keys that no job carries: the job was evicted with its outcome, or the add only
  * replaced the request of a job (unique-keys.ts). Each is a small record, written in the same
- * tick as the deletion of its job. Its age counts from its add, and the oldest go first.
+ * tick as the deletion of its job. Its age counts from its add.
+ * ../core/retention-shares.ts says which are evicted first.
  */
-import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { KeysByKind } from "./keys-by-kind.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 import { optionsMessage } from "../core/add-options.ts";
+import { RetentionShares } from "../core/retention-shares.ts";
 
 /** An add that had an idempotency key. */
 export interface KeyedAdd {
@@ -34,6 +36,7 @@ class RetainedKey implements KeyedAdd, Recorded {
   readonly addedAtMs: number;
   sequence = 0;
   heapIndex = -1;
+  tenantHeapIndex = -1;
 
   constructor({ tenant, kind, key, digest, id, addedAtMs }: KeyedAdd) {
     this.tenant = tenant;
@@ -52,6 +55,14 @@ class RetainedKey implements KeyedAdd, Recorded {
   }
 }
 
+const byAgeInTenant: HeapAccess<RetainedKey> = {
+  before: (left, right) => (left.addedAtMs - right.addedAtMs || left.sequence - right.sequence) < 0,
+  indexOf: (entry) => entry.tenantHeapIndex,
+  setIndex: (entry, index) => {
+    entry.tenantHeapIndex = index;
+  },
+};
+
 export class RetainedKeys {
   readonly #records: StateRecords;
   readonly #byKey = new KeysByKind<RetainedKey>();
@@ -62,6 +73,10 @@ export class RetainedKeys {
       entry.heapIndex = index;
     },
   });
+  readonly #shares = new RetentionShares<RetainedKey>(
+    () => new IndexedHeap(byAgeInTenant),
+    (entry) => entry.addedAtMs,
+  );
   #sizeBytes = 0;
 
   constructor(records: StateRecords) {
@@ -69,7 +84,7 @@ export class RetainedKeys {
   }
 
   get sizeBytes(): number {
-    return this.#sizeBytes + this.#byKey.overheadBytes;
+    return this.#sizeBytes + this.#byKey.overheadBytes + this.#shares.overheadBytes;
   }
 
   /** The part of `sizeBytes` that the keys, their kinds and their tenants take. */
@@ -88,6 +103,7 @@ export class RetainedKeys {
     entry.sequence = this.#records.put(entry, restored?.sequence);
     this.#byKey.set(entry.kind, entry.key, entry);
     this.#byAge.put(entry);
+    this.#shares.add(entry.tenant, entry, sizeOf(entry));
     this.#sizeBytes += sizeOf(entry);
   }
 
@@ -103,16 +119,17 @@ export class RetainedKeys {
   trim({ retention }: DemandOptions, nowMs: number): void {
     const { maxJobs, maxAgeMs } = retention.keys;
     for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
-      if (this.#byAge.size <= maxJobs && oldest.addedAtMs + maxAgeMs > nowMs) return;
-      this.#remove(oldest);
+      if (oldest.addedAtMs + maxAgeMs <= nowMs) this.#remove(oldest);
+      else if (this.#byAge.size <= maxJobs) return;
+      else this.#remove(this.#shares.victim("count", maxJobs) ?? oldest);
     }
   }
 
-  /** Evicts the oldest keys, because memory is short. */
+  /** Evicts keys, because memory is short. */
   evict(dropBytes: number): void {
     const maxBytes = this.sizeBytes - dropBytes;
     for (let it = this.#byAge.peek(); it && this.sizeBytes > maxBytes; it = this.#byAge.peek()) {
-      this.#remove(it);
+      this.#remove(this.#shares.victim("bytes", maxBytes) ?? it);
     }
   }
 
@@ -124,6 +141,7 @@ export class RetainedKeys {
 
   #remove(entry: RetainedKey): void {
     this.#byAge.remove(entry);
+    this.#shares.remove(entry.tenant, entry, sizeOf(entry));
     this.#byKey.delete(entry.kind, entry.key);
     this.#records.remove(entry.sequence);
     this.#sizeBytes -= sizeOf(entry);

@@ -40,7 +40,7 @@ function heapBytes(): number {
 /** Keys that are strings of their own, as those from a socket are. */
 const keyOf = (count: number): string => Buffer.from(String(count).padEnd(36, "-")).toString();
 
-test("with default limits, distinct keys stay below 140 MiB, and all of it is counted", () => {
+test("with default limits, distinct keys stay below 180 MiB, and all of it is counted", () => {
   const perTenant = { perSecond: 0.001, burst: 1 };
   const rig = new DemandRig({ retention: { maxJobs: 0 }, rateLimit: { perTenant } });
   const beforeBytes = heapBytes();
@@ -54,7 +54,7 @@ test("with default limits, distinct keys stay below 140 MiB, and all of it is co
   expect(usedBytes).toBeLessThan(open + ended);
   expect(usedBytes).toBeGreaterThan((open + ended) / 2);
   // No more than 100,000 keys of each kind are kept.
-  expect((open + ended) * Math.max(1, 100_000 / jobs)).toBeLessThan(140 * 1_048_576);
+  expect((open + ended) * Math.max(1, 100_000 / jobs)).toBeLessThan(180 * 1_048_576);
 });
 
 test("retained keys are counted in full if each has a kind of its own", () => {
