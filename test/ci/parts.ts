@@ -63,6 +63,7 @@ export const nightlyParts: Readonly<Record<string, readonly string[]>> = {
     "npm run torture -- operations",
   ],
   postgres: [
+    ...files("postgres"),
     "npm run torture -- postgres --kills 45",
     "POSTGRES_PROGRAMS=$NEWEST_POSTGRES/bin npm run torture -- postgres --kills 45",
     "npm run torture -- postgres --kills 1 --with-locked-term | grep ': documents-0 stood still'",

@@ -26,8 +26,8 @@ export const differences = {
     {
       subject: "jobs that are due at once",
       text:
-        "They become ready 2,000 at a time, by priority and then by time. So a crowd of them " +
-        "delays later due jobs of its own and of lower priorities, whatever their tenant.",
+        "They become ready 2,000 at a time, and some of each tenant with them. If more than " +
+        "2,000 tenants have delayed jobs, they take turns in that, in the order of their names.",
     },
     {
       subject: "a kind without a worker",

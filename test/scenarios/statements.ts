@@ -5,6 +5,7 @@
 import { expect } from "vitest";
 import { batchLimits } from "../../sidecar/work/core/batch-id.ts";
 import { RowJobIdIssuer } from "../../sidecar/work/postgres/rows.ts";
+import { floodSql } from "../support/flood-rows.ts";
 import type { Json } from "../support/manifests.ts";
 import { BareDemand } from "./rig/bare-demand.ts";
 import type { Queue } from "./rig/queue.ts";
@@ -410,6 +411,40 @@ rule("a scan wakes an urgent row before a crowd that was due earlier", async (ba
   await bare.add("priority => 9", since("delayed", "1 s"));
   const found = await bare.call("scan", JSON.stringify([{ priority: 9 }]), 9);
   expect(found).toMatchObject({ lanes: [{ priority: 9 }], hasMoreDue: true });
+});
+
+rule(
+  "beside a crowd, scans go round the tenants, and wake a due row of each",
+  async (bare, queue) => {
+    const crowd = { count: 50, state: "delayed", tenant: "'a'", dueAt: ago("1 h") } as const;
+    await queue.sql(floodSql(bare.name, crowd));
+    for (const tenant of "bdef") await bare.add(`tenant => '${tenant}'`, since("delayed", "1 s"));
+    await bare.add("tenant => 'c', delay => '1 h'");
+    await bare.add("priority => 0", since("delayed", "1 s"));
+    const scan = (after?: object) => bare.call("scan", "[]", 1, [], 0, after ?? null);
+    const states = async () => (await bare.column("jobs", "state")).slice(crowd.count).join(" ");
+    const { lastWoken } = await scan();
+    expect(await states()).toBe("ready ready delayed delayed delayed ready");
+    expect(await scan(lastWoken)).toMatchObject({ lastWoken: null, hasMoreDue: true });
+    expect(await states()).toBe("ready ready ready ready delayed ready");
+  },
+);
+
+rule("the turns of unmerged adds go on after the last lane that was merged", async (bare) => {
+  const ids = [];
+  for (const tenant of "abbc") ids.push(await bare.add(`tenant => '${tenant}', unique_key => 'k'`));
+  const [a, b, laterB, c] = ids;
+  const { addRowIds } = await bare.call("scan", "[]", 1, [], 0, null, { priority: 4, key: "b" });
+  expect(addRowIds).toEqual([a, c, b, laterB]);
+});
+
+rule("the long lanes of unmerged adds fill what the short ones leave", async (bare, queue) => {
+  await queue.sql(
+    `select spillway.add($1, '{}', unique_key => n::text, tenant => least(n, 100)::text)
+    from generate_series(1, 600) n`,
+    bare.name,
+  );
+  expect((await bare.call("scan", "[]", 500)).addRowIds).toHaveLength(500);
 });
 
 rule("the counts of a report have each state, kind and failure", async (bare) => {

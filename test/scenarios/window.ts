@@ -1,5 +1,6 @@
 /** The database has more rows than its primary has in memory, and a program must not notice. */
 import { expect } from "vitest";
+import { type FloodRows, floodSql } from "../support/flood-rows.ts";
 import type { Task } from "./rig/driver.ts";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
@@ -55,6 +56,33 @@ window.scenario("a small tenant passes a backlog", { spec: small }, async (queue
   await queue.resume();
   expect(await queue.firstStarted(2)).toContain("small");
 });
+
+for (const { title, state, count } of [
+  { title: "due rows", state: "delayed", count: 4_500 },
+  { title: "unique keys", state: "unmerged", count: 1_100 },
+] as const) {
+  const promise = `a small tenant passes the ${title} of an urgent flood`;
+  window.scenario(promise, { concurrency: 12 }, async (queue) => {
+    await queue.pause();
+    const rowsOf = (name: string, rows: Omit<FloodRows, "state" | "tenant">) =>
+      floodSql(queue.name, {
+        ...rows,
+        state,
+        tenant: `'${name}'`,
+        request: JSON.stringify({ name, hang: true }),
+      });
+    const flood = rowsOf("large", { count, priority: 9, dueAt: "now() - n * interval '1 s'" });
+    await queue.sql(`with flood as (${flood}) ${rowsOf("small", { count: 1 })}`);
+    await queue.wait(300);
+    // In a paused queue, the last transaction of a row is the one that has made it ready.
+    const [{ later }] = await queue.sql(`select count(*)::int as later from spillway.jobs
+      where xmin::text::int > (select xmin::text::int from spillway.jobs where tenant = 'small'
+        order by row_id desc limit 1)`);
+    expect(later).toBeGreaterThan(count / 3);
+    await queue.resume();
+    expect(await queue.firstStarted(12)).toContain("small");
+  });
+}
 
 window.scenario(
   "jobs that wait for a retry leave room for others",

@@ -1,6 +1,13 @@
 /** Decides which lanes are scanned and loaded next. window.ts explains it. */
 import type { Paging } from "../queue/paging.ts";
-import { type Lane, pageLanes, type Row, type Statement, type ScannedLane } from "./statements.ts";
+import {
+  type Lane,
+  type LaneName,
+  pageLanes,
+  type Row,
+  type Statement,
+  type ScannedLane,
+} from "./statements.ts";
 
 /** The lanes of one priority share this many jobs, or fewer if they are large. */
 const levelJobs = 1_000;
@@ -188,6 +195,6 @@ function wantedLane({ priority, key, fromUs }: Lane, known: KnownLane | undefine
   return { priority, key, fromUs, isWanted: true, hasMore: true, servedIn: known?.servedIn ?? 0 };
 }
 
-function nameOf({ priority, key }: Omit<Lane, "fromUs">): string {
+function nameOf({ priority, key }: LaneName): string {
   return `${String(priority)}${key}`;
 }

@@ -3,8 +3,9 @@
  *
  * **Problem.** An add that updated the job of its key would lock that row until the application's
  * transaction ends, and the primary could not write it. So each add inserts a row of its own, which
- * is *unmerged*. No lane has it, whatever its delay. Each scan names the first of these rows of
- * each priority, without a cursor, so a late commit is found like any other.
+ * is *unmerged*. No load reads it, whatever its delay. Each scan names the first of these rows of
+ * each tenant and priority, so a late commit is found like any other. If they are too many, the
+ * next scan goes on after the last that was merged.
  *
  * **Merging.** The engine decides, because it knows of starts and ends that the database does not
  * have yet. It takes the adds of a key in the order of their row ids, so one that was committed
@@ -27,7 +28,7 @@
  */
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { LoadCause, LoadedRows } from "./loaded-rows.ts";
-import type { Merge, ReadRows, Row, RowName } from "./statements.ts";
+import type { LaneName, Merge, ReadRows, Row, RowName } from "./statements.ts";
 
 export class Merges {
   readonly #queue: DemandQueue;
@@ -36,6 +37,7 @@ export class Merges {
   readonly #pointers = new Map<number, { readonly jobId: string; readonly jobRowId: number }>();
   /** The merges for the next write, by the row id of their job. */
   readonly #unwritten = new Map<number, Merge>();
+  #lastLane: LaneName | undefined;
 
   constructor(queue: DemandQueue, rows: LoadedRows) {
     this.#queue = queue;
@@ -44,6 +46,18 @@ export class Merges {
 
   get hasUnwritten(): boolean {
     return this.#unwritten.size > 0;
+  }
+
+  /** The lane whose turn was the last. */
+  get lastLane(): LaneName | undefined {
+    return this.#lastLane;
+  }
+
+  /** Notes how far a fetch has got with the adds of a scan. It may have had no room for all. */
+  fetched(addRowIds: readonly number[], { keyRows }: ReadRows): void {
+    const scanned = new Set(addRowIds);
+    const last = keyRows.findLast(({ rowId }) => scanned.has(rowId));
+    if (last !== undefined) this.#lastLane = { priority: last.priority, key: last.key };
   }
 
   /** The row id of a merged add's job. Any other row id is returned as it is. */

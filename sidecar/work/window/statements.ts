@@ -35,6 +35,8 @@ export interface Lane {
   readonly fromUs: number;
 }
 
+export type LaneName = Omit<Lane, "fromUs">;
+
 export interface ScannedLane extends Lane {
   /** The first lane of a priority begins a round, and has the time of the scan here. */
   readonly roundUs?: number;
@@ -175,11 +177,14 @@ interface Requests {
   /** Makes due rows ready, and finds the lanes that follow each cursor, round robin. */
   scan: {
     readonly cursors: readonly Cursor[];
-    /** This limits the lanes of each priority. Four times as many rows are made ready. */
+    /** This limits the lanes of each priority. Four times as many rows are woken by their time. */
     readonly maxLanes: number;
     /** Of the unserved rows of each of these kinds, only `probes` are made ready. */
     readonly unservedKinds: readonly string[];
     readonly probes: number;
+    /** The turns of due rows, and those of unmerged adds, go on after these lanes. */
+    readonly lastWoken?: LaneName | undefined;
+    readonly lastMerged?: LaneName | undefined;
   };
 }
 
@@ -204,6 +209,8 @@ interface Results {
     readonly overdueRowIds: readonly number[];
     readonly addRowIds: readonly number[];
     readonly hasMoreDue: boolean;
+    /** Only if a crowd is due, and the scan has not visited the last lane of delayed rows. */
+    readonly lastWoken?: LaneName | null;
     /** This is its own time in the database, without the network and the other Demands. */
     readonly tookMs?: number;
   };

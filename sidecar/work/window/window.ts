@@ -36,6 +36,11 @@
  * A *round* is one pass over the keys of a priority. It includes about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
  *
+ * **Due rows.** A scan makes a page of them ready, by priority and time. If that page is full, one
+ * tenant may have filled it. So the scan also visits a page of the lanes that have delayed rows,
+ * round robin, and wakes some rows of each. Rows without a tenant need no such visit, and no index
+ * for it, because they come first in the first page.
+ *
  * **Unserved kinds.** When workers only give the jobs of a kind back, these stay delayed in the
  * database, because each try costs three writes. One row a second probes whether that has changed.
  *
@@ -71,6 +76,7 @@ import type { StatementSizes } from "./statement-size.ts";
 import { Scans } from "./scans.ts";
 import {
   type EndedStatement,
+  type LaneName,
   pageLanes,
   type ReadRows,
   recentOutcomes,
@@ -140,6 +146,7 @@ export class Window {
   #jobsAfterShed = 0;
   #room: Room;
   #probeAtMs = 0;
+  #lastWoken: LaneName | undefined;
   #lastTickMs: number;
 
   constructor(term: number, components: WindowComponents, nowMs: number) {
@@ -227,6 +234,7 @@ export class Window {
     else if (ended.name === "load") {
       this.#lanes.loaded(ended.statement.lanes, this.#load(ended.result, "lane", nowMs));
     } else if (ended.name === "fetch") {
+      this.#merges.fetched(ended.statement.addRowIds, ended.result);
       this.pins.fetched(this.#load(ended.result, "fetch", nowMs));
     }
     return true;
@@ -310,6 +318,7 @@ export class Window {
     if (result === undefined) return;
     this.#lanes.scanned(statement, result.lanes);
     this.pins.scanned(result);
+    this.#lastWoken = result.lastWoken ?? undefined;
     this.#mayLoad = true;
     if (result.hasMoreDue) this.#scans.ask();
   }
@@ -343,7 +352,15 @@ export class Window {
     const probes = nowMs >= this.#probeAtMs ? 1 : 0;
     if (probes > 0) this.#probeAtMs = nowMs + probePeriodMs;
     const unservedKinds = this.queue.paging.unservedKinds(nowMs);
-    return { name: "scan", cursors: this.#lanes.cursors(), maxLanes, unservedKinds, probes };
+    return {
+      name: "scan",
+      cursors: this.#lanes.cursors(),
+      maxLanes,
+      unservedKinds,
+      probes,
+      lastWoken: this.#lastWoken,
+      lastMerged: this.#merges.lastLane,
+    };
   }
 
   #planWrite(nowMs: number): Statement | undefined {

@@ -189,9 +189,9 @@ skipUnless(hasPostgres(), needsPostgres)("the SQL of the schema", () => {
   test("takes an index that was built beforehand, even on a new column, but not one whose build has failed", async () => {
     const { run, sql } = await newDatabase();
     const [shown = ""] = blocksUnder(page, "A new index on a large table", "sql");
-    const definition = "select pg_get_indexdef('spillway.by_unmerged'::regclass)";
+    const definition = "select pg_get_indexdef('spillway.by_unmerged_lane'::regclass)";
     const own = await sql(definition);
-    for (const it of ["drop index spillway.by_unmerged", shown]) await run(it);
+    for (const it of ["drop index spillway.by_unmerged_lane", shown]) await run(it);
     expect(await sql(definition)).toEqual(own);
 
     await run("select spillway.add('mails', '1')");

@@ -40,6 +40,14 @@ export const mutations: readonly Mutation[] = [
     to: "generate_series(0, 9)",
   },
   {
+    name: "due-flood-delays-another-tenant",
+    checker: pgliteTest,
+    tests: "passes the due rows",
+    file: `${sql}/window.sql`,
+    from: "if is_crowded then",
+    to: "if false then",
+  },
+  {
     name: "unserved-rows-all-wake",
     checker: pgliteTest,
     tests: "left alone",

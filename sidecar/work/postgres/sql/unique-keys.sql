@@ -74,17 +74,48 @@ begin
   end loop;
 end $$;
 
--- The unmerged adds that are next. The priorities take turns, and within each the first due goes
--- first. So an import holds up neither an urgent job, nor one that is due before it.
-create or replace function spillway.next_unmerged_rows(d int) returns bigint[]
+-- The 500 unmerged adds that are next. The lanes take turns, beginning after the lane `after`, and
+-- within each the first due goes first. So an import holds up neither another tenant, nor an urgent
+-- job, nor one that is due before it.
+create or replace function spillway.next_unmerged_rows(d int, after jsonb) returns bigint[]
 language plpgsql stable as $$
+declare
+  above_all constant smallint := 10;
+  at_priority smallint := coalesce((after ->> 'priority')::smallint, above_all);
+  at_tenant text := coalesce(after ->> 'key', '');
+  next record;
+  priorities smallint[] := '{}';
+  tenants text[] := '{}';
+  share int;
+  adds bigint[];
 begin
-  if (select true from spillway.jobs where demand = d and state = 'unmerged'
-    order by priority desc limit 1) is null then return '{}'; end if;
-  return array(select row_id from generate_series(9, 0, -1) p, lateral (
-    select row_id, row_number() over () as turn from (select row_id from spillway.jobs
-      where demand = d and state = 'unmerged' and priority = p order by ready_at limit 500) first) i
-    order by turn, p desc limit 500);
+  while cardinality(tenants) < 500 loop
+    select priority, tenant into next from spillway.jobs
+    where demand = d and state = 'unmerged' and (priority, tenant) < (at_priority, at_tenant)
+    order by priority desc, tenant desc limit 1;
+    if not found then
+      if at_priority = above_all then return '{}'; end if;
+      at_priority := above_all;
+      continue;
+    end if;
+    exit when (next.priority, next.tenant) = (priorities[1], tenants[1]);
+    at_priority := next.priority;
+    at_tenant := next.tenant;
+    priorities := priorities || at_priority;
+    tenants := tenants || at_tenant;
+  end loop;
+  -- The share of a lane grows until the long lanes have filled what the short ones leave.
+  share := ceil(500.0 / cardinality(tenants));
+  loop
+    adds := array(select row_id
+      from unnest(priorities, tenants) with ordinality lane (priority, tenant, rank), lateral (
+        select row_id, row_number() over () as turn from (select row_id from spillway.jobs
+          where demand = d and state = 'unmerged' and priority = lane.priority and tenant = lane.tenant
+          order by ready_at limit share) first) i
+      order by turn, rank limit 500);
+    if cardinality(adds) = 500 or cardinality(adds) < share then return adds; end if;
+    share := 4 * share;
+  end loop;
 end $$;
 
 -- Some of the unmerged adds up to the row id `high`. With a key, it returns only those that have it.

@@ -288,37 +288,78 @@ begin
 end $$;
 
 -- Makes up to `most` due rows of one `unserved_kind` ready, the urgent first. Returns their number.
+-- The rows without a tenant go first, because `wake_lanes` does not find them.
 create or replace function spillway.wake_kind(d int, of_kind text, most int) returns int
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  due bigint[];
+  has_no_tenant boolean;
+  due bigint[] := '{}';
 begin
-  due := array(select row_id from generate_series(9, 0, -1) p, lateral (
-    select row_id from spillway.jobs
-    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
-      and priority = p and state_at <= t
-    order by state_at for update skip locked) i limit most);
+  foreach has_no_tenant in array array[true, false] loop
+    due := due || array(select row_id from generate_series(9, 0, -1) p, lateral (
+      select row_id from spillway.jobs
+      where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
+        and (tenant = '') = has_no_tenant and priority = p and state_at <= t
+      order by state_at for update skip locked) i limit most - cardinality(due));
+  end loop;
   if cardinality(due) > 0 then update spillway.jobs set state = 'ready' where row_id = any (due); end if;
   return cardinality(due);
 end $$;
 
--- Makes up to `most` due rows ready, but only `probes` of each kind in `unserved`.
-create or replace function spillway.wake(d int, most int, unserved text[], probes int) returns int
+-- Visits the `most` lanes of named tenants that follow the lane `after`, and makes some due rows of
+-- each ready. They share a quarter of `most` rows. Returns the last lane, or null after the end.
+create or replace function spillway.wake_lanes(d int, of_kind text, most int, after jsonb) returns jsonb
+language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  at_priority smallint := coalesce((after ->> 'priority')::smallint, 0);
+  at_tenant text := coalesce(after ->> 'key', '');
+  due_at timestamptz;
+  priorities smallint[];
+  tenants text[];
+  due bigint[];
+begin
+  for count in 1 .. most loop
+    select priority, tenant, state_at into at_priority, at_tenant, due_at from spillway.jobs
+    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind and tenant <> ''
+      and (priority, tenant) > (at_priority, at_tenant)
+    order by priority, tenant, state_at limit 1;
+    exit when not found;
+    continue when due_at > t;
+    priorities := priorities || at_priority;
+    tenants := tenants || at_tenant;
+  end loop;
+  due := array(select row_id from unnest(priorities, tenants) lane (priority, tenant), lateral (
+    select row_id from spillway.jobs
+    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind and tenant <> ''
+      and priority = lane.priority and tenant = lane.tenant and state_at <= t
+    order by state_at limit greatest(1, most / 4 / cardinality(tenants)) for update skip locked) i);
+  update spillway.jobs set state = 'ready' where row_id = any (due);
+  return case when at_tenant is not null
+    then jsonb_build_object('priority', at_priority, 'key', at_tenant) end;
+end $$;
+
+-- Makes up to `most` due rows ready, but only `probes` of each kind in `unserved`. If that leaves
+-- some, it `is_crowded`, and also wakes the lanes that follow `after`, up to `last_lane`.
+create or replace function spillway.wake(d int, most int, unserved text[], probes int, after jsonb,
+  out is_crowded boolean, out last_lane jsonb)
 language plpgsql as $$
 declare
   of_kind text := (select coalesce(unserved_kind, '') from spillway.jobs
     where demand = d and state = 'delayed' order by 1 limit 1);
   woken int := 0;
 begin
-  while of_kind is not null and woken < most loop
+  while of_kind is not null loop
     woken := woken + spillway.wake_kind(d, of_kind,
       case when of_kind = any (array_replace(unserved, '', '*')) then probes else most - woken end);
+    exit when woken >= most;
     select coalesce(unserved_kind, '') into of_kind from spillway.jobs
     where demand = d and state = 'delayed' and coalesce(unserved_kind, '') > of_kind
     order by 1 limit 1;
   end loop;
-  return woken;
+  is_crowded := woken >= most;
+  if is_crowded then last_lane := spillway.wake_lanes(d, of_kind, most, after); end if;
 end $$;
 
 -- Returns the Demands in which a scan may find something.
@@ -334,10 +375,11 @@ begin
     (select true from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
       order by deadline_at limit 1),
     -- Rows of unserved kinds are last in this order, and only a scan knows which are probed.
-    (select unserved_kind is not null or exists (select from generate_series(0, 9) p, lateral (
+    (select unserved_kind is not null or exists (
+      select from generate_series(0, 9) p, unnest(array[true, false]) has_no_tenant, lateral (
         select from spillway.jobs
         where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = ''
-          and priority = p and state_at <= t
+          and (tenant = '') = has_no_tenant and priority = p and state_at <= t
         order by state_at limit 1) due)
       from spillway.jobs where demand = d and state = 'delayed'
       order by coalesce(unserved_kind, '') desc limit 1)));
@@ -345,12 +387,11 @@ end $$;
 
 -- It needs no term: a row that is due is ready, whoever is the primary.
 create or replace function spillway.scan(d int, cursors jsonb, most int, unserved text[] default '{}',
-  probes int default 0) returns jsonb
+  probes int default 0, last_woken jsonb default null, last_merged jsonb default null) returns jsonb
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  most_woken int := 4 * most;
-  woken int := spillway.wake(d, most_woken, unserved, probes);
+  woken record := spillway.wake(d, 4 * most, unserved, probes, last_woken);
   until timestamptz;
   round jsonb;
   level record;
@@ -358,7 +399,7 @@ declare
   after text;
   first text;
   lanes jsonb[] := '{}';
-  adds bigint[] := spillway.next_unmerged_rows(d);
+  adds bigint[] := spillway.next_unmerged_rows(d, last_merged);
 begin
   for level in select * from jsonb_to_recordset(cursors)
     as c (priority smallint, key text, "untilUs" bigint)
@@ -393,8 +434,8 @@ begin
         'priority', level.priority, 'key', after, 'fromUs', spillway.to_us(lane.ready_at)));
     end loop;
   end loop;
-  return jsonb_build_object('lanes', lanes, 'addRowIds', adds,
-    'hasMoreDue', woken >= most_woken or cardinality(adds) = 500, 'overdueRowIds', array(
+  return jsonb_build_object('lanes', lanes, 'addRowIds', adds, 'lastWoken', woken.last_lane,
+    'hasMoreDue', woken.is_crowded or cardinality(adds) = 500, 'overdueRowIds', array(
       select row_id from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
       order by deadline_at limit 500),
     'tookMs', spillway.in_ms(clock_timestamp() - t));
@@ -405,8 +446,10 @@ end $$;
 -- the rights of its caller, and qualifies every name.
 create or replace procedure spillway.scan_all(calls jsonb, out results jsonb) language plpgsql as $$
 begin
-  select pg_catalog.jsonb_agg(spillway.scan(id, cursors, "maxLanes", "unservedKinds", probes))
+  select pg_catalog.jsonb_agg(
+    spillway.scan(id, cursors, "maxLanes", "unservedKinds", probes, "lastWoken", "lastMerged"))
   into results from pg_catalog.jsonb_to_recordset(calls) as s (id int, cursors pg_catalog.jsonb,
-    "maxLanes" int, "unservedKinds" pg_catalog.text[], probes int);
+    "maxLanes" int, "unservedKinds" pg_catalog.text[], probes int,
+    "lastWoken" pg_catalog.jsonb, "lastMerged" pg_catalog.jsonb);
   commit;
 end $$;
