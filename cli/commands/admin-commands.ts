@@ -97,7 +97,7 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
     .argument("[words...]", "the folder, and the name of the Demand or the id of one job")
     .addOption(new Option("--state <state>", stateHelp).choices(states));
   addFilterOptions(command)
-    .option("--all", 'needed if no option chooses jobs, or if the kind or tenant is ""')
+    .option("--all", 'confirms no filter, a kind or tenant of "", or a key in all tenants')
     .option("--limit <count>", "most jobs to change, the oldest first", (text) =>
       parseCount(text, maxLimit),
     )

@@ -30,7 +30,7 @@ export interface BulkRequest {
   readonly demand: string;
   readonly action: "cancel" | "redrive" | "discard";
   readonly filter: BulkFilter & { readonly ids?: readonly string[] };
-  /** Confirms an empty filter. */
+  /** Confirms an empty filter, or a key in all tenants. */
   readonly all?: boolean | undefined;
   /** The most jobs to change. */
   readonly limit?: number | undefined;

@@ -92,6 +92,20 @@ batches.scenario("a page with an invalid option adds no child", async (queue) =>
 });
 
 batches.scenario(
+  "a child of another tenant may have the ordering key of its parent",
+  { needs: ["scheduling"] },
+  async (queue) => {
+    const parents = ["acme", "globex"].map((tenant) =>
+      parentOf([{}], { tenant, orderingKey: "account" }),
+    );
+    const options = { tenant: "acme", orderingKey: "account" };
+    const [refused, accepted] = await Promise.all(parents.map((it) => queue.add(it, options)));
+    expect(await queue.result(accepted ?? "")).toMatchObject({ result: [{ done: 1 }] });
+    expect(await queue.ids({ code: "INVALID_ARGUMENT" })).toEqual([refused]);
+  },
+);
+
+batches.scenario(
   "a child may not have the ordering key of an ancestor, for which it would wait for ever",
   { needs: ["scheduling"] },
   async (queue) => {

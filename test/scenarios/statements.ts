@@ -368,7 +368,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
 });
 
 rule("a write frees all next rows, but its response stays small", async (bare, queue) => {
-  const add = "spillway.add($1, '{}', ordering_key => 'k' || n % 70, tenant => 'f' || n)";
+  const add = "spillway.add($1, '{}', ordering_key => 'k', tenant => 'f' || n % 70)";
   await queue.sql(`select ${add} from generate_series(1, 140) n`, bare.name);
   const term = await bare.claim();
   const ids = await bare.column("jobs", "row_id");

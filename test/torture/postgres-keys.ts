@@ -26,7 +26,7 @@ export const brokenKeys = `
     for each row execute function damage()`;
 
 /** A key is left after this many adds, so that no later add hides a request that was lost. */
-const addsOfKey = 8;
+const addsOfKey = 12;
 
 export class KeyedLoad {
   readonly adds: KeyedAdd[] = [];
@@ -42,11 +42,12 @@ export class KeyedLoad {
 
   /** One transaction, which may commit late or roll back. */
   async addInSql(client: pg.PoolClient): Promise<void> {
-    const { add, request, kind, uniqueKey, ifExists, wait } = this.#next();
+    const { add, request, tenant, kind, uniqueKey, ifExists, wait } = this.#next();
     await client.query("begin");
     const { rows } = await client.query(
-      "select spillway.add($1, $2, kind => $3, unique_key => $4, if_exists => $5, delay => $6)",
-      [this.#demand, request, kind, uniqueKey, ifExists, wait],
+      `select spillway.add($1, $2, kind => $3, unique_key => $4, if_exists => $5, delay => $6,
+        tenant => $7)`,
+      [this.#demand, request, kind, uniqueKey, ifExists, wait, tenant],
     );
     await delay(this.#random.pick([0, 0, 600]));
     if (this.#random.chance(0.2)) {
@@ -60,8 +61,9 @@ export class KeyedLoad {
   }
 
   async addAt(nodes: PostgresNodes, node: string): Promise<void> {
-    const { add, request, kind, uniqueKey, ifExists, wait } = this.#next();
+    const { add, request, tenant, kind, uniqueKey, ifExists, wait } = this.#next();
     const { id } = await nodes.call(node, `POST /v1/demands/${this.#demand}/jobs`, request, {
+      "spillway-tenant": tenant,
       "spillway-kind": kind,
       "spillway-unique-key": uniqueKey,
       "spillway-if-exists": ifExists,
@@ -98,13 +100,14 @@ export class KeyedLoad {
     const number = this.adds.length;
     const beganAtMs = Date.now();
     const kind = random.pick(["one", "one", "other"]);
+    const tenant = random.pick(["x", "x", "y"]);
     const keeps = random.chance(0.3);
     const uniqueKey = `key-${Math.floor(number / addsOfKey)}`;
     const times = { beganAtMs, commitFromMs: beganAtMs, commitByMs: Infinity };
-    const add: KeyedAdd = { key: `${kind} ${uniqueKey}`, keeps, ...times };
+    const add: KeyedAdd = { key: `${tenant} ${kind} ${uniqueKey}`, keeps, ...times };
     this.adds.push(add);
     const ifExists = keeps ? "keep" : "replace";
     const wait = random.pick(["0s", "0s", "200ms", "2s"]);
-    return { add, request: { keyed: number }, kind, uniqueKey, ifExists, wait };
+    return { add, request: { keyed: number }, tenant, kind, uniqueKey, ifExists, wait };
   }
 }

@@ -11,6 +11,15 @@ import { NeighbourLoad, neighbours, paddingOf } from "./postgres-neighbours.ts";
 
 export const demand = "mails";
 
+interface Order {
+  readonly key: string;
+  readonly tenant: string | null;
+  readonly orderingKey: string | null;
+}
+
+/** @returns the job's id, unless the add was rolled back. */
+type Add = (order: Order) => Promise<string | undefined>;
+
 export class Load {
   readonly adds: AddLine[] = [];
   readonly leases: LeaseLine[] = [];
@@ -54,19 +63,15 @@ export class Load {
   addInSql(uri: string): void {
     const pool = new pg.Pool({ connectionString: uri, max: 2, query_timeout: 15_000 });
     pool.on("error", () => undefined).on("connect", (it) => it.on("error", () => undefined));
-    const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
+    const add: Add = async (order) => {
+      const { key, tenant, orderingKey } = order;
       const client = await pool.connect();
       try {
         await client.query("begin");
         await client.query("insert into orders values ($1)", [key]);
         const { rows } = await client.query(
           "select spillway.add($1, $2, ordering_key => $3, tenant => $4)",
-          [
-            demand,
-            this.#request(key, orderingKey),
-            orderingKey,
-            this.#random.pick(["x", "y", "z"]),
-          ],
+          [demand, this.#request(order), orderingKey, tenant],
         );
         // Other transactions commit meanwhile.
         await delay(this.#random.pick([0, 0, 0, 300]));
@@ -92,10 +97,13 @@ export class Load {
   }
 
   addAt(node: string): void {
-    const add = async (key: string, orderingKey: string | null): Promise<string | undefined> => {
-      const headers = orderingKey === null ? {} : { "spillway-ordering-key": orderingKey };
+    const add: Add = async (order) => {
+      const headers = {
+        ...(order.tenant !== null && { "spillway-tenant": order.tenant }),
+        ...(order.orderingKey !== null && { "spillway-ordering-key": order.orderingKey }),
+      };
       const route = `POST /v1/demands/${demand}/jobs`;
-      return (await this.#nodes.call(node, route, this.#request(key, orderingKey), headers)).id;
+      return (await this.#nodes.call(node, route, this.#request(order), headers)).id;
     };
     this.#producers.push(this.#produce(node, add));
     this.#producers.push(this.#repeat(() => this.keyed.addAt(this.#nodes, node)));
@@ -126,7 +134,8 @@ export class Load {
         continue;
       }
       const times = { fromMs, validUntilMs: state === undefined ? fromMs : untilMs };
-      const keys = { key: request.key, orderingKey: request.orderingKey ?? "" };
+      const orderingKey = request.orderingKey && `${request.orderingKey} of ${request.tenant}`;
+      const keys = { key: request.key, orderingKey: orderingKey ?? "" };
       this.leases.push({ what: "lease", id, ...keys, ...times, isWorked });
     }
   }
@@ -140,8 +149,8 @@ export class Load {
     this.#isWorking = false;
   }
 
-  #request(key: string, orderingKey: string | null): Json {
-    return { key, orderingKey, atMs: Date.now(), padding: paddingOf(this.#random) };
+  #request(order: Order): Json {
+    return { ...order, atMs: Date.now(), padding: paddingOf(this.#random) };
   }
 
   async #repeat(add: () => Promise<void>, maxGapMs = 1_200): Promise<void> {
@@ -151,15 +160,13 @@ export class Load {
     }
   }
 
-  async #produce(
-    pod: string,
-    add: (key: string, orderingKey: string | null) => Promise<string | undefined>,
-  ): Promise<void> {
+  async #produce(pod: string, add: Add): Promise<void> {
     while (this.#isAdding) {
       const key = `order-${++this.#lastKey}`;
       const atMs = Date.now();
-      const orderingKey = this.#random.pick([null, null, null, ..."abcdefgh"]);
-      const id = await add(key, orderingKey).catch(() => undefined);
+      const orderingKey = this.#random.pick([null, null, ..."abcd"]);
+      const tenant = this.#random.pick([null, "x", "y"]);
+      const id = await add({ key, tenant, orderingKey }).catch(() => undefined);
       const times = { atMs, notBeforeMs: atMs, tookMs: Date.now() - atMs };
       this.adds.push({ what: "add", pod, key, ...times, ...(id && { id }) });
       await delay(this.#random.integer(100, 600));

@@ -13,15 +13,15 @@ export interface JobOptions {
   readonly kind?: string;
   /** 1 to 100. @default `retry.maxAttempts` of the Demand */
   readonly maxAttempts?: number;
-  /** Adds with the same key, kind and request are one job, while the queue retains the key. */
+  /** Adds with the same key, tenant, kind and request are one job, while the key is retained. */
   readonly idempotencyKey?: string;
-  /** Jobs with the same key run one at a time, in the order of adding. */
+  /** Jobs with the same key and tenant run one at a time, in the order of adding. */
   readonly orderingKey?: string;
   /** Within a priority, tenants take turns. Jobs without one count as one tenant. */
   readonly tenant?: string;
   /**
-   * If a job with this key and kind waits, also for a retry, the add gets its id, and replaces
-   * its request, delay, deadline and trace context. Its priority and other keys stay.
+   * If a job with this key, tenant and kind waits, also for a retry, the add gets its id, and
+   * replaces its request, delay, deadline and trace context. Its priority and other keys stay.
    */
   readonly uniqueKey?: string;
   /**

@@ -9,7 +9,13 @@ import { type JobInfo, jobStates } from "../core/job.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
 import { noJobs } from "../jobs/kinds.ts";
 import type { RowFilter, Upkeep } from "../postgres/index.ts";
-import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
+import {
+  batchToSeal,
+  keyOfTenantRefusal,
+  maxChangedJobs,
+  parseBulkCursor,
+  unconfirmedKeys,
+} from "../queue/job-changes.ts";
 import { listedBytes } from "../service/job-pages.ts";
 import type { Bulk, BulkSlice, JobFilter, JobPage } from "../service/work-service.ts";
 import { rowIdOf, type Pinned } from "../window/index.ts";
@@ -83,9 +89,20 @@ export async function bulkOfRows(
   store: Rows,
   bulk: Bulk,
 ): Promise<Result<BulkSlice>> {
-  const { action, filter, restart, limit = Infinity, cursor } = bulk;
+  const { action, filter, all, restart, limit = Infinity, cursor } = bulk;
   const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
   if (after === undefined) return refused(invalidCursor);
+  const unconfirmed = unconfirmedKeys(bulk);
+  if (unconfirmed !== undefined) {
+    const { keys, states, narrowedFilter } = unconfirmed;
+    if (cursor === undefined) {
+      const ofTenants = { ...keys, states, hasTenant: true } as const;
+      const named = await store.find((upkeep) => upkeep.list(ofTenants, { after: 0 }, 1));
+      if (!named.ok) return named;
+      if (named.value.length > 0) return refused(keyOfTenantRefusal(bulk, keys));
+    }
+    return bulkOfRows(host, store, { ...bulk, filter: narrowedFilter });
+  }
   const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedJobs);
   const found = await store.find(async (upkeep) => {
     // The slices must cover every page that has come before the seal.
@@ -104,7 +121,7 @@ export async function bulkOfRows(
   if (rowIds.length === 0) return { ok: true, value: slice };
   return store.withPinned(rowIds, async (sequences) => {
     const own = narrowed(host, filter, sequences);
-    const result = await host.bulk({ action, filter: own, restart, cursor: allSequences });
+    const result = await host.bulk({ action, filter: own, all, restart, cursor: allSequences });
     if (!result.ok) return result;
     for (const state of jobStates) slice.counts[state] += result.value.counts[state];
     slice.skipped += result.value.skipped;

@@ -208,11 +208,11 @@ export class PostgresStore implements Store, Rows {
     const rowId = rowIdOf(jobId);
     if (this.pod.queue === undefined || rowId === undefined) return act();
     return this.withPinned([rowId], async ([sequence = 0]) => {
-      const uniqueKey = this.pod.queue?.paging.get(sequence)?.uniqueKey;
+      const { uniqueKey, tenant = "" } = this.pod.queue?.paging.get(sequence) ?? {};
       if (uniqueKey === undefined) return act();
       // A search waits until the earlier adds of its key are merged.
       const merged = await this.find((upkeep) =>
-        upkeep.find({ uniqueKey, state: "ready" }, { after: 0 }, 0),
+        upkeep.find({ tenant, uniqueKey, state: "ready" }, { after: 0 }, 0),
       );
       return merged.ok ? this.withJob(jobId, act) : merged;
     });

@@ -46,6 +46,8 @@ export interface JobFilter {
   readonly ids?: readonly string[] | undefined;
 }
 
+export type Keys = Pick<JobFilter, "idempotencyKey" | "uniqueKey" | "orderingKey">;
+
 export function validateFilter(filter: JobFilter): WorkRefusal | undefined {
   const { kind, batch, tenant, code, olderThanMs = 0, ids } = filter;
   return (
@@ -82,13 +84,14 @@ export function candidatesOf(
 /** @returns undefined if no index serves the filter. */
 function indexedJobs(
   store: JobStore,
-  { ids, idempotencyKey, uniqueKey, orderingKey, state }: JobFilter,
+  filter: JobFilter,
   onlyOpen: boolean,
 ): readonly KnownJob[] | undefined {
+  const { ids, idempotencyKey, uniqueKey, orderingKey, state } = filter;
   if (ids !== undefined) return [...new Set(ids.flatMap((it) => store.byId(it) ?? []))];
-  if (idempotencyKey !== undefined) return store.byKeyInAllKinds(idempotencyKey);
+  if (idempotencyKey !== undefined) return store.selectByKey(filter, idempotencyKey);
   const keys = { uniqueKey, orderingKey };
-  const open = openJobsOfKey(store, keys);
+  const open = openJobsOfKey(store, filter);
   if (open === undefined) return undefined;
   if (onlyOpen || state === "ready" || state === "delayed" || state === "running") return open;
   // A job leaves these indexes when it ends. A scan of the ended ones still skips the backlog.
@@ -96,8 +99,12 @@ function indexedJobs(
   return [...open, ...endedJobsOfKey(store, keys)];
 }
 
-function* endedJobsOfKey(store: JobStore, keys: JobFilter): Generator<KnownJob> {
-  for (const state of ["done", "dead", "cancelled", "expired"] as const) {
+function* endedJobsOfKey(
+  store: JobStore,
+  keys: Keys,
+  states: readonly JobState[] = ["done", "dead", "cancelled", "expired"],
+): Generator<KnownJob> {
+  for (const state of states) {
     const jobs = store.olderThan(state, { createdAtMs: Infinity, sequence: 0 });
     for (let job = jobs.next().value; job !== undefined; job = jobs.next().value) {
       if (hasKeys(job, keys)) yield job;
@@ -105,10 +112,29 @@ function* endedJobsOfKey(store: JobStore, keys: JobFilter): Generator<KnownJob> 
   }
 }
 
-function openJobsOfKey({ ready }: JobStore, { uniqueKey, orderingKey }: JobFilter) {
-  if (uniqueKey !== undefined) return ready.uniqueKeys.inAllKinds(uniqueKey);
-  if (orderingKey !== undefined) return ready.ofOrderingKey(orderingKey, maxSortedJobs);
-  return undefined;
+function openJobsOfKey({ ready }: JobStore, filter: JobFilter) {
+  if (filter.uniqueKey !== undefined) return ready.uniqueKeys.select(filter, filter.uniqueKey);
+  if (filter.orderingKey === undefined) return undefined;
+  const heaps = ready.ofOrderingKey(filter, filter.orderingKey);
+  const count = heaps.reduce((sum, { size }) => sum + size, 0);
+  return count > maxSortedJobs ? undefined : heaps.flatMap((it) => it.values());
+}
+
+/**
+ * Whether a named tenant has a job with these keys.
+ * @param states all open states, and perhaps `dead`.
+ */
+export function isKeyOfNamedTenant(store: JobStore, keys: Keys, states: readonly JobState[]) {
+  const { idempotencyKey, uniqueKey, orderingKey = "" } = keys;
+  const isMatch = (job: KnownJob | undefined): boolean =>
+    job?.tenant !== undefined && states.includes(job.state) && hasKeys(job, keys);
+  if (idempotencyKey !== undefined) return store.selectByKey({}, idempotencyKey).some(isMatch);
+  const open =
+    uniqueKey === undefined
+      ? store.ready.ofOrderingKey({}, orderingKey).map((it) => it.peek())
+      : store.ready.uniqueKeys.select({}, uniqueKey);
+  const dead = states.includes("dead") ? [...endedJobsOfKey(store, keys, ["dead"])] : [];
+  return open.some(isMatch) || dead.some(isMatch);
 }
 
 /** Tests all fields of a filter but its ids. */
@@ -125,7 +151,7 @@ export function matchesFilter(job: KnownJob, filter: JobFilter, nowMs: number): 
   );
 }
 
-function hasKeys(job: KnownJob, { idempotencyKey, uniqueKey, orderingKey }: JobFilter): boolean {
+function hasKeys(job: KnownJob, { idempotencyKey, uniqueKey, orderingKey }: Keys): boolean {
   return (
     (idempotencyKey === undefined || job.idempotencyKey === idempotencyKey) &&
     (uniqueKey === undefined || job.uniqueKey === uniqueKey) &&

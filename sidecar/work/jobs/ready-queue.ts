@@ -8,7 +8,7 @@
  * in, first out. A job that puts its tenant on hold goes to the back. That does not help the tenant's
  * jobs of lower priorities, so the first grant after a hold goes to the tenant's oldest job.
  *
- * An ordering key lists all its open jobs by position, whether they are ready, delayed or running.
+ * A tenant's ordering key lists its open jobs by position, whether ready, delayed or running.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order
  * depends on positions alone, which stay with the jobs through a failover and a restart.
  * A unique key has such a list too (unique-keys.ts). Both follow positions, so they never deadlock.
@@ -16,6 +16,7 @@
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { type Tenant, Lane, Level } from "../core/fairness.ts";
 import { type Job, laneOf } from "../core/job.ts";
+import { type KeyScope, KeysByTenant } from "./scoped-keys.ts";
 import { UniqueKeys } from "./unique-keys.ts";
 
 /** A waiting priority gets a grant for every so many that go to the highest one. */
@@ -29,6 +30,8 @@ const byPosition: HeapAccess<Job> = {
   },
 };
 
+type OrderedJobs = Pick<IndexedHeap<Job>, "size" | "peek" | "values">;
+
 /** Each change costs O(log n). */
 export class ReadyQueue {
   readonly uniqueKeys = new UniqueKeys();
@@ -37,12 +40,17 @@ export class ReadyQueue {
   /** The priorities that have been used, the highest first. Most queues have one. */
   readonly #levels: Level<Job>[] = [];
   /** The open jobs of each ordering key. No heap is empty. */
-  readonly #keys = new Map<string, IndexedHeap<Job>>();
+  readonly #keys = new KeysByTenant<IndexedHeap<Job>>((jobs) => jobs.peek()?.tenant);
   #grantable = 0;
 
   /** The number of jobs that could be granted now, unless the whole queue is at a limit. */
   get grantable(): number {
     return this.#grantable;
+  }
+
+  /** The memory of the indexes of keys, as far as it is not charged with each job. */
+  get keyBytes(): number {
+    return this.uniqueKeys.sizeBytes + this.#keys.overheadBytes;
   }
 
   /** Lists a new or redriven job under its keys. Its position is the highest so far. */
@@ -51,16 +59,14 @@ export class ReadyQueue {
     this.uniqueKeys.join(job);
     const name = job.orderingKey;
     if (name === undefined) return;
-    const key = this.#keys.get(name) ?? new IndexedHeap<Job>(byPosition);
-    this.#keys.set(name, key);
+    const key = this.#keys.get(job.tenant, name) ?? new IndexedHeap<Job>(byPosition);
     key.put(job);
+    if (key.size === 1) this.#keys.set(name, key);
   }
 
-  /** The open jobs of an ordering key, in no order. Undefined if there are more than `limit`. */
-  ofOrderingKey(name: string, limit: number): readonly Job[] | undefined {
-    const key = this.#keys.get(name);
-    if (key === undefined) return [];
-    return key.size > limit ? undefined : key.values();
+  /** The open jobs of an ordering key, in a heap for each tenant. Without one, it looks in all. */
+  ofOrderingKey(filter: KeyScope, name: string): readonly OrderedJobs[] {
+    return this.#keys.select(filter, name);
   }
 
   /** The number of lanes of a priority that have a job to grant. */
@@ -146,7 +152,7 @@ export class ReadyQueue {
   /** The head of the job's ordering key, if that is another job. */
   blockedBy(job: Job): Job | undefined {
     const name = job.orderingKey;
-    const head = name === undefined ? undefined : this.#keys.get(name)?.peek();
+    const head = name === undefined ? undefined : this.#keys.get(job.tenant, name)?.peek();
     return head === job ? undefined : head;
   }
 
@@ -167,13 +173,13 @@ export class ReadyQueue {
 
   #leaveKey(job: Job): void {
     const name = job.orderingKey;
-    const key = name === undefined ? undefined : this.#keys.get(name);
+    const key = name === undefined ? undefined : this.#keys.get(job.tenant, name);
     if (name === undefined || key === undefined) return;
     const wasHead = key.peek() === job;
+    if (wasHead && key.size === 1) this.#keys.delete(job.tenant, name);
     key.remove(job);
     const head = key.peek();
-    if (head === undefined) this.#keys.delete(name);
-    else if (wasHead && head.state === "ready") this.add(head);
+    if (wasHead && head?.state === "ready") this.add(head);
   }
 
   #count(lane: Lane<Job>, change: 1 | -1): void {

@@ -6,7 +6,7 @@
  */
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import { KeysByKind } from "./keys-by-kind.ts";
+import { type KeyScope, KeysByTenantAndKind } from "./scoped-keys.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 import { optionsMessage } from "../core/add-options.ts";
 import { RetentionShares } from "../core/retention-shares.ts";
@@ -65,7 +65,7 @@ const byAgeInTenant: HeapAccess<RetainedKey> = {
 
 export class RetainedKeys {
   readonly #records: StateRecords;
-  readonly #byKey = new KeysByKind<RetainedKey>();
+  readonly #byKey = new KeysByTenantAndKind<RetainedKey>((entry) => entry.tenant);
   readonly #byAge = new IndexedHeap<RetainedKey>({
     before: (left, right) => left.addedAtMs < right.addedAtMs,
     indexOf: (entry) => entry.heapIndex,
@@ -92,16 +92,16 @@ export class RetainedKeys {
     return this.sizeBytes - this.#byAge.size * entryOverheadBytes;
   }
 
-  get(kind: string | undefined, key: string): KeyedAdd | undefined {
-    return this.#byKey.get(kind, key);
+  get(scope: KeyScope, key: string): KeyedAdd | undefined {
+    return this.#byKey.get(scope, key);
   }
 
   /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
   add(add: KeyedAdd, restored?: RestoredRecord): void {
-    if (this.#byKey.get(add.kind, add.key) !== undefined) return;
+    if (this.#byKey.get(add, add.key) !== undefined) return;
     const entry = new RetainedKey(add);
     entry.sequence = this.#records.put(entry, restored?.sequence);
-    this.#byKey.set(entry.kind, entry.key, entry);
+    this.#byKey.set(entry, entry.key, entry);
     this.#byAge.put(entry);
     this.#shares.add(entry.tenant, entry, sizeOf(entry));
     this.#sizeBytes += sizeOf(entry);
@@ -142,7 +142,7 @@ export class RetainedKeys {
   #remove(entry: RetainedKey): void {
     this.#byAge.remove(entry);
     this.#shares.remove(entry.tenant, entry, sizeOf(entry));
-    this.#byKey.delete(entry.kind, entry.key);
+    this.#byKey.delete(entry, entry.key);
     this.#records.remove(entry.sequence);
     this.#sizeBytes -= sizeOf(entry);
   }

@@ -1,7 +1,7 @@
 /**
  * Unique keys merge adds that have not run yet. They promise that only one job of a key has a lease
  * at a time, that no request is granted after a newer one, and that the newest one is not lost. A
- * key is scoped to a kind, so the same string in two kinds is two keys.
+ * key is scoped to a tenant and a kind, so the same string in two of either is two keys.
  *
  * The open jobs of a key form a FIFO list, of which only the first can be granted. An add replaces
  * the request of the last one, unless that is running, has a checkpoint or was redriven, and
@@ -18,7 +18,7 @@
  *   too early.
  */
 import { checkpointBytes, type Debounce, hasFailedAndWaits, type Job } from "../core/job.ts";
-import { KeysByKind } from "./keys-by-kind.ts";
+import { type KeyScope, KeysByTenantAndKind } from "./scoped-keys.ts";
 
 /** However often a job is replaced, it is ready after this many delays. */
 const maxDelays = 10;
@@ -27,16 +27,15 @@ const maxDelays = 10;
 const entryOverheadBytes = 128;
 
 /** A job, or the options of an add. */
-interface Keyed {
-  readonly kind?: string | undefined;
+interface Keyed extends KeyScope {
   readonly uniqueKey?: string | undefined;
 }
 
 export class UniqueKeys {
   /** No list is empty. */
-  readonly #lists = new KeysByKind<readonly Job[]>();
+  readonly #lists = new KeysByTenantAndKind<readonly Job[]>((jobs) => jobs[0]?.tenant);
   /** The dead job of each key that is not superseded. */
-  readonly #dead = new KeysByKind<Job>();
+  readonly #dead = new KeysByTenantAndKind<Job>((job) => job.tenant);
   /** The keys whose first job may have been overtaken since the last `takeOvertaken`. */
   readonly #changed: Keyed[] = [];
   #sizeBytes = 0;
@@ -45,19 +44,19 @@ export class UniqueKeys {
     return this.#sizeBytes + this.#lists.overheadBytes + this.#dead.overheadBytes;
   }
 
-  /** The open jobs that have this key, of whatever kind. */
-  inAllKinds(key: string): Job[] {
-    return this.#lists.inAllKinds(key).flat();
+  /** The open jobs that have this key, of whatever kind. Without a tenant, it looks in all. */
+  select(filter: KeyScope, key: string): Job[] {
+    return this.#lists.select(filter, key).flat();
   }
 
   /** The open job of the key that runs first. */
-  first({ kind, uniqueKey }: Keyed): Job | undefined {
-    return this.#lists.get(kind, uniqueKey)?.[0];
+  first(keyed: Keyed): Job | undefined {
+    return this.#lists.get(keyed, keyed.uniqueKey)?.[0];
   }
 
   /** The open job of the key that has the newest request. */
-  last({ kind, uniqueKey }: Keyed): Job | undefined {
-    return this.#lists.get(kind, uniqueKey)?.at(-1);
+  last(keyed: Keyed): Job | undefined {
+    return this.#lists.get(keyed, keyed.uniqueKey)?.at(-1);
   }
 
   /** The job whose request an add with this key replaces. */
@@ -70,13 +69,13 @@ export class UniqueKeys {
 
   /** Notes that the job has begun to wait, or has become ready. */
   review(job: Job): void {
-    if ((this.#lists.get(job.kind, job.uniqueKey)?.length ?? 0) > 1) this.#changed.push(job);
+    if ((this.#lists.get(job, job.uniqueKey)?.length ?? 0) > 1) this.#changed.push(job);
   }
 
   /** @returns a job that has failed and holds up a ready one. The caller must end it. */
   takeOvertaken(): Job | undefined {
     for (let key = this.#changed.pop(); key !== undefined; key = this.#changed.pop()) {
-      const [first, second] = this.#lists.get(key.kind, key.uniqueKey) ?? [];
+      const [first, second] = this.#lists.get(key, key.uniqueKey) ?? [];
       if (first !== undefined && second?.state === "ready" && hasFailedAndWaits(first))
         return first;
     }
@@ -89,16 +88,16 @@ export class UniqueKeys {
   }
 
   addDead(job: Job): void {
-    if (!job.isSuperseded) this.#dead.set(job.kind, job.uniqueKey, job);
+    if (!job.isSuperseded) this.#dead.set(job, job.uniqueKey, job);
   }
 
-  removeDead({ kind, uniqueKey, isSuperseded }: Job): void {
-    if (!isSuperseded) this.#dead.delete(kind, uniqueKey);
+  removeDead(job: Job): void {
+    if (!job.isSuperseded) this.#dead.delete(job, job.uniqueKey);
   }
 
   /** Marks the dead job of a key that is being granted. @returns that job, if there is one. */
-  supersedeDead({ kind, uniqueKey }: Job): Job | undefined {
-    const dead = this.#dead.get(kind, uniqueKey);
+  supersedeDead(job: Job): Job | undefined {
+    const dead = this.#dead.get(job, job.uniqueKey);
     if (dead === undefined) return undefined;
     this.removeDead(dead);
     dead.isSuperseded = true;
@@ -108,7 +107,7 @@ export class UniqueKeys {
   join(job: Job): void {
     const key = job.uniqueKey;
     if (key === undefined) return;
-    this.#lists.set(job.kind, key, (this.#lists.get(job.kind, key) ?? []).concat(job));
+    this.#lists.set(job, key, (this.#lists.get(job, key) ?? []).concat(job));
     this.#sizeBytes += entryOverheadBytes + 2 * key.length;
   }
 
@@ -116,9 +115,9 @@ export class UniqueKeys {
     const key = job.uniqueKey;
     if (key === undefined) return;
     this.#sizeBytes -= entryOverheadBytes + 2 * key.length;
-    const rest = this.#lists.get(job.kind, key)?.filter((it) => it !== job) ?? [];
-    if (rest.length === 0) this.#lists.delete(job.kind, key);
-    else this.#lists.set(job.kind, key, rest);
+    const rest = this.#lists.get(job, key)?.filter((it) => it !== job) ?? [];
+    if (rest.length === 0) this.#lists.delete(job, key);
+    else this.#lists.set(job, key, rest);
   }
 }
 

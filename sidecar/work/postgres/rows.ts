@@ -92,7 +92,7 @@ export class RowJobIdIssuer {
 export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: RequestReader): Row {
   const { state, priority, tenant: key, ready_us: fromUs, request, contract_tag } = columns;
   const { rowId, jobId } = idIssuer.nameOf(columns.row_id, columns.secret);
-  const uniqueKey = columns.is_of_key ? `${columns.kind ?? ""} ${columns.unique_key}` : undefined;
+  const uniqueKey = columns.is_of_key ? scopedKeyOf(columns) : undefined;
   const mergedInto = columns.merged_into ?? undefined;
   if (!columns.has_job)
     return { rowId, jobId, state, priority, key, fromUs, uniqueKey, mergedInto };
@@ -116,11 +116,20 @@ export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: R
   return { ...row, keepsExisting, runningRowId: columns.running_row_id ?? undefined };
 }
 
+/** None of its parts can have a control character. */
+function scopedKeyOf({ tenant, kind, unique_key }: Columns): string {
+  return `${tenant}\n${kind ?? ""}\n${unique_key}`;
+}
+
 /** The columns have the last word on the times, because scans act on them. */
 function recordOf(columns: Columns): JobRecord {
   const record = columns.record === null ? newRecord(columns) : jobCodec.decode(columns.record);
   record.readyInMs = columns.due_in_ms ?? 0;
   record.deadlineInMs = columns.deadline_in_ms ?? undefined;
+  if (columns.tenant !== "" && record.options?.tenant === undefined) {
+    // Version 1 of the schema has records of ended jobs that have lost their tenant.
+    record.options = optionsMessage({ ...record.options, tenant: columns.tenant });
+  }
   // These count within one queue, which is another at each load.
   record.position = 0;
   record.outcomeNumber = undefined;

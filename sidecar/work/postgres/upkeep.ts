@@ -43,6 +43,8 @@ export interface RowFilter extends JobFilter {
   readonly states?: readonly JobState[] | undefined;
   /** Any key. */
   readonly key?: string | undefined;
+  /** Only rows of named tenants. */
+  readonly hasTenant?: true | undefined;
   /** Only rows whose last delay was that of a retry. */
   readonly isRetry?: true | undefined;
   /** The result needs no row ids. */

@@ -153,13 +153,14 @@ function validateShare(state: DemandState, id: string, growth: BatchGrowth) {
   );
 }
 
-/** Only ancestors in the same queue share their keys with the page. */
+/** Only ancestors in the same queue and of the same tenant share their keys with a job. */
 function validateAncestorKeys({ store }: DemandState, id: string, jobs: readonly Add[]) {
   let parts = parseBatchId(id);
   for (let level = parts?.level ?? 0; parts !== undefined && level > 0; level--) {
-    const { orderingKey: key, batch = "" } = store.byId(parts.parentId) ?? {};
-    const isShared = key !== undefined && jobs.some(({ options }) => options?.orderingKey === key);
-    if (isShared) return ancestorKeyRefusal(key);
+    const { tenant, orderingKey: key, batch = "" } = store.byId(parts.parentId) ?? {};
+    const sharesKey = ({ options }: Add) =>
+      options?.orderingKey === key && options?.tenant === tenant;
+    if (key !== undefined && jobs.some(sharesKey)) return ancestorKeyRefusal(key);
     parts = parseBatchId(batch);
   }
   return undefined;

@@ -112,7 +112,8 @@ export class Paging {
     const job = this.get(sequence);
     if (!(job instanceof Job) || job.orderingKey === undefined) return [];
     if (job.delivery === 0 || this.isParked(sequence)) return [];
-    const all = ready.ofOrderingKey(job.orderingKey, Infinity) ?? [];
+    const [own] = ready.ofOrderingKey({ tenant: job.tenant ?? "" }, job.orderingKey);
+    const all = own?.values() ?? [];
     return all.filter((it) => ready.blockedBy(it) === job && !this.isParked(it.sequence));
   }
 

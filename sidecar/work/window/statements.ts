@@ -68,8 +68,8 @@ export interface Row extends RowName, Lane {
   /** A `blocked` row waits for an earlier one of its ordering key or unique key. */
   readonly state: JobState | "blocked" | "unmerged" | "merged";
   /**
-   * Its kind and its unique key, if it is open, or dead and not superseded. The queue then takes
-   * its job from `keyRows`.
+   * Its tenant, kind and unique key, if it is open, or dead and not superseded. The queue then
+   * takes its job from `keyRows`.
    */
   readonly uniqueKey: string | undefined;
   /** The row id of a merged add's job. */

@@ -76,7 +76,7 @@ const calls = [
   "claim(1, 'b', 1, 0, false)",
   "add('d1', '{}')",
   `add_all('{1}', '[{"at": 0, "receipt": "r1"},
-    {"at": 0, "options": {"idempotencyKey": "i2", "kind": "k2"}}]', '', false)`,
+    {"at": 0, "options": {"idempotencyKey": "i2", "tenant": "f2", "kind": "k2"}}]', '', false)`,
   `add_all('{1}', '[{"at": 0}]', '', true)`,
   "poll('{1, 60}')",
   "start(1, 1, 1)",
@@ -104,6 +104,11 @@ const calls = [
   find({ idempotencyKey: "i7" }),
   find({ uniqueKey: "u2" }),
   find({ orderingKey: "o7" }),
+  find({ idempotencyKey: "i7", tenant: "f2" }),
+  find({ uniqueKey: "u2", tenant: "f2" }),
+  find({ orderingKey: "o7", tenant: "f2" }),
+  find({ uniqueKey: "u2", hasTenant: true, skipsUnmerged: true }),
+  find({ orderingKey: "o7", hasTenant: true, skipsUnmerged: true }),
   find({ ids: [] }, "dead", "'{5001, 5002}'"),
   "sweep(1, 3600000, 3600000, 0, 3600000, 3600000)",
   "resign(1, 1)",
@@ -159,7 +164,8 @@ skipUnless(hasPostgres(), needsPostgres)("the statements of the schema", () => {
   });
 
   test("a load and a write look a busy ordering key up at most twice", async () => {
-    const oneKey = "update spillway.jobs set ordering_key = 'busy', unique_key = null";
+    const oneKey =
+      "update spillway.jobs set ordering_key = 'busy', unique_key = null, tenant = 'f1'";
     const seen = await measure(
       [fill(1, 300), oneKey],
       calls.filter((it) => /^(load|write)/.test(it)),

@@ -1,7 +1,11 @@
 /** A database of version 1 of the schema gets the present one. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
+import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { OutcomeSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { blankRecord } from "../../../sidecar/work/jobs/state-records.ts";
 import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
@@ -30,23 +34,48 @@ const jobOptions = [
   "delay => '1 day'",
 ];
 
+async function startVersion1() {
+  const server = await PostgresServer.start();
+  onTestFinished(() => server.remove());
+  for (const role of ["shop", "sidecars"]) {
+    await server.run("postgres", `create role ${role} login password '${postgresPassword}'`);
+  }
+  await server.run(
+    "postgres",
+    `${version1} ${grants} select spillway.register('mails', null, null)`,
+  );
+  const add = async (request: Json, options: string): Promise<string> => {
+    const text = `select spillway.add('mails', $1, ${options}) as id`;
+    return (await server.poolOf().query(text, [JSON.stringify(request)])).rows[0].id;
+  };
+  return { server, add };
+}
+
+async function startNode(server: PostgresServer): Promise<PostgresNodes> {
+  const nodes = await PostgresNodes.start({
+    nodes: { a: server.uriOf("postgres", "sidecars") },
+    demands: { mails: {} },
+    concurrency: 8,
+    producersWork: true,
+  });
+  onTestFinished(() => nodes.remove());
+  return nodes;
+}
+
+async function pull(nodes: PostgresNodes, count: number): Promise<Json[]> {
+  const pulled: Json[] = [];
+  await eventually(async () => {
+    const { jobs = [] } = await nodes.call("a", "POST /v1/capabilities/mails/pull", { wait: "1s" });
+    return pulled.push(...jobs) >= count;
+  });
+  return pulled;
+}
+
 skipUnless(hasPostgres(), needsPostgres)("a database of version 1", () => {
   test("becomes the same as a new one, and keeps its jobs, their ids and keys, and its grants", async () => {
-    const server = await PostgresServer.start();
-    onTestFinished(() => server.remove());
-    for (const role of ["shop", "sidecars"]) {
-      await server.run("postgres", `create role ${role} login password '${postgresPassword}'`);
-    }
-    const add = async (index: number): Promise<string> => {
-      const text = `select spillway.add('mails', '${index}', ${jobOptions[index]}) as id`;
-      return (await server.poolOf().query(text)).rows[0].id;
-    };
-    await server.run(
-      "postgres",
-      `${version1} ${grants} select spillway.register('mails', null, null)`,
-    );
+    const { server, add } = await startVersion1();
     const ids: string[] = [];
-    for (const index of jobOptions.keys()) ids.push(await add(index));
+    for (const [index, options] of jobOptions.entries()) ids.push(await add(index, options));
 
     await server.run("postgres", schemaSql());
 
@@ -56,25 +85,69 @@ skipUnless(hasPostgres(), needsPostgres)("a database of version 1", () => {
         URL: server.uriOf(name),
       });
     expect(await dump("postgres")).toBe(await dump("new"));
-    expect(await add(4), "a repeated idempotency key").toBe(ids[4]);
+    expect(await add(4, "idempotency_key => 'once'"), "a repeated idempotency key").toBe(ids[4]);
 
-    const nodes = await PostgresNodes.start({
-      nodes: { a: server.uriOf("postgres", "sidecars") },
-      demands: { mails: {} },
-      concurrency: 8,
-      producersWork: true,
-    });
-    onTestFinished(() => nodes.remove());
-    const pulled: Json[] = [];
-    await eventually(async () => {
-      const { jobs = [] } = await nodes.call("a", "POST /v1/capabilities/mails/pull", {
-        wait: "1s",
-      });
-      return pulled.push(...jobs) >= ids.length - 1;
-    });
+    const nodes = await startNode(server);
+    const pulled = await pull(nodes, ids.length - 1);
     expect(Object.fromEntries(pulled.map(({ id, request }) => [id, request]))).toEqual(
       Object.fromEntries(ids.slice(0, -1).map((id, index) => [id, index])),
     );
     expect(await nodes.call("a", `GET /v1/jobs/${ids.at(-1)}`)).toMatchObject({ state: "delayed" });
+  });
+
+  test("runs the rows that have waited only behind another tenant's key", async () => {
+    const { server, add } = await startVersion1();
+    const waiting: string[] = [];
+    for (const key of ["ordering_key => '7'", "unique_key => '7'"]) {
+      await add("first", `${key}, fairness_key => 'acme', delay => '1 day'`);
+      waiting.push(await add("second", `${key}, fairness_key => 'globex'`));
+    }
+    await add("third", "ordering_key => '7', fairness_key => 'acme'");
+    await server.run(
+      "postgres",
+      `update spillway.jobs set state_at = ready_at,
+        state = case when ready_at > recorded_at then 'delayed'::spillway.state else 'blocked' end`,
+    );
+
+    await server.run("postgres", schemaSql());
+
+    const blocked = await server
+      .poolOf()
+      .query("select tenant from spillway.jobs where state = 'blocked'");
+    expect(blocked.rows, "the row behind its own tenant's").toEqual([{ tenant: "acme" }]);
+    const pulled = await pull(await startNode(server), 2);
+    expect(pulled.map(({ id }) => id).sort()).toEqual(waiting.sort());
+  });
+
+  test("leaves the idempotency keys of ended, merged and dropped rows with their tenants", async () => {
+    const { server, add } = await startVersion1();
+    const states = ["done", "merged", "dropped"];
+    const addAll = (tenant: string) =>
+      Promise.all(states.map((it) => add(it, `idempotency_key => '${it}', ${tenant}`)));
+    const ids = await addAll("fairness_key => 'acme'");
+    const job = await add("job", "fairness_key => 'globex', unique_key => '7'");
+    // Version 1 could forget the tenant in the record of an ended job, and merged across tenants.
+    const record = jobCodec.encode({
+      ...blankRecord("", "done"),
+      run: 1,
+      outcome: create(OutcomeSchema, { kind: { case: "result", value: Buffer.from("1") } }),
+    });
+    await server.poolOf().query(
+      `update spillway.jobs set state = idempotency_key::spillway.state, state_at = now() + '1 h',
+          sequence = row_id, request = null, record = case idempotency_key when 'done' then $1::bytea end,
+          merged_into = case idempotency_key when 'merged' then (select max(row_id) from spillway.jobs) end
+        where idempotency_key is not null`,
+      [record],
+    );
+
+    await server.run("postgres", schemaSql());
+
+    expect(await addAll("tenant => 'acme'")).toEqual(ids);
+    expect(new Set([...ids, ...(await addAll("tenant => 'other'"))]).size).toBe(6);
+    const nodes = await startNode(server);
+    await pull(nodes, 4);
+    const { jobs } = await nodes.call("a", "GET /v1/demands/mails/jobs?tenant=acme&state=done");
+    expect(jobs).toMatchObject([{ id: ids[0] }]);
+    expect(await nodes.call("a", `GET /v1/jobs/${ids[1]}`)).toMatchObject({ id: job });
   });
 });

@@ -35,6 +35,10 @@ test.each([
   expect(json("jobs", option, "order-7").jobs).toMatchObject([{ id }]);
   expect(runCli(["cancel", office.folder, "archive", option, "", "--all"]).code).toBe(2);
   expect(json("cancel", "archive", option, "order-7").changed).toBe(1);
+
+  await office.add("archive", {}, { [header]: "order-8", "spillway-tenant": "acme" });
+  expect(runCli(["cancel", office.folder, "archive", option, "order-8"]).code).toBe(2);
+  expect(json("cancel", "archive", option, "order-8", "--all").changed).toBe(1);
 });
 
 test("the cancel of a parent offers to cancel its batch, or does so", async () => {

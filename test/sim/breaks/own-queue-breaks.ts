@@ -13,7 +13,7 @@ export const ownQueueBreaks: readonly SourceBreak[] = [
     name: "key-goes-with-the-outcome",
     checker: "one-id",
     file: "sidecar/work/queue/demand-calls.ts",
-    from: "? store.retainedKeys.get(kind, key)",
+    from: "? store.retainedKeys.get(options, key)",
     to: "? undefined",
   },
   {

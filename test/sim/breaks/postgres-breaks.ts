@@ -30,7 +30,7 @@ export const postgresBreaks: readonly SourceBreak[] = [
     name: "every-row-of-a-key-is-loaded",
     checker: "order",
     file: "test/sim/postgres/database-model.ts",
-    from: "this.#firstOf(row.orderingKey) === row",
+    from: "this.#firstOf(row) === row",
     to: "true",
   },
   {

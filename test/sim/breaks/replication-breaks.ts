@@ -24,8 +24,15 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "key-spans-kinds",
     checker: "refusal",
     file: "sidecar/work/queue/demand-calls.ts",
-    from: "store.byKey(kind, key)",
-    to: "store.byKeyInAllKinds(key)[0]",
+    from: "store.byKey(options, key)",
+    to: 'store.selectByKey({ tenant: options.tenant ?? "" }, key)[0]',
+  },
+  {
+    name: "key-spans-tenants",
+    checker: "refusal",
+    file: "sidecar/work/queue/demand-calls.ts",
+    from: "store.byKey(options, key)",
+    to: "store.selectByKey({}, key).find((it) => it.kind === options.kind)",
   },
   {
     name: "backup-forgets-a-large-request",

@@ -44,8 +44,10 @@ export class ReplicatedQueue implements JobsQueue {
     const pods = this.#demand.staying();
     if (pods.length === 0) return;
     const pod = random.pick(pods);
-    const idempotencyKey = `parent-${parent.number}`;
-    const options = { kind: parent.fate, idempotencyKey };
+    // Two parents in a row have one key, and different tenants.
+    const idempotencyKey = `parent-${parent.number >> 1}`;
+    const tenant = parent.number % 2 === 1 ? "acme" : undefined;
+    const options = { kind: parent.fate, tenant, idempotencyKey };
     const caller = { withoutOutcome: true };
     const input = { type: "add", request: requestOf(parent), options, caller } as const;
     pod.run(() => pod.call(input, ({ kind }) => kind === "added" && again()));

@@ -64,7 +64,7 @@ const isWaiting = ({ state }: Pick<StoredRow, "state">): boolean => waitingState
 const isDead = ({ state }: StoredRow): boolean => state === "dead";
 const isOfKey = (row: StoredRow): boolean =>
   row.uniqueKey !== undefined && !row.isSuperseded && (isOpen(row) || isDead(row));
-const keyOf = ({ kind = "", uniqueKey }: StoredRow): string => `${kind} ${uniqueKey}`;
+const keyOf = ({ key, kind = "", uniqueKey }: StoredRow): string => `${key}\n${kind}\n${uniqueKey}`;
 const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, fromUs });
 
 export class DatabaseModel {
@@ -250,8 +250,7 @@ export class DatabaseModel {
       (ready.get(`${priority}${key}`) ?? []).filter((it) => it.fromUs >= fromUs).slice(0, count),
     );
     const rows = found.map((row) => {
-      if (row.orderingKey === undefined || this.#firstOf(row.orderingKey) === row)
-        return sized(row);
+      if (row.orderingKey === undefined || this.#firstOf(row) === row) return sized(row);
       row.state = "blocked";
       return this.#read(row, false);
     });
@@ -306,9 +305,9 @@ export class DatabaseModel {
     for (const merge of merges) this.#merge(merge);
     for (const state of states)
       this.#states.set(state.sequence, { ...state, atMs: this.#world.nowMs });
-    const keys = rows.flatMap((change) => this.#change(change) ?? []);
-    const freed = keys.flatMap((key) => {
-      const first = this.#firstOf(key);
+    const left = rows.flatMap((change) => this.#change(change) ?? []);
+    const freed = left.flatMap((row) => {
+      const first = row.orderingKey === undefined ? undefined : this.#firstOf(row);
       if (first?.state !== "blocked") return [];
       first.state = "ready";
       return laneOf(first);
@@ -316,8 +315,8 @@ export class DatabaseModel {
     return { freed, spareRows: rows.filter(({ isNew }) => isNew).map(() => this.#nextName()) };
   }
 
-  /** @returns the ordering key that the row has left. */
-  #change(change: RowChange): string | undefined {
+  /** @returns the row, if it has left its place in its ordering key. */
+  #change(change: RowChange): StoredRow | undefined {
     const { rowId, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
     const { nowMs } = this.#world;
     if (isNew && record !== undefined) {
@@ -343,15 +342,15 @@ export class DatabaseModel {
     if (isOpen(row)) this.#open.add(row);
     else this.#open.delete(row);
     this.#countEnd(row, 1);
-    return isRedriven || !isOpen(row) ? row.orderingKey : undefined;
+    return isRedriven || !isOpen(row) ? row : undefined;
   }
 
   /** The row may have died since the last write, and its batch counts it as dead. */
-  #discard(row: StoredRow): string | undefined {
+  #discard(row: StoredRow): StoredRow | undefined {
     row.state = "dead";
     this.#countEnd(row, 1);
     this.#rows.delete(row.rowId);
-    return this.#open.delete(row) ? row.orderingKey : undefined;
+    return this.#open.delete(row) ? row : undefined;
   }
 
   /** The counts of a batch change in the primary's write. */
@@ -397,8 +396,8 @@ export class DatabaseModel {
     return ready.sort((one, other) => one.fromUs - other.fromUs || one.rowId - other.rowId);
   }
 
-  #firstOf(key: string): StoredRow | undefined {
-    const own = [...this.#open].filter(({ orderingKey }) => orderingKey === key);
+  #firstOf({ key, orderingKey }: StoredRow): StoredRow | undefined {
+    const own = [...this.#open].filter((it) => it.key === key && it.orderingKey === orderingKey);
     return own.sort((one, other) => one.position - other.position)[0];
   }
 

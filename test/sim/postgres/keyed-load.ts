@@ -34,11 +34,11 @@ export class KeyedLoad {
     const { random, database, world, requestBytes } = this.#run.dependencies;
     const kind = random.pick(["one", "one", "other"]);
     const uniqueKey = random.pick(["u", "v"]);
-    const key = `${kind} ${uniqueKey}`;
     const keeps = random.chance(0.3);
     const request = Buffer.alloc(requestBytes);
     request.writeUInt16BE(this.#adds.length);
     const lane = { priority: random.pick([4, 7]), key: random.pick(["", "x"]) };
+    const key = `${kind} ${uniqueKey} of the tenant "${lane.key}"`;
     const delayMs = random.pick([0, 0, 0, 300, 3_000]);
     const row = database.insert({ request, ...lane, kind, uniqueKey, keeps, delayMs });
     const times = { beganAtMs: world.nowMs, commitFromMs: Infinity, commitByMs: Infinity };

@@ -152,7 +152,8 @@ export class PostgresRun {
   #add(key: string): void {
     const { random, promises, database, world } = this.dependencies;
     const orderingKey = random.chance(0.6) ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
-    const job = promises.newJob({ orderingKey, idempotencyKey: undefined, producerId: undefined });
+    const keys = { tenant: key || undefined, orderingKey, idempotencyKey: undefined };
+    const job = promises.newJob({ ...keys, producerId: undefined });
     const request = new Uint8Array(this.dependencies.requestBytes);
     request.set([job.number >> 8, job.number]);
     const fate = random.chance(0.1) ? random.pick(["cancel", "expire"]) : "run";

@@ -45,7 +45,7 @@ export class Drained implements Watcher {
 /** An idempotency key adds one job, even if the queue has dropped that job's outcome. */
 export class OneId implements Watcher {
   readonly name = "one-id";
-  /** The job ids, by queue, kind and key. */
+  /** The job ids, by queue, tenant, kind and key. */
   readonly #ids = new Map<string, string>();
   /** A job that was dead may have been discarded, which frees its key. */
   readonly #died = new Set<string>();
@@ -54,9 +54,10 @@ export class OneId implements Watcher {
     if (effect.type === "outcome" && effect.job.state === "dead") this.#died.add(effect.job.id);
     if (effect.type !== "reply" || effect.reply.kind !== "added" || !effect.reply.created) return;
     const { id, sequence } = effect.reply;
-    const { kind = "no kind", idempotencyKey } = demand.queue.record(sequence, 0)?.options ?? {};
+    const { options } = demand.queue.record(sequence, 0) ?? {};
+    const { tenant = "no tenant", kind = "no kind", idempotencyKey } = options ?? {};
     if (idempotencyKey === undefined) return;
-    const key = `${idempotencyKey} of ${kind} at ${demand.id}`;
+    const key = `${idempotencyKey} of ${tenant} and ${kind} at ${demand.id}`;
     const first = this.#ids.get(key);
     if (first !== undefined && !this.#died.has(first)) {
       throw new Violation(this.name, `the key ${key} is ${first} and ${id}`);
@@ -66,8 +67,8 @@ export class OneId implements Watcher {
 }
 
 /**
- * A job is delivered only after all earlier jobs with its ordering key have finished. A redrive
- * counts as adding the job again.
+ * A job is delivered only after all earlier jobs with its tenant and ordering key have finished.
+ * A redrive counts as adding the job again.
  */
 export class KeyOrder implements Watcher {
   readonly name = "key-order";
@@ -79,7 +80,8 @@ export class KeyOrder implements Watcher {
     this.#open.set(demand, open);
     for (const sequence of runsBegunBy(effect)) {
       const { id = "", options } = demand.queue.record(sequence, 0) ?? {};
-      if (options?.orderingKey !== undefined) open.set(id, options.orderingKey);
+      const { tenant = "", orderingKey } = options ?? {};
+      if (orderingKey !== undefined) open.set(id, `${orderingKey} of ${tenant}`);
     }
     if (effect.type === "outcome") open.delete(effect.job.id);
     if (effect.type !== "send" || effect.message.kind.case !== "deliver") return;

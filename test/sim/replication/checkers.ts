@@ -9,6 +9,7 @@ import type { World } from "../world.ts";
 /** One piece of work. It may be added several times, with one idempotency key or (id, number). */
 export interface Job {
   readonly number: number;
+  readonly tenant: string | undefined;
   readonly idempotencyKey: string | undefined;
   readonly orderingKey: string | undefined;
   readonly producerId: string | undefined;
@@ -74,7 +75,7 @@ export class Promises {
     this.#options = options;
   }
 
-  newJob(keys: Pick<Job, "idempotencyKey" | "orderingKey" | "producerId">): Job {
+  newJob(keys: Pick<Job, "tenant" | "idempotencyKey" | "orderingKey" | "producerId">): Job {
     const state = {
       acknowledgedAtMs: Infinity,
       id: undefined,
@@ -90,7 +91,7 @@ export class Promises {
   /** The job of one time of the schedule. */
   jobOfTime(time: number): Job {
     const noKeys = { idempotencyKey: undefined, orderingKey: undefined, producerId: undefined };
-    const job = this.#times.get(time) ?? this.newJob(noKeys);
+    const job = this.#times.get(time) ?? this.newJob({ ...noKeys, tenant: undefined });
     this.#times.set(time, job);
     return job;
   }
@@ -167,8 +168,7 @@ export class Promises {
     const { nowMs } = this.#world;
     const others = [...this.#running.values()].filter((it) => nowMs < it.untilMs);
     for (const { job: other } of others) {
-      const isSameKey = job.orderingKey !== undefined && other.orderingKey === job.orderingKey;
-      const overlaps = (other === job || isSameKey) && other.number >= this.#firstJob;
+      const overlaps = lineOf(other) === lineOf(job) && other.number >= this.#firstJob;
       this.#expect(!overlaps, "overlap", job, `runs beside job ${String(other.number)}`);
     }
     this.#running.set(lease, { job, untilMs: this.#timeLimitMs(job) });
@@ -177,7 +177,7 @@ export class Promises {
     this.#expect(isWithin, "max-running", job, `is one of ${String(running)} that run`);
     if (job.orderingKey === undefined) return;
     const isSkipped = (it: Job): boolean =>
-      this.#isOpen(it) && it.orderingKey === job.orderingKey && it.acknowledgedAtMs < job.beganAtMs;
+      this.#isOpen(it) && lineOf(it) === lineOf(job) && it.acknowledgedAtMs < job.beganAtMs;
     const skipped = this.jobs.find((it) => isSkipped(it) && it.number >= this.#firstJob);
     this.#expect(!skipped, "order", job, `runs before job ${String(skipped?.number)}`);
   }
@@ -296,4 +296,9 @@ export class Promises {
     if (isKept || job.number < this.#firstJob) return;
     throw new Violation(checker, `job ${String(job.number)} ${what}`);
   }
+}
+
+/** Jobs of one line run one at a time. Those are a tenant's ordering key, or else a single job. */
+export function lineOf(job: Job): string | Job {
+  return job.orderingKey === undefined ? job : `${job.orderingKey} of ${job.tenant ?? ""}`;
 }

@@ -9,7 +9,7 @@ import { capabilityOptions } from "../../../sidecar/work/worker/capability-optio
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { extremeSettings } from "../work/extreme-settings.ts";
 import { Violation } from "../work/observed.ts";
-import type { Job } from "./checkers.ts";
+import { type Job, lineOf } from "./checkers.ts";
 import type { Dependencies } from "./dependencies.ts";
 
 /** A run does not wait for a backoff, a lease or a rate limit that takes longer. */
@@ -39,11 +39,11 @@ export function missingAtExtremes(
   const open = promises.jobs.filter((it) => openStates.has(state(it)));
   const running = open.filter((it) => state(it) === "running" && lease.durationMs > longMs);
   const delayed = open.filter((it) => state(it) === "delayed" && backoffMs(it) > longMs);
-  const held = new Set([...running, ...delayed].map((it) => it.orderingKey ?? it));
+  const held = new Set([...running, ...delayed].map(lineOf));
   const isLimited =
     [rateLimit?.demand, rateLimit?.perTenant].some((it) => it && 1_000 / it.perSecond > longMs) ||
     [maxRunning?.demand, maxRunning?.perTenant].some((it) => it && running.length >= it);
-  const stuck = open.find((it) => !isLimited && !held.has(it.orderingKey ?? it));
+  const stuck = open.find((it) => !isLimited && !held.has(lineOf(it)));
   if (stuck) return new Violation("liveness", `job ${stuck.number} stays ${state(stuck)}`);
   return promises.missing(new Set(open.map(({ id }) => id)));
 }

@@ -128,14 +128,15 @@ function addJobs(dependencies: Dependencies, demand: SimDemand, maxGapMs: number
   const burst = hasShortJobs ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
   for (let count = burst; count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
-    // Two jobs in a row have one key, and `SimPod.add` gives them different kinds.
+    // Four jobs in a row have one key. They differ in their tenants, or `SimPod.add` in their kinds.
+    const tenant = promises.jobs.length % 4 < 2 ? undefined : "acme";
     const idempotencyKey =
-      random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length >> 1)}` : undefined;
+      random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length >> 2)}` : undefined;
     const isOrdered = random.chance(hasShortJobs ? 0.1 : 0.8);
     const orderingKey = isOrdered ? random.pick(["a", "b", "c", "d", "e"]) : undefined;
     const isRepeat = keyed.length > 0 && random.chance(0.33);
     const producerId = random.chance(0.3) ? "program" : undefined;
-    const keys = { idempotencyKey, orderingKey, producerId };
+    const keys = { tenant, idempotencyKey, orderingKey, producerId };
     random.pick(pods).add(isRepeat ? random.pick(keyed) : promises.newJob(keys), isRepeat);
   }
   world.after(random.integer(1, maxGapMs), () => addJobs(dependencies, demand, maxGapMs));

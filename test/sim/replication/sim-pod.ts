@@ -146,13 +146,14 @@ export class SimPod extends CheckedPod {
 
   /** The program adds a job. */
   add(job: Job, isRepeat: boolean): void {
-    const { idempotencyKey, orderingKey, producerId } = job;
+    const { tenant, idempotencyKey, orderingKey, producerId } = job;
     const origin = { number: job.number + 1, confirmedThrough: 0, isRepeat };
     const caller = {
       ...(producerId !== undefined && { origin: { producerId, ...origin } }),
       withoutOutcome: this.#dependencies.watchesLate,
     };
     const options = {
+      ...(tenant !== undefined && { tenant }),
       ...(idempotencyKey !== undefined && { idempotencyKey }),
       ...(job.number % 2 === 1 && { kind: "odd" }),
       ...(orderingKey !== undefined && { orderingKey }),

@@ -84,8 +84,8 @@ export class ProducerApp {
       ...(random.chance(0.3) && { priority: random.integer(0, 9) }),
       ...(random.chance(0.1) && { delayMs: random.integer(0, 3_000) }),
       ...(random.chance(0.1) && { deadlineMs: random.integer(50, 8_000) }),
-      ...(random.chance(0.15) && { orderingKey: `key${String(random.integer(0, 2))}` }),
-      ...(random.chance(0.1) && keyAndKind(random.integer(0, 40))),
+      ...(random.chance(0.15) && orderingKeyOf(random.integer(0, 3))),
+      ...(random.chance(0.1) && idempotencyKeyOf(random.integer(0, 40))),
     };
     const call = this.#open((reply) => {
       if (reply.kind === "added") this.#sequences.push(reply.sequence);
@@ -131,7 +131,16 @@ export class ProducerApp {
   }
 }
 
-/** Each idempotency key is used with a kind and without one. */
-function keyAndKind(number: number) {
-  return { idempotencyKey: `id${String(number >> 1)}`, ...(number % 2 === 1 && { kind: "odd" }) };
+/** Each ordering key is used with a tenant and without one. */
+function orderingKeyOf(number: number) {
+  return { orderingKey: `key${String(number >> 1)}`, ...(number % 2 === 1 && { tenant: "acme" }) };
+}
+
+/** Each idempotency key is used with a kind and without one, and the same holds for a tenant. */
+function idempotencyKeyOf(number: number) {
+  return {
+    idempotencyKey: `id${String(number >> 2)}`,
+    ...(number % 2 === 1 && { kind: "odd" }),
+    ...(number % 4 >= 2 && { tenant: "acme" }),
+  };
 }

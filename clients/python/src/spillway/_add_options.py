@@ -19,14 +19,14 @@ class AddOptions(TypedDict, total=False):
     max_attempts: int | None
     """Instead of the Demand's `retry.maxAttempts`. From 1 to 100."""
     idempotency_key: str | None
-    """Adds with the same key, kind and request are one job. At most 256 characters."""
+    """Adds with the same key, tenant, kind and request are one job. At most 256 characters."""
     ordering_key: str | None
-    """Jobs with the same key run one at a time, in order. At most 256 characters."""
+    """Jobs with the same key and tenant run one at a time, in order. At most 256 characters."""
     tenant: str | None
     """Within a priority, keys such as tenants take turns. At most 256 characters."""
     unique_key: str | None
-    """Replaces the request and delay of a job with this key and kind that waits, also for a
-    retry, and gets its handle. If it runs, one more may wait behind it. At most 256 characters."""
+    """Replaces the request and delay of a job with this key, tenant and kind that waits, also for
+    a retry, and gets its handle. If it runs, one more may wait. At most 256 characters."""
     if_exists: Literal["keep", "replace"] | None
     """With `keep`, an add gets the handle of the job with its `unique_key` that waits or runs, and
     changes nothing. Default: `replace`."""

@@ -62,7 +62,8 @@ class JobFilter(TypedDict, total=False):
     ids: Collection[str] | None
     """The ids of 1 to 1,000 jobs."""
     all: bool | None
-    """True confirms an empty filter, `kind` or `tenant` in a call that changes jobs."""
+    """True confirms an empty filter, `kind` or `tenant` in a call that changes jobs. A key without
+    `tenant` selects the jobs of all tenants, and needs it too if a named tenant has that key."""
 
 
 class Admin:

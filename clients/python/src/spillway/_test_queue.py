@@ -223,6 +223,8 @@ class Queues:
         action, fields = bulk.action, [it.name for it, _ in bulk.filter.ListFields()]
         with refusing_arguments():
             check_bulk(bulk)
+            if action != "count" and not bulk.all and "tenant" not in fields:
+                self._check_tenants(name, bulk)
         if action == "cancel" and fields == ["batch"] and not bulk.HasField("limit"):
             self._seal(name, bulk.filter.batch)
         jobs = [it for it in self.jobs if self._matches(it, name, bulk.filter)]
@@ -243,6 +245,20 @@ class Queues:
             elif action == "discard":
                 job._is_discarded = True
         return pb.BulkSlice(counts=pb.JobCounts(**counts))
+
+    def _check_tenants(self, name: str, bulk: pb.Bulk) -> None:
+        """Refuses a key that a named tenant has, on an open job or on one that would change."""
+        keys = {it.name: key for it, key in bulk.filter.ListFields() if it.name.endswith("_key")}
+        if keys and any(
+            job._add.options.tenant
+            and (job.outcome is None or (job.state == "dead" and bulk.action != "cancel"))
+            and self._matches(job, name, pb.JobFilter(**keys))
+            for job in self.jobs
+        ):
+            raise ValueError(
+                "the filter has a key but no tenant, and a named tenant has that key. "
+                "Name the tenant, or confirm it with all"
+            )
 
     def _seal(self, name: str, id: str) -> None:
         if not (before := self._look(name, id)).is_sealed or before.open > 0:

@@ -16,8 +16,8 @@ const duration = { type: "string", maxLength: 64 } as const;
 const idempotency = {
   ...key,
   description:
-    "A call with the same key and kind returns the same job id and adds nothing, while the key " +
-    "is kept (`retention.keys`).",
+    "A call with the same key, tenant and kind returns the same job id and adds nothing, while " +
+    "the key is kept (`retention.keys`).",
 } as const;
 const delay = {
   ...duration,
@@ -39,8 +39,8 @@ const deadline = {
 const ordering = {
   ...key,
   description:
-    "Jobs with the same key are done one after the other, in the order in which they were " +
-    "added.",
+    "Jobs with the same key and tenant are done one after the other, in the order in which " +
+    "they were added.",
 } as const;
 const tenant = {
   ...key,
@@ -51,7 +51,7 @@ const tenant = {
 const unique = {
   ...key,
   description:
-    "If a job with this key and kind waits, also for a retry, the call replaces its request " +
+    "If a job with this key, tenant and kind waits, also for a retry, the call replaces its request " +
     "and its delay, and returns its id. If it runs, one more may wait behind it. A delay " +
     "debounces: the job starts after ten delays at the latest.",
 } as const;

@@ -61,7 +61,9 @@ const changeFields = {
   },
   all: {
     type: "boolean",
-    description: "Confirms an empty filter, `kind` or `tenant`, which is refused otherwise.",
+    description:
+      "Confirms an empty filter, `kind` or `tenant`, or a key without `tenant` that a named " +
+      "tenant has. These are refused otherwise.",
   },
   limit: { ...count, description: "The most jobs that this call changes. Default: no limit." },
   ...sliceFields,

@@ -39,6 +39,7 @@ begin
     when digest = given ->> 'digest' or (contract_tag is null) <> (given ->> 'contractTag' is null)
     then spillway.added_state(i.state, ready_at > recorded_at) else 'conflict' end
   from spillway.jobs i where demand = d and idempotency_key = given #>> '{options, idempotencyKey}'
+    and tenant = coalesce(given #>> '{options, tenant}', '')
     and coalesce(kind, '') = coalesce(given #>> '{options, kind}', '');
 end $$;
 
@@ -67,7 +68,8 @@ begin
     if found then return job; end if;
     select * into earlier from spillway.earlier_add(job.demand, jsonb_build_object(
       'digest', job.digest,
-      'options', jsonb_build_object('idempotencyKey', job.idempotency_key, 'kind', job.kind)));
+      'options', jsonb_build_object(
+        'idempotencyKey', job.idempotency_key, 'tenant', job.tenant, 'kind', job.kind)));
     continue when not found;
     job.row_id := earlier.row_id;
     job.secret := earlier.secret;

@@ -21,17 +21,18 @@ language sql stable
 return case when spillway.has_open_rows(d, wanted)
   then greatest(1, b.added - b.done - b.dead - b.cancelled - b.expired) else 0 end;
 
--- Returns an ordering key that both the adds and one of their ancestors in this Demand have.
+-- Returns an ordering key that an add shares with an ancestor of the same Demand and tenant.
 create or replace function spillway.ancestor_key(d int, ancestor bigint, adds jsonb) returns text
 language plpgsql stable as $$
 declare
   job record;
 begin
   for level in 1 .. 4 loop
-    select demand, ordering_key, batch into job from spillway.jobs where row_id = ancestor;
+    select demand, tenant, ordering_key, batch into job from spillway.jobs where row_id = ancestor;
     exit when not found or job.demand <> d;
-    if adds @> jsonb_build_array(
-      jsonb_build_object('options', jsonb_build_object('orderingKey', job.ordering_key)))
+    if exists (select from jsonb_to_recordset(adds) a (options jsonb)
+      where options ->> 'orderingKey' = job.ordering_key
+        and coalesce(options ->> 'tenant', '') = job.tenant)
     then
       return job.ordering_key;
     end if;

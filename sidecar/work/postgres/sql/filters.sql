@@ -32,23 +32,25 @@ end $$;
 create or replace function spillway.keyed_rows(d int, states spillway.state[], filter jsonb) returns bigint[]
 language plpgsql as $$
 declare
+  -- Each query gets the condition on tenants, which an index can use only if it is written out.
+  of_tenants text := case when jsonb_exists(filter, 'tenant') then 'and tenant = $3 ->> ''tenant'''
+    when jsonb_exists(filter, 'hasTenant') then 'and tenant > ''''' end;
+  of_idempotency_key text := 'select row_id from spillway.jobs where demand = $1 and idempotency_key =
+    $3 ->> ''idempotencyKey'' %1$s';
+  of_unique_key text := 'select row_id from unnest($2) s, lateral (select row_id from spillway.jobs
+    where demand = $1 and unique_key = $3 ->> ''uniqueKey'' and state = s %1$s offset 0) i';
+  of_ordering_key text := '(select row_id from spillway.jobs where demand = $1 and ordering_key =
+    $3 ->> ''orderingKey'' %1$s and state %2$s ''done'' and ''done'' %3$s any ($2)
+    order by tenant, position)';
+  query text := case
+    when jsonb_exists(filter, 'idempotencyKey') then format(of_idempotency_key, of_tenants)
+    when jsonb_exists(filter, 'uniqueKey') then format(of_unique_key, of_tenants)
+    when jsonb_exists(filter, 'orderingKey') then format(of_ordering_key, of_tenants, '<', '>')
+      || ' union all ' || format(of_ordering_key, of_tenants, '>=', '<=') end;
   row_ids bigint[];
 begin
-  if filter ->> 'idempotencyKey' is not null then
-    row_ids := array(select row_id from spillway.jobs
-      where demand = d and idempotency_key = filter ->> 'idempotencyKey' limit 10000);
-  elsif filter ->> 'uniqueKey' is not null then
-    row_ids := array(select row_id from unnest(states) s, lateral (select row_id from spillway.jobs
-      where demand = d and unique_key = filter ->> 'uniqueKey' and state = s offset 0) i limit 10000);
-  elsif filter ->> 'orderingKey' is not null then
-    row_ids := array(
-      (select row_id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
-        and state < 'done' and 'done' > any (states))
-      union all
-      (select row_id from spillway.jobs where demand = d and ordering_key = filter ->> 'orderingKey'
-        and state >= 'done' and 'done' <= any (states) order by position)
-      limit 10000);
-  end if;
+  if query is null then return null; end if;
+  execute format('select array(%s limit 10000)', query) into row_ids using d, states, filter;
   return case when cardinality(row_ids) < 10000 then row_ids end;
 end $$;
 
@@ -75,7 +77,7 @@ declare
 begin
   high := coalesce(high, (select last_value from spillway.row_ids));
   if 'done' > any (states) and not jsonb_exists_any(filter, '{batch, skipsUnmerged}') then
-    adds := spillway.unmerged_rows(d, filter ->> 'uniqueKey', high);
+    adds := spillway.unmerged_rows(d, filter ->> 'tenant', filter ->> 'uniqueKey', high);
     if cardinality(adds) > 0 then return jsonb_build_object('through', high, 'addRowIds', adds); end if;
   end if;
   if named is not null then
@@ -101,6 +103,7 @@ begin
           and (filter ->> 'kind' is null or coalesce(kind, '') = filter ->> 'kind')
           and (filter ->> 'batch' is null or batch = filter ->> 'batch')
           and (filter ->> 'tenant' is null or tenant = filter ->> 'tenant')
+          and (not jsonb_exists(filter, 'hasTenant') or tenant <> '')
           and (filter ->> 'idempotencyKey' is null or idempotency_key = filter ->> 'idempotencyKey')
           and (filter ->> 'uniqueKey' is null or unique_key = filter ->> 'uniqueKey')
           and (filter ->> 'orderingKey' is null or ordering_key = filter ->> 'orderingKey')

@@ -15,17 +15,18 @@ declare
   last_job spillway.loaded;
   bytes bigint := 0;
 begin
-  for key in select named.unique_key, named.kind, ceil(most_adds::float8 / count(*) over ()) as adds
+  for key in select named.*, ceil(most_adds::float8 / count(*) over ()) as adds
     from unnest(row_ids) with ordinality wanted (row_id, rank), lateral (
-      select unique_key, coalesce(kind, '') as kind from spillway.jobs where row_id = wanted.row_id limit 1
-    ) named group by 1, 2 order by min(rank)
+      select unique_key, tenant, coalesce(kind, '') as kind from spillway.jobs
+      where row_id = wanted.row_id limit 1
+    ) named group by 1, 2, 3 order by min(rank)
   loop
     last_job := null;
     for r in select job.*
       from unnest('{ready, delayed, blocked, running, dead}'::spillway.state[]) s, lateral (
         select * from spillway.loaded
-        where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
-          and state = s and position > 0 offset 0) job
+        where demand = d and unique_key = key.unique_key and tenant = key.tenant
+          and coalesce(kind, '') = key.kind and state = s and position > 0 offset 0) job
       order by state <> 'dead', position
     loop
       return next r;
@@ -33,8 +34,8 @@ begin
       last_job := r;
     end loop;
     for r in select * from spillway.loaded
-      where demand = d and unique_key = key.unique_key and coalesce(kind, '') = key.kind
-        and state = 'unmerged' order by position limit key.adds
+      where demand = d and unique_key = key.unique_key and tenant = key.tenant
+        and coalesce(kind, '') = key.kind and state = 'unmerged' order by position limit key.adds
     loop
       if last_job.state = 'running' or last_job.released_at > r.added_at then
         r.running_row_id := last_job.row_id;
@@ -118,15 +119,21 @@ begin
   end loop;
 end $$;
 
--- Some of the unmerged adds up to the row id `high`. With a key, it returns only those that have it.
-create or replace function spillway.unmerged_rows(d int, key text, high bigint) returns bigint[]
+-- Some of the unmerged adds up to the row id `high`. With a key, it returns only those that have it:
+-- those of one tenant, or of all.
+create or replace function spillway.unmerged_rows(d int, of_tenant text, key text, high bigint) returns bigint[]
 language plpgsql stable as $$
 begin
   if key is null then
     return array(select row_id from spillway.jobs
       where demand = d and state = 'unmerged' and row_id + 0 <= high order by state_at limit 500);
+  elsif of_tenant is null then
+    return array(select row_id from spillway.jobs
+      where demand = d and unique_key = key and state = 'unmerged' and position <= high
+      order by tenant, position limit 500);
   end if;
   return array(select row_id from spillway.jobs
-    where demand = d and unique_key = key and state = 'unmerged' and position <= high
+    where demand = d and unique_key = key and state = 'unmerged' and tenant = of_tenant
+      and position <= high
     order by position limit 500);
 end $$;

@@ -124,7 +124,7 @@ end $$;
 -- The row that another one waits for because of its ordering key, or null.
 create or replace function spillway.row_before(wanted bigint) returns bigint language sql
 return (select case when ordering_key is not null and state < 'running'
-    then nullif(spillway.first_of_key(demand, ordering_key), row_id) end
+    then nullif(spillway.first_of_key(demand, tenant, ordering_key), row_id) end
   from spillway.jobs where row_id = wanted);
 
 -- How long the oldest transaction with a snapshot has been open. Vacuum waits for it. The owner of

@@ -55,6 +55,7 @@ declare
   busy_keys text[] := '{}';
   firsts bigint[] := '{}';
   first bigint;
+  scoped_key text;
 begin
   for r in select found.* from unnest(priorities, keys, from_us, counts) l (priority, key, us, count),
     lateral (select * from spillway.loaded i
@@ -64,11 +65,12 @@ begin
       order by i.ready_at, i.row_id limit l.count) found
   loop
     if r.ordering_key is not null then
-      first := firsts[array_position(busy_keys, r.ordering_key)];
+      scoped_key := r.tenant || chr(10) || r.ordering_key;
+      first := firsts[array_position(busy_keys, scoped_key)];
       if first is null then
-        first := spillway.first_of_key(d, r.ordering_key);
+        first := spillway.first_of_key(d, r.tenant, r.ordering_key);
         if r.row_id <> first then
-          busy_keys := busy_keys || r.ordering_key;
+          busy_keys := busy_keys || scoped_key;
           firsts := firsts || first;
         end if;
       end if;
@@ -90,10 +92,12 @@ begin
   end loop;
 end $$;
 
-create or replace function spillway.first_of_key(d int, key text) returns bigint language plpgsql stable as $$
+create or replace function spillway.first_of_key(d int, of_tenant text, key text) returns bigint
+language plpgsql stable as $$
 begin
   return (select row_id from spillway.jobs
-    where demand = d and ordering_key = key and state < 'done' order by position limit 1);
+    where demand = d and ordering_key = key and tenant = of_tenant and state < 'done'
+    order by position limit 1);
 end $$;
 
 -- Marks rows that are not the first of their ordering key. Up to `followers` rows after them are
@@ -102,18 +106,21 @@ create or replace function spillway.block(d int, held bigint, behind bigint[], f
   lock_ms int default 0) returns void
 language plpgsql as $$
 declare
+  tenants text[];
   keys text[];
   positions bigint[];
 begin
   perform set_config('lock_timeout', lock_ms::text, true);
   perform spillway.fence(d, held, true);
-  select array_agg(ordering_key), array_agg(last) into keys, positions from (
-    select ordering_key, max(position) as last from spillway.jobs where row_id = any (behind)
-    group by ordering_key) k;
-  behind := behind || array(select next.row_id from unnest(keys, positions) k (key, last), lateral (
-    select row_id from spillway.jobs
-    where demand = d and ordering_key = k.key and state < 'done' and position > k.last
-    order by position limit followers / cardinality(keys)) next);
+  select array_agg(tenant), array_agg(ordering_key), array_agg(last) into tenants, keys, positions from (
+    select tenant, ordering_key, max(position) as last from spillway.jobs where row_id = any (behind)
+    group by tenant, ordering_key) k;
+  behind := behind || array(select next.row_id
+    from unnest(tenants, keys, positions) k (tenant, key, last), lateral (
+      select row_id from spillway.jobs
+      where demand = d and ordering_key = k.key and tenant = k.tenant and state < 'done'
+        and position > k.last
+      order by position limit followers / cardinality(keys)) next);
   update spillway.jobs i set state = 'blocked', state_at = clock_timestamp()
     where i.row_id = any (behind) and i.state::text = 'ready';
 end $$;
@@ -200,7 +207,7 @@ begin
       c (row_id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern,
         failed_ms, is_retry)
     where i.row_id = any (array[c.row_id]) and i.state::text <> 'dropped'
-    returning i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
+    returning i.tenant, i.ordering_key, i.state >= 'done' or c.move = 'redriven' as has_left,
       i.demand, i.batch, i.state, c.move,
       -- A subquery sees the row as it was before this statement.
       case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
@@ -208,6 +215,7 @@ begin
   )
   select demand, array_position(demands, demand) as at,
     count(*) filter (where move is distinct from 'superseded') as changed,
+    array_agg(tenant) filter (where ordering_key is not null and has_left) as tenants,
     array_agg(ordering_key) filter (where ordering_key is not null and has_left) as keys,
     array_agg(batch) filter (where old_state is not null) as batches,
     array_agg(old_state) filter (where old_state is not null) as olds,
@@ -219,8 +227,8 @@ begin
       perform spillway.count_ends(own.demand, own.batches, own.olds, own.news);
     end if;
     continue when own.keys is null;
-    results[own.at] :=
-      results[own.at] || jsonb_build_object('freed', spillway.free_keys(own.demand, own.keys));
+    results[own.at] := results[own.at]
+      || jsonb_build_object('freed', spillway.free_keys(own.demand, own.tenants, own.keys));
   end loop;
   -- The sweep may delete a dead row while the window has it for the sake of its unique key.
   if changed < cardinality(row_ids) - cardinality(array_positions(moves, 'superseded')) then
@@ -231,13 +239,15 @@ end $$;
 
 -- Makes the first row of each ordering key ready. The term is locked, so it returns only some of
 -- their lanes.
-create or replace function spillway.free_keys(d int, keys text[]) returns jsonb language plpgsql as $$
+create or replace function spillway.free_keys(d int, tenants text[], keys text[]) returns jsonb
+language plpgsql as $$
 declare
   result jsonb;
 begin
   with freed as (
     update spillway.jobs i set state = 'ready'
-    where i.row_id = any (array(select spillway.first_of_key(d, key) from unnest(keys) key group by key))
+    where i.row_id = any (array(select spillway.first_of_key(d, k.tenant, k.key)
+        from unnest(tenants, keys) k (tenant, key) group by k.tenant, k.key))
       and i.state::text = 'blocked'
     returning i.priority, i.tenant, i.ready_at
   )
@@ -251,6 +261,7 @@ end $$;
 create or replace function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
+  tenants text[];
   keys text[];
   batches text[];
   olds spillway.state[];
@@ -270,12 +281,13 @@ begin
   with discarded as (
     delete from spillway.jobs i
     where i.row_id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
-    returning i.batch, i.state, i.ordering_key
+    returning i.batch, i.state, i.tenant, i.ordering_key
   )
   select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state),
+    (select array_agg(tenant) from discarded where state < 'done'),
     (select array_agg(ordering_key) from discarded where state < 'done')
-    into batches, olds, news, keys from discarded where batch is not null and state < 'done';
-  if keys is not null then perform spillway.free_keys(d, keys); end if;
+    into batches, olds, news, tenants, keys from discarded where batch is not null and state < 'done';
+  if keys is not null then perform spillway.free_keys(d, tenants, keys); end if;
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   for changed in select * from jsonb_to_recordset(rare -> 'states') as s (sequence bigint) loop
     delete from spillway.records where demand = d and sequence = changed;

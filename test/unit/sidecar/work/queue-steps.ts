@@ -156,12 +156,15 @@ export class QueuePlayer {
   }
 }
 
-/** The ready jobs that no earlier open job with the same ordering key holds back. */
+/** The ready jobs that no earlier open job with the same tenant and ordering key holds back. */
 export function unblockedJobs(player: QueuePlayer): SeenJob[] {
   const open = player.inState("ready", "delayed", "running");
   return player.inState("ready").filter((job) => {
-    const key = job.options.orderingKey;
-    return key === undefined || open.find(({ options }) => options.orderingKey === key) === job;
+    const { tenant, orderingKey: key } = job.options;
+    const head = open.find(
+      ({ options }) => options.orderingKey === key && options.tenant === tenant,
+    );
+    return key === undefined || head === job;
   });
 }
 
@@ -170,7 +173,7 @@ export const mixedAdds: fc.Arbitrary<AddOptions> = fc.record(
   {
     tenant: fc.constantFrom("a", "a", "b", "c"),
     priority: fc.constantFrom(4, 4, 4, 7),
-    orderingKey: fc.integer({ min: 1, max: 8 }).map(String),
+    orderingKey: fc.integer({ min: 1, max: 3 }).map(String),
     delayMs: fc.constantFrom(0, 0, 0, 300),
   },
   { requiredKeys: [] },

@@ -332,7 +332,7 @@ export const AddSchema: GenMessage<Add> = /*@__PURE__*/
  */
 export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   /**
-   * Adds with the same key, kind and request are one job, whoever makes them. At most 256
+   * Adds with the same key, tenant, kind and request are one job, whoever makes them. At most 256
    * characters.
    *
    * @generated from field: optional string idempotency_key = 1;
@@ -340,7 +340,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   idempotencyKey?: string | undefined;
 
   /**
-   * Jobs with the same key run one at a time, in order. At most 256 characters.
+   * Jobs with the same key and tenant run one at a time, in order. At most 256 characters.
    *
    * @generated from field: optional string ordering_key = 2;
    */
@@ -382,8 +382,8 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   tenant?: string | undefined;
 
   /**
-   * If a job with this key and kind waits, also for a retry, the add replaces its request and its
-   * delay, and gets its id. If it runs, one more may wait behind it. At most 256 characters.
+   * If a job with this key, tenant and kind waits, also for a retry, the add replaces its request
+   * and its delay, and gets its id. If it runs, one more may wait. At most 256 characters.
    *
    * @generated from field: optional string unique_key = 8;
    */
@@ -819,7 +819,7 @@ export type JobFilter = Message<"spillway.app.v1.JobFilter"> & {
 
   /**
    * The key of the add that made the job. Like the next two, it must not be empty, and it selects
-   * jobs of all kinds unless `kind` is set.
+   * jobs of all kinds and tenants unless `kind` or `tenant` is set.
    *
    * @generated from field: optional string idempotency_key = 8;
    */
@@ -935,7 +935,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   filter?: JobFilter | undefined;
 
   /**
-   * Confirms an empty filter.
+   * Confirms an empty filter, or a key without `tenant` that a named tenant has.
    *
    * @generated from field: bool all = 3;
    */

@@ -15,3 +15,26 @@ create index if not exists by_due_lane on spillway.jobs
 create index if not exists by_unmerged_lane on spillway.jobs (demand, priority, tenant, ready_at)
   where state = 'unmerged';
 drop function if exists spillway.scan, spillway.wake, spillway.next_unmerged_rows;
+
+-- Keys belong to their tenant. It follows the key, so that a filter finds a key in all tenants.
+drop function if exists spillway.row_before, spillway.first_of_key, spillway.free_keys,
+  spillway.unmerged_rows;
+drop index spillway.by_key, spillway.by_unique_key, spillway.by_order, spillway.by_ended_order;
+create unique index if not exists by_key on spillway.jobs (demand, idempotency_key, tenant, coalesce(kind, ''))
+  where idempotency_key is not null;
+create index if not exists by_unique_key on spillway.jobs (demand, unique_key, state, tenant, position)
+  where unique_key is not null;
+create index if not exists by_order on spillway.jobs (demand, ordering_key, tenant, position)
+  where ordering_key is not null and state < 'done';
+create index if not exists by_ended_order on spillway.jobs (demand, ordering_key, tenant, position)
+  where ordering_key is not null and state >= 'done';
+
+-- No write would free a row that has waited only for the jobs of other tenants.
+update spillway.jobs set state = 'ready' where state = 'blocked' and row_id in (
+  (select distinct on (demand, ordering_key, tenant) row_id from spillway.jobs
+    where ordering_key is not null and state < 'done'
+    order by demand, ordering_key, tenant, position)
+  union all
+  (select distinct on (demand, unique_key, tenant, kind) row_id from spillway.jobs
+    where unique_key is not null and state between 'ready' and 'running'
+    order by demand, unique_key, tenant, kind, position));

@@ -8,13 +8,17 @@ import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts
 const keys: AddOptions[] = [
   { uniqueKey: "x" },
   { uniqueKey: "x", kind: "a" },
+  { uniqueKey: "x", tenant: "a" },
   { uniqueKey: "y", kind: "a" },
 ];
-const nameOf = ({ kind, uniqueKey }: AddOptions = {}) => [kind, uniqueKey].join();
+const nameOf = ({ tenant, kind, uniqueKey }: AddOptions = {}) => [tenant, kind, uniqueKey].join();
 
 const adds = fc
   .tuple(mixedAdds, fc.constantFrom(...keys))
-  .map(([{ orderingKey: _orderingKey, ...options }, key]) => ({ ...options, ...key }));
+  .map(([{ orderingKey: _orderingKey, tenant: _tenant, ...options }, key]) => ({
+    ...options,
+    ...key,
+  }));
 
 /** One list of steps is too short to let a job die, be overtaken and be redriven. */
 const histories = fc.array(stepsOf(adds), { minLength: 8, maxLength: 8 }).map((it) => it.flat());
@@ -153,7 +157,7 @@ test("an add replaces all options of a job but its priority and its keys", () =>
   const rig = new DemandRig();
   const fixed = { uniqueKey: "x", priority: 7, tenant: "a", idempotencyKey: "first" };
   const sequence = rig.add({ ...fixed, maxAttempts: 2, traceparent: "old" });
-  rig.add({ uniqueKey: "x", priority: 1, tenant: "b", idempotencyKey: "b", maxAttempts: 3 });
+  rig.add({ uniqueKey: "x", priority: 1, tenant: "a", idempotencyKey: "b", maxAttempts: 3 });
   const { options } = rig.queue.record(sequence, rig.nowMs) ?? {};
   expect(options).toMatchObject({ ...fixed, maxAttempts: 3 });
   expect(options?.traceparent).toBeUndefined();

@@ -67,6 +67,16 @@ test("retained keys are counted in full if each has a kind of its own", () => {
   expect(heapBytes() - beforeBytes).toBeLessThan(rig.queue.bytes.ended);
 });
 
+test("retained keys are counted in full if two tenants use each", () => {
+  const rig = new DemandRig({ retention: { maxJobs: 0 } });
+  const beforeBytes = heapBytes();
+  for (let count = 0; count < 10_000; count++) {
+    rig.effects.length = 0;
+    rig.cancel(rig.add({ tenant: keyOf(count % 2), idempotencyKey: keyOf(count >> 1) }));
+  }
+  expect(heapBytes() - beforeBytes).toBeLessThan(rig.queue.bytes.ended);
+});
+
 test("the oldest retained keys are evicted when memory is short", () => {
   const rig = new DemandRig({ retention: { maxJobs: 0 } });
   for (const idempotencyKey of "abcd") {

@@ -112,6 +112,18 @@ describe("the slices of a bulk call", () => {
     expect(queue.rig.sequences({ state: "ready" })).toEqual(later);
   });
 
+  test("leave a named tenant's job alone that has died since the key was checked", () => {
+    const queue = new FailingOver();
+    const { rig, worker } = queue;
+    const filter = { orderingKey: "7" };
+    const sequence = rig.add({ ...filter, tenant: "acme" });
+    queue.take();
+    worker.reject();
+    const cursor = `0.${sequence}`;
+    expect(rig.bulk("discard", filter, { cursor }).counts.dead).toBe(0);
+    expect(rig.bulk("discard", filter, { cursor, all: true }).counts.dead).toBe(1);
+  });
+
   test("look at 10,000 jobs each, also if none matches", () => {
     const rig = new DemandRig({ queue: { maxJobs: 20_000 } });
     rig.tick(() => Array.from({ length: 10_000 }, () => rig.tryAdd()));
