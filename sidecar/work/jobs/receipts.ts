@@ -121,7 +121,7 @@ export class Receipts {
     this.#bySequence.set(sequence, receipt);
     this.#sweepAtMs = Math.min(this.#sweepAtMs, expiresAtMs);
     if (isDetached) this.#detach(receipt);
-    if (list.length > receiptLimits.perProducer) this.#removeRange(list, 0, evictionBatchSize);
+    if (list.length > receiptLimits.perProducer) this.#evictOldestOf(list);
     if (this.#bySequence.size <= receiptLimits.perQueue) return;
     this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictionBatchSize);
   }
@@ -156,6 +156,13 @@ export class Receipts {
     if (receipt?.isDetached !== true) return undefined;
     const { id, producerId, number: addNumber } = receipt;
     return Object.assign(blankRecord(id, "receipt"), { producerId, addNumber });
+  }
+
+  /** A low number may be new, because its add has waited while those of other tenants passed. */
+  #evictOldestOf(list: Receipt[]): void {
+    list.sort((one, other) => one.sequence - other.sequence);
+    this.#removeRange(list, 0, evictionBatchSize);
+    list.sort((one, other) => one.number - other.number);
   }
 
   #detach(receipt: Receipt): void {

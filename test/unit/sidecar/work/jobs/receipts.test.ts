@@ -95,3 +95,14 @@ test("receipts stay bounded if a producer never confirms, or if many producers l
   expect(receipts.detached.size).toBeLessThanOrEqual(perQueue);
   expect([has("busy", perProducer), has(String(perQueue - 1), 1)]).toEqual([false, true]);
 });
+
+test("the receipt of an add that many later ones have passed is not evicted first", () => {
+  const receipts = new Receipts(() => undefined);
+  const { perProducer } = receiptLimits;
+  const numbers = [...Array.from({ length: perProducer }, (_, index) => index + 2), 1];
+  for (const [sequence, number] of numbers.entries()) {
+    receipts.add({ producerId: "busy", number }, "id", { sequence, isDetached: true }, 0);
+  }
+  const has = (number: number) => receipts.find({ producerId: "busy", number }) !== undefined;
+  expect([1, 2, perProducer].map(has)).toEqual([true, false, true]);
+});
