@@ -10,7 +10,7 @@ export const problemCodes = [
   "NO_WORKER",
   /** A queue has fewer workers than `desiredProviders`. */
   "WORKERS_MISSING",
-  /** New jobs were refused in the last minutes because a queue was full. */
+  /** New jobs were refused in the last minutes because a queue, or a tenant's part, was full. */
   "QUEUE_FULL",
   /** Attempts keep failing, or jobs wait for retries. The sentence has the most common error. */
   "ATTEMPTS_FAILING",

@@ -84,11 +84,8 @@ const retry = z
 const queue = z
   .strictObject({
     maxJobs: z.int().min(1).max(1_000_000).default(100_000).meta({
-      description: "Most jobs that the queue may have at once: ready, delayed and running.",
-    }),
-    maxJobsPerKey: z.int().min(1).max(1_000_000).optional().meta({
       description:
-        "Most of these jobs that one tenant may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue.",
+        "Most jobs that the queue may have at once: ready, delayed and running. A tenant may have eight times what it leaves free.",
     }),
     maxBytes: quantityField(
       "Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory.",
@@ -116,7 +113,7 @@ const deadLetter = z
   .strictObject({
     maxJobs: z.int().min(0).max(1_000_000).optional().meta({
       description:
-        "Most dead jobs that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxJobs`.",
+        "Most dead jobs that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most. If absent, it is `queue.maxJobs`.",
     }),
     maxAge: durationField("How long a dead job is kept.", { min: "1s", max: "720h" }).default(
       "168h",
@@ -126,12 +123,10 @@ const deadLetter = z
 
 const keys = z
   .strictObject({
-    maxJobs: z
-      .int()
-      .min(0)
-      .max(1_000_000)
-      .default(100_000)
-      .meta({ description: "Most such keys that are kept. Beyond it, the oldest are deleted." }),
+    maxJobs: z.int().min(0).max(1_000_000).default(100_000).meta({
+      description:
+        "Most such keys that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most.",
+    }),
     maxAge: durationField("How long after its add a key is kept.", {
       min: "1s",
       max: "720h",
@@ -144,12 +139,10 @@ const keys = z
 
 const retention = z
   .strictObject({
-    maxJobs: z
-      .int()
-      .min(0)
-      .max(1_000_000)
-      .default(10_000)
-      .meta({ description: "Most outcomes that are kept. Beyond it, the oldest are deleted." }),
+    maxJobs: z.int().min(0).max(1_000_000).default(10_000).meta({
+      description:
+        "Most outcomes that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most.",
+    }),
     maxBytes: quantityField("Most bytes that these outcomes may take.", {
       min: "1Ki",
       max: "16Gi",

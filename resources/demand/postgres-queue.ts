@@ -32,7 +32,6 @@ const unsupported = {
 /** Each field, and the value that it has if it is not written. */
 const fields: readonly (readonly [path: string, unwritten?: string | number])[] = [
   ["queue.maxJobs", 100_000],
-  ["queue.maxJobsPerKey"],
   ["queue.overflow", "Refuse"],
   ["deadLetter.maxJobs"],
   ["retention.maxJobs", 10_000],

@@ -90,7 +90,6 @@ const fullDemand = demandManifest(({ metadata, spec }) => {
   metadata.annotations = { "example.com/note": "Thumbnails." };
   spec.selector.matchExpressions = conditions;
   spec.lease = { progressTimeout: "5s" };
-  spec.queue = { maxJobsPerKey: 5 };
   spec.maxRunning = { demand: 5, perTenant: 1 };
   spec.rateLimit = { demand: { perSecond: 5 }, perTenant: { perSecond: 1 } };
   spec.schedules = [{ name: "nightly", cron: "@daily" }];

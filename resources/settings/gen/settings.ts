@@ -34,10 +34,8 @@ export interface DemandSettings {
   };
   /** Limits of the queue. */
   readonly queue: {
-    /** Most jobs that the queue may have at once: ready, delayed and running. 1 to 1,000,000. @default 100,000 */
+    /** Most jobs that the queue may have at once: ready, delayed and running. A tenant may have eight times what it leaves free. 1 to 1,000,000. @default 100,000 */
     readonly maxJobs: number;
-    /** Most of these jobs that one tenant may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue. 1 to 1,000,000. */
-    readonly maxJobsPerKey?: number;
     /** Most bytes that these jobs may take. With Postgres, it limits only those that the primary has in memory. bytes, 1,024 to 17,179,869,184. @default 268,435,456 */
     readonly maxBytes: number;
     /** What happens to a new job when the queue is full. Refuse: it is refused with QUEUE_FULL. Wait: the caller waits for room. @default "refuse" */
@@ -47,14 +45,14 @@ export interface DemandSettings {
   };
   /** How many dead jobs are kept, and for how long. */
   readonly deadLetter: {
-    /** Most dead jobs that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxJobs`. 0 to 1,000,000. */
+    /** Most dead jobs that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most. If absent, it is `queue.maxJobs`. 0 to 1,000,000. */
     readonly maxJobs?: number;
     /** How long a dead job is kept. ms, 1,000 to 2,592,000,000. @default 604,800,000 */
     readonly maxAgeMs: number;
   };
   /** How many outcomes are kept, and for how long. */
   readonly retention: {
-    /** Most outcomes that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 10,000 */
+    /** Most outcomes that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most. 0 to 1,000,000. @default 10,000 */
     readonly maxJobs: number;
     /** Most bytes that these outcomes may take. bytes, 1,024 to 17,179,869,184. @default 67,108,864 */
     readonly maxBytes: number;
@@ -62,7 +60,7 @@ export interface DemandSettings {
     readonly maxAgeMs: number;
     /** Idempotency keys whose outcomes were deleted. An add with such a key still gets the first id. */
     readonly keys: {
-      /** Most such keys that are kept. Beyond it, the oldest are deleted. 0 to 1,000,000. @default 100,000 */
+      /** Most such keys that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most. 0 to 1,000,000. @default 100,000 */
       readonly maxJobs: number;
       /** How long after its add a key is kept. ms, 1,000 to 2,592,000,000. @default 86,400,000 */
       readonly maxAgeMs: number;
@@ -167,7 +165,6 @@ export const demandSettings: Settings<DemandSettings> = {
       is: "group",
       fields: [
         { name: "maxJobs", is: "number", isWhole: true, min: 1, max: 1000000, otherwise: 100000 },
-        { name: "maxJobsPerKey", is: "number", isWhole: true, min: 1, max: 1000000 },
         { name: "maxBytes", is: "bytes", min: 1024, max: 17179869184, otherwise: 268435456 },
         { name: "overflow", is: "choice", of: ["refuse", "wait"], otherwise: "refuse" },
         { name: "deadline", is: "duration", min: 1000, max: 604800000 },

@@ -132,7 +132,7 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   QUEUE_FULL: {
     title: "Queue full",
     meaning:
-      "The queue has as many jobs or bytes as the Demand allows, or its primary or backup has no memory for more.",
+      "The queue has as many jobs or bytes as the Demand allows, or its primary or backup has no memory for more. Or the job's tenant has eight times what it leaves free.",
     remedy:
       "Try again after `Retry-After`. If it happens often, start more workers, or raise `queue.maxJobs` or `queue.maxBytes` of the Demand, or the annotation `spillway.dev/memory-limit`. The message says which.",
   },

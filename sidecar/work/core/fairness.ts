@@ -53,6 +53,8 @@ export class Tenant<T extends Queued> implements Usage {
   lanes: readonly Lane<T>[] = [];
   /** Its ready, delayed and running jobs. */
   openJobs = 0;
+  /** The size of their requests. */
+  openBytes = 0;
   /** The jobs in its lanes. */
   queuedJobs = 0;
   /** A limit keeps its lanes out of the round. */

@@ -76,3 +76,6 @@ export class WorkError extends CodedError<WorkErrorCode> {}
 export function foreignJobId(demand: string): WorkRefusal {
   return { code: "UNKNOWN_JOB", detail: `The Demand ${demand} has no job with this id.` };
 }
+
+/** How long a producer should wait after QUEUE_FULL. */
+export const fullRetryMs = 1_000;

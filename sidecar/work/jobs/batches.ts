@@ -45,6 +45,7 @@
 import type { Batch as BatchMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { TenantUsage } from "../../../runtime/pure/tenant-room.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { FinalState, Job } from "../core/job.ts";
 import { type Charge, chargeOf, type PodMemory, recordBytes } from "../core/memory-charge.ts";
@@ -78,14 +79,6 @@ export const unknownBatch: BatchMessage = {
   cancelled: 0,
   expired: 0,
 };
-
-/** The open jobs of all batches of one level. */
-export interface LevelUsage {
-  jobs: number;
-  bytes: number;
-  /** The jobs by their tenants. No count is 0. */
-  readonly byKey: Map<string | undefined, number>;
-}
 
 class Batch implements Recorded {
   readonly id: string;
@@ -160,7 +153,7 @@ export class Batches {
   readonly #records: StateRecords;
   readonly #byId = new ChurnMap<string, Batch>();
   /** By the first character of an id, which is its level. */
-  readonly #levels = new Map<string, LevelUsage>();
+  readonly #levels = new Map<string, TenantUsage>();
   readonly #pinned = new IdleList(batchRetentionMs.unsaved);
   readonly #awaited = new IdleList(unsavedLimits.abandonedAfterMs);
   readonly #abandoned = new IdleList(batchRetentionMs.unsaved);
@@ -236,9 +229,9 @@ export class Batches {
     this.#lastSequence = Math.max(this.#lastSequence, sequence);
   }
 
-  /** The usage of the batch's level. */
-  usageOf(id: string): LevelUsage {
-    const usage = this.#levels.get(id.charAt(0)) ?? { jobs: 0, bytes: 0, byKey: new Map() };
+  /** The open jobs of all batches of the batch's level. */
+  usageOf(id: string): TenantUsage {
+    const usage = this.#levels.get(id.charAt(0)) ?? new TenantUsage();
     this.#levels.set(id.charAt(0), usage);
     return usage;
   }
@@ -247,13 +240,8 @@ export class Batches {
   countOpen({ batch: id, request, tenant }: Job, change: 1 | -1): void {
     if (id === undefined) return;
     const batch = this.#batch(id);
-    const usage = this.usageOf(id);
     batch.state.open += change;
-    usage.jobs += change;
-    usage.bytes += change * request.length;
-    const ofKey = (usage.byKey.get(tenant) ?? 0) + change;
-    if (ofKey === 0) usage.byKey.delete(tenant);
-    else usage.byKey.set(tenant, ofKey);
+    this.usageOf(id).count(tenant, request.length, change);
     if (batch.state.open <= 1) this.#review(batch);
   }
 

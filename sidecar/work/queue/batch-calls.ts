@@ -7,26 +7,36 @@
  * sixteenth. So a fan-out keeps no other add out, and parents never take the room of their
  * children. A page that does not fit is refused, and never waits. Its parent sleeps meanwhile.
  *
+ * **Tenants** share each level as they share the queue (runtime/pure/tenant-room.ts). Neither rule
+ * stops the page of a tenant that has no job in the level, because its parents may have its room.
+ *
  * **No deadlock.** Ordinary jobs may fill the whole queue, and all may be parents. So a page whose
  * level is empty needs only its share, and may exceed the limits of the queue. It may use the
  * reserve of the memory, and up to 1 MiB may overdraw that, because checkpoints can fill it.
  */
 import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import {
+  exceedsRoom,
+  loneTenantShare,
+  tenantRoomRule,
+  TenantUsage,
+} from "../../../runtime/pure/tenant-room.ts";
 import { batchLimits, parseBatchId } from "../core/batch-id.ts";
-import { chargeOf, exemptLimits, type Growth, recordBytes } from "../core/memory-charge.ts";
-import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import {
+  addCharges,
+  chargeOf,
+  exemptLimits,
+  noCharge,
+  recordBytes,
+} from "../core/memory-charge.ts";
+import { fullRetryMs, refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import { exceedsMemoryRoom } from "../core/tenant-memory.ts";
 import type { DemandInput } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import { validateBatchCall, validatePageSize } from "./job-validation.ts";
-import { fitsReserve, fullRetryMs, hasMemory, isWithin } from "./queue-full.ts";
+import { exceededByTenant, fitsReserve, hasMemory, isWithin } from "./queue-full.ts";
 
 type BatchInput = Extract<DemandInput, { readonly type: "batch" }>;
-
-/** The jobs that want to join a batch. */
-export interface BatchGrowth extends Growth {
-  /** Their numbers by tenant. */
-  readonly byKey: ReadonlyMap<string | undefined, number>;
-}
 
 /** @param accept adds one job of the page to the queue. */
 export function handleBatch(
@@ -70,21 +80,26 @@ export function recordRefusal(state: DemandState, id: string): WorkRefusal | und
   return { code: "QUEUE_FULL", detail, value: batches.size, retryAfterMs: fullRetryMs };
 }
 
-/** Whether the level of a batch has room for more jobs. */
-export function fitsShare(state: DemandState, id: string, growth: BatchGrowth): boolean {
+/** Whether the level of a batch has room for more jobs, also for each of their tenants. */
+export function fitsShare(state: DemandState, id: string, growth: TenantUsage): boolean {
   const usage = state.store.batches.usageOf(id);
   const share = shareOf(id);
-  const { maxJobs, maxBytes, maxJobsPerKey = Infinity } = state.options.queue;
+  const { maxJobs, maxBytes } = state.options.queue;
   const jobs = usage.jobs + growth.jobs;
   const bytes = usage.bytes + growth.bytes;
-  if (jobs > partOf(maxJobs, share) || bytes > partOf(maxBytes, share)) return false;
-  for (const [key, count] of growth.byKey) {
-    if ((usage.byKey.get(key) ?? 0) + count > partOf(maxJobsPerKey, share)) return false;
+  const free = { jobs: partOf(maxJobs, share) - jobs, bytes: partOf(maxBytes, share) - bytes };
+  if (free.jobs < 0 || free.bytes < 0) return false;
+  if (usage.jobs === 0) return true;
+  const used = chargeOf(jobs * recordBytes.job, bytes);
+  const memories = state.memories.map(({ limit }) => addCharges(noCharge, limit, share));
+  for (const part of growth.parts()) {
+    const before = usage.partOf(part.tenant);
+    if (before === undefined) continue;
+    const own = { jobs: before.jobs + part.jobs, bytes: before.bytes + part.bytes };
+    if (exceedsRoom(own.jobs, free.jobs) || exceedsRoom(own.bytes, free.bytes)) return false;
+    if (memories.some((it) => exceedsMemoryRoom(own, used, it))) return false;
   }
-  const { heapBytes, totalBytes } = chargeOf(jobs * recordBytes.job, bytes);
-  const fits = ({ limit }: DemandState["memories"][number]): boolean =>
-    heapBytes <= share * limit.heapBytes && totalBytes <= share * limit.totalBytes;
-  return usage.jobs === 0 || state.memories.every(fits);
+  return memories.every((it) => used.heapBytes <= it.heapBytes && used.totalBytes <= it.totalBytes);
 }
 
 export const batchTooLarge: WorkRefusal = {
@@ -106,22 +121,19 @@ export function ancestorKeyRefusal(orderingKey: string): WorkRefusal {
 function pageRefusal(state: DemandState, { id, page }: BatchCall): WorkRefusal | undefined {
   const { jobs = [] } = page ?? {};
   if (jobs.length === 0) return undefined;
-  const byKey = new Map<string | undefined, number>();
-  for (const { options } of jobs) {
-    const key = options?.tenant;
-    byKey.set(key, (byKey.get(key) ?? 0) + 1);
-  }
-  const bytes = jobs.reduce((sum, { request }) => sum + request.length, 0);
-  const growth = { jobs: jobs.length, bytes, byKey };
+  const growth = new TenantUsage();
+  for (const { options, request } of jobs) growth.count(options?.tenant, request.length, 1);
   const never = validateAncestorKeys(state, id, jobs) ?? validateShare(state, id, growth);
   if (never !== undefined || hasRoom(state, id, growth)) return never;
   const detail =
     `The queue has no room for a page of ${String(jobs.length)} jobs, because batches of this ` +
-    `level may fill only 1/${String(1 / shareOf(id))} of it. Try again when jobs have ended.`;
+    `level may fill only 1/${String(1 / shareOf(id))} of it. ` +
+    (growth.hasParts ? `${tenantRoomRule}, of that and of the queue. ` : "") +
+    "Try again when jobs have ended.";
   return { code: "QUEUE_FULL", detail, retryAfterMs: fullRetryMs };
 }
 
-function hasRoom(state: DemandState, id: string, growth: BatchGrowth): boolean {
+function hasRoom(state: DemandState, id: string, growth: TenantUsage): boolean {
   if (!fitsShare(state, id, growth)) return false;
   const { store, options } = state;
   const usage = store.batches.usageOf(id);
@@ -129,27 +141,28 @@ function hasRoom(state: DemandState, id: string, growth: BatchGrowth): boolean {
     const mayOverdraw = growth.bytes <= exemptLimits.maxBytes && !store.isShortOfMemory;
     return mayOverdraw || hasMemory(state, growth) || fitsReserve(state, growth, 1);
   }
-  for (const [key, count] of growth.byKey) {
-    const isKeyFull =
-      (store.tenants.find(key)?.openJobs ?? 0) + count > (options.queue.maxJobsPerKey ?? Infinity);
-    if (isKeyFull && usage.byKey.has(key)) return false;
+  for (const part of growth.parts()) {
+    if (usage.partOf(part.tenant) === undefined) continue;
+    if (exceededByTenant(state, part.tenant, growth, part) !== undefined) return false;
   }
   return isWithin(state, growth, options.queue) && hasMemory(state, growth);
 }
 
 /** @returns why the page would not even fit into an empty queue. */
-function validateShare(state: DemandState, id: string, growth: BatchGrowth) {
-  const { maxJobs, maxBytes, maxJobsPerKey = Infinity } = state.options.queue;
+function validateShare(state: DemandState, id: string, growth: TenantUsage) {
+  const { maxJobs, maxBytes } = state.options.queue;
   const share = shareOf(id);
+  // Otherwise the first page of a tenant could take its whole level.
+  const leavesRoom = growth.jobs > 1 && growth.hasParts;
   const validate = (unit: string, value: number, field: string, limit: number) => {
-    const cause = `, which is 1/${String(1 / share)} of queue.${field}`;
-    return validatePageSize(unit, value, partOf(limit, share), cause);
+    const part = `1/${String(1 / share)} of queue.${field}`;
+    const cause = `, which is ${leavesRoom ? `a tenant's 8/9 of ${part}` : part}`;
+    const bound = partOf(partOf(limit, share), leavesRoom ? loneTenantShare : 1);
+    return validatePageSize(unit, value, bound, cause);
   };
-  const mostOfKey = Math.max(...growth.byKey.values());
   return (
     validate("jobs", growth.jobs, "maxJobs", maxJobs) ??
-    validate("bytes", growth.bytes, "maxBytes", maxBytes) ??
-    validate("jobs of one tenant", mostOfKey, "maxJobsPerKey", maxJobsPerKey)
+    validate("bytes", growth.bytes, "maxBytes", maxBytes)
   );
 }
 

@@ -232,6 +232,7 @@ function checkpointRefusal(
     "The queue has no memory for more checkpoints. Raise the annotation spillway.dev/memory-limit";
   state.refusedFullAtMs = nowMs;
   state.memoryAdvice = advice;
+  state.wasFullForTenant = false;
   return { code: "QUEUE_FULL", detail: `${advice}, or give the job back and try again later.` };
 }
 

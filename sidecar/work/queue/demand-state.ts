@@ -83,6 +83,8 @@ export class DemandState {
   refusedFullAtMs = -Infinity;
   /** The advice for status, if memory was the reason. */
   memoryAdvice: string | undefined;
+  /** Whether the queue had room, and only the tenant of that caller had none. */
+  wasFullForTenant = false;
   /** The pods that the queue must fit in: this one, and those that its changes go to. */
   memories: readonly PodMemory[] = [];
   /** Whether the worker counts have changed since the last announcement. */
@@ -186,6 +188,7 @@ export class DemandState {
     this.counters.refusedFull += 1;
     this.refusedFullAtMs = nowMs;
     this.memoryAdvice = undefined;
+    this.wasFullForTenant = false;
     return this.refuse(refusal);
   }
 

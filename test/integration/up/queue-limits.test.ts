@@ -16,7 +16,7 @@ createServer((request, response) => response.end()).listen(Number(process.env.PO
 `;
 
 const demand = demandManifest(({ spec }) => {
-  spec.queue = { maxJobsPerKey: 2 };
+  spec.queue = { maxJobs: 3 };
   spec.maxRunning = { perTenant: 1 };
   spec.lease = { duration: "1h" };
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];

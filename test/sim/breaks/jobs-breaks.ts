@@ -30,8 +30,8 @@ export const jobsBreaks: readonly SourceBreak[] = [
     name: "levels-have-one-share",
     checker: "never-stuck",
     file: batches,
-    from: "usageOf(id: string): LevelUsage {",
-    to: 'usageOf(id: string): LevelUsage { id = "1";',
+    from: "usageOf(id: string): TenantUsage {",
+    to: 'usageOf(id: string): TenantUsage { id = "1";',
   },
   {
     name: "repeated-pages-are-added",

@@ -1,7 +1,7 @@
 /**
  * Checks repeated adds: none is duplicated, no acknowledged add is lost, and those of one
- * connection reach the queue in order. It uses only what producers and workers see. Each job's
- * request identifies its add.
+ * connection and one tenant reach the queue in order. It uses only what producers and workers see.
+ * Each job's request identifies its add.
  */
 import type { PulledJob } from "../../../sidecar/work/worker/capability-events.ts";
 import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
@@ -10,6 +10,11 @@ import { Violation } from "../work/observed.ts";
 import type { SimNode } from "../work/sim-node.ts";
 import type { WorkLog } from "../work/worker-app.ts";
 
+interface Sender {
+  readonly connection: object;
+  readonly tenant: string | undefined;
+}
+
 /** Knows the job id of every add. */
 export class OneJob implements WorkLog {
   /** Repeats that got the job id of their first add. */
@@ -17,8 +22,8 @@ export class OneJob implements WorkLog {
   readonly #ids = new Map<number, string>();
   readonly #acknowledged = new Set<string>();
   readonly #begun = new Set<string>();
-  /** By connection: the last add that created a job. */
-  readonly #lastCreated = new WeakMap<object, number>();
+  /** By connection and tenant: the last add that created a job. */
+  readonly #lastCreated = new WeakMap<object, Map<string | undefined, number>>();
   #adds = 0;
 
   get adds(): number {
@@ -34,7 +39,7 @@ export class OneJob implements WorkLog {
   }
 
   /** A queue has replied, whether or not the producer will hear it. */
-  replied(connection: object, request: Uint8Array, reply: DemandReply): void {
+  replied({ connection, tenant }: Sender, request: Uint8Array, reply: DemandReply): void {
     const add = addOf(request);
     if (reply.kind !== "added") {
       const id = this.#ids.get(add);
@@ -47,9 +52,10 @@ export class OneJob implements WorkLog {
       this.found += 1;
       return;
     }
-    const last = this.#lastCreated.get(connection) ?? 0;
+    const byTenant = this.#lastCreated.get(connection) ?? new Map<string | undefined, number>();
+    const last = byTenant.get(tenant) ?? 0;
     if (add < last) throw new Violation("add-order", `add ${last} has overtaken add ${add}`);
-    this.#lastCreated.set(connection, add);
+    this.#lastCreated.set(connection, byTenant.set(tenant, add));
   }
 
   began(_node: SimNode, { id, request }: PulledJob): void {

@@ -17,6 +17,8 @@ interface Connection {
 interface Producer {
   readonly node: SimNode;
   readonly producerId: string;
+  /** Its adds have these in turn. */
+  readonly tenants: readonly (string | undefined)[];
   /** Requests by their numbers, the lowest first. */
   readonly pending: Map<number, Uint8Array>;
   lastNumber: number;
@@ -50,8 +52,9 @@ export class RepeatingProducers implements Watcher {
   start(node: SimNode, untilMs: number): void {
     const { world, random } = this.#components;
     const producerId = `producer-${this.#producers.length}`;
+    const tenants = this.#producers.length === 0 ? [undefined] : [undefined, "a", "a", "b"];
     const state = { pending: new Map(), lastNumber: 0, connection: { calls: new Map() } };
-    const producer: Producer = { node, producerId, ...state };
+    const producer: Producer = { node, producerId, tenants, ...state };
     this.#producers.push(producer);
     const step = (): void => {
       const isBusy = world.nowMs < untilMs;
@@ -68,7 +71,8 @@ export class RepeatingProducers implements Watcher {
     const { world, random, checker } = this.#components;
     const [producer, connection, request] = open;
     this.#calls.delete(effect.call);
-    checker.replied(connection, request, effect.reply);
+    const tenant = tenantOf(producer, connection.calls.get(effect.call) ?? 0);
+    checker.replied({ connection, tenant }, request, effect.reply);
     // The reply is lost if the connection ends first.
     world.after(random.integer(0, 400), () => {
       if (producer.connection !== connection) return;
@@ -105,6 +109,11 @@ export class RepeatingProducers implements Watcher {
     const call = this.#lastCall;
     this.#calls.set(call, [producer, connection, request]);
     connection.calls.set(call, number);
-    node.tellQueues({ type: "add", call, request, options: {}, caller: { origin } });
+    const options = { tenant: tenantOf(producer, number) };
+    node.tellQueues({ type: "add", call, request, options, caller: { origin } });
   }
+}
+
+function tenantOf({ tenants }: Producer, number: number): string | undefined {
+  return tenants[number % tenants.length];
 }

@@ -262,8 +262,8 @@ export class Promises {
   }
 
   get #mayBeFull(): boolean {
-    const { maxJobs, maxJobsPerKey, maxBytes } = this.#options.queue;
-    return this.isExtreme && (maxJobs === 1 || maxJobsPerKey === 1 || maxBytes <= 1_024);
+    const { maxJobs, maxBytes } = this.#options.queue;
+    return this.isExtreme && (maxJobs === 1 || maxBytes <= 1_024);
   }
 
   /** The queue takes a run back at this time, and does not wait for its worker to hear of that. */

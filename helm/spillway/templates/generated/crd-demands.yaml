@@ -65,9 +65,6 @@ spec:
                 - rule: "!has(self.store) || self.store != 'Postgres' || self.queue.maxJobs == 100000"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .queue.maxJobs
-                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.queue.maxJobsPerKey)"
-                  message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
-                  fieldPath: .queue.maxJobsPerKey
                 - rule: "!has(self.store) || self.store != 'Postgres' || self.queue.overflow == 'Refuse'"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .queue.overflow
@@ -360,17 +357,11 @@ spec:
                     standbys: true
                   properties:
                     maxJobs:
-                      description: "Most jobs that the queue may have at once: ready, delayed and running."
+                      description: "Most jobs that the queue may have at once: ready, delayed and running. A tenant may have eight times what it leaves free."
                       type: integer
                       minimum: 1
                       maximum: 1000000
                       default: 100000
-                      format: int32
-                    maxJobsPerKey:
-                      description: "Most of these jobs that one tenant may have. More are refused with QUEUE_FULL, even with `overflow: Wait`. If absent, one key may fill the queue."
-                      type: integer
-                      minimum: 1
-                      maximum: 1000000
                       format: int32
                     maxBytes:
                       type: string
@@ -409,7 +400,7 @@ spec:
                     maxAge: 168h
                   properties:
                     maxJobs:
-                      description: Most dead jobs that are kept. Beyond it, the oldest are deleted. If absent, it is `queue.maxJobs`.
+                      description: Most dead jobs that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most. If absent, it is `queue.maxJobs`.
                       type: integer
                       minimum: 0
                       maximum: 1000000
@@ -436,7 +427,7 @@ spec:
                       maxAge: 24h
                   properties:
                     maxJobs:
-                      description: Most outcomes that are kept. Beyond it, the oldest are deleted.
+                      description: Most outcomes that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most.
                       type: integer
                       minimum: 0
                       maximum: 1000000
@@ -470,7 +461,7 @@ spec:
                         maxAge: 24h
                       properties:
                         maxJobs:
-                          description: Most such keys that are kept. Beyond it, the oldest are deleted.
+                          description: Most such keys that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most.
                           type: integer
                           minimum: 0
                           maximum: 1000000

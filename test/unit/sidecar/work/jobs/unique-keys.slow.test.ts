@@ -118,7 +118,7 @@ test("a replacement is recorded, with its deadline, and can end a delay", () => 
 });
 
 test("a full queue accepts a replacement, but not beyond maxBytes", () => {
-  const rig = new DemandRig({ queue: { maxJobs: 2, maxJobsPerKey: 2, maxBytes: 10 } });
+  const rig = new DemandRig({ queue: { maxJobs: 2, maxBytes: 10 } });
   rig.add({ uniqueKey: "x" });
   rig.add();
   expect(rig.tryAdd({ uniqueKey: "x" }, new Uint8Array(9))).toMatchObject({ created: false });

@@ -20,7 +20,6 @@ describe("the share of batches", () => {
   test.each([
     [{ maxJobs: 32 }, {}],
     [{ maxBytes: 320 }, { request: new Uint8Array(10) }],
-    [{ maxJobsPerKey: 32 }, { tenant: "tenant" }],
   ])("halves with each level under %o, and leaves room for an ordinary add", (queue, child) => {
     const rig = new DemandRig({ queue });
     expect([1, 2, 3, 4].map((level) => fill(rig, level, child))).toEqual([16, 8, 4, 2]);
@@ -68,9 +67,35 @@ describe("the share of batches", () => {
   });
 });
 
-describe("a queue that is full of parents", () => {
-  test.each([{ maxJobs: 8 }, { maxJobsPerKey: 8 }])("takes one page under %o", (queue) => {
+describe("a tenant's part of a level", () => {
+  test.each([
+    [{ maxJobs: 72 }, 1],
+    [{ maxBytes: 720 }, 10],
+  ])("is eight times what it leaves free under %o", (queue, sizeBytes) => {
     const rig = new DemandRig({ queue });
+    const request = new Uint8Array(sizeBytes);
+    const counts = ["a", "b", undefined].map((it) => fill(rig, 1, { tenant: it, request }, it));
+    expect(counts).toEqual([32, 3, 1]);
+  });
+
+  test("is eight times what it leaves free of the level's memory", () => {
+    const rig = new DemandRig();
+    rig.limitMemory(37 * mebibyte);
+    const request = new Uint8Array(mebibyte);
+    expect(["a", "b"].map((tenant) => fill(rig, 1, { tenant, request }, tenant))).toEqual([16, 2]);
+  });
+
+  test("is one page if its parents have all its room in the queue", () => {
+    const rig = new DemandRig({ queue: { maxJobs: 90 } });
+    while (rig.tryAdd({ tenant: "a" })?.kind === "added");
+    addPage(rig, idOf(1, "other"), [{ tenant: "b" }]);
+    expect(fill(rig, 1, { tenant: "a" })).toBe(1);
+  });
+});
+
+describe("a queue that is full of parents", () => {
+  test("takes one page", () => {
+    const rig = new DemandRig({ queue: { maxJobs: 8 } });
     while (rig.tryAdd()?.kind === "added");
     expect(addPage(rig, idOf(1), 2)).toMatchObject({ open: 2 });
     expect(addPage(rig, idOf(1, "other"), 1)).toMatchObject({ code: "QUEUE_FULL" });
@@ -93,7 +118,7 @@ test.each([
   [{}, 1, Array<Child>(5).fill({ request: new Uint8Array(4 * mebibyte) }), 16 * mebibyte - 131_072],
   [{ maxJobs: 8 }, 2, Array<Child>(3).fill({}), 2],
   [{ maxBytes: 100 }, 1, [{ request: new Uint8Array(51) }], 50],
-  [{ maxJobsPerKey: 4 }, 1, Array<Child>(3).fill({ tenant: "a" }), 2],
+  [{ maxJobs: 18 }, 1, Array<Child>(9).fill({ tenant: "a" }), 8],
   [{ maxPayloadBytes: 10 }, 1, [{ request: new Uint8Array(11) }], 10],
 ])("a page that can never fit gets the limit: %o at level %d", (queue, level, children, bound) => {
   const rig = new DemandRig({ queue });

@@ -28,10 +28,10 @@ test("a full queue takes 16 MiB more for each half of its reserve", () => {
   expect(shares.map((reserveShare) => fill(rig, { reserveShare }, request))).toEqual([2, 16, 16]);
 });
 
-test("the reserve extends the limit of a tenant", () => {
-  const rig = new DemandRig({ queue: { maxJobsPerKey: 3 } });
+test("what running jobs send may use the whole reserve, whatever their tenant has", () => {
+  const rig = new DemandRig({ queue: { maxJobs: 18 } });
   const counts = shares.map((reserveShare) => fill(rig, { reserveShare, tenant: "ann" }));
-  expect(counts).toEqual([3, 2_000, 2_000]);
+  expect(counts).toEqual([16, 2_002, 2_000]);
 });
 
 test("the reserve extends the memory limit by a sixteenth", () => {

@@ -320,6 +320,13 @@ describe("an add", () => {
     rig.give("b", ...Array.from({ length: 9_000 }, () => rig.addInput()));
     expect(rig.add("b")()).toMatchObject({ refusal: { code: "TOO_MANY_WAITERS", bound: 9_000 } });
   });
+
+  test("is forwarded while the adds of another tenant wait for room", () => {
+    const rig = new PodsRig({ queue: { maxJobs: 9, overflow: "wait" } });
+    rig.give("b", ...Array.from({ length: 9_000 }, () => rig.addInput({ tenant: "flood" })));
+    rig.give("b", ...Array.from({ length: 1_000 }, () => rig.addInput({ tenant: "flood" })));
+    expect(rig.add("b", { tenant: "small" })()?.kind).toBe("added");
+  });
 });
 
 test("a call that was not confirmed is refused when its pod loses the queue", () => {
