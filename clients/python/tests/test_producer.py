@@ -51,6 +51,24 @@ def test_asyncio_adds_more_than_the_window_from_one_loop_after_another(rig: Rig)
     asyncio.run(main())
 
 
+@pytest.mark.demand(queue={"maxJobs": 9, "overflow": "Wait"})
+def test_a_flood_that_waits_leaves_the_window_to_others_and_keeps_its_order(rig: Rig) -> None:
+    seen: list[int] = []
+
+    async def main() -> None:
+        async with rig.async_demand() as demand:
+            numbers = range(1_100)
+            adds = (demand.add(it, tenant="a", ordering_key="all") for it in numbers)
+            flood = asyncio.gather(*adds)
+            await asyncio.to_thread(eventually, lambda: demand._producer()._set_aside)
+            await (await demand.add(-1, tenant="b")).cancel()
+            rig.work(seen.append)
+            await (await flood)[-1].result()
+            assert seen == list(numbers)
+
+    asyncio.run(main())
+
+
 @pytest.mark.demand(
     contract={
         "request": "google.protobuf.BytesValue",

@@ -36,6 +36,7 @@ from spillway._awaitables import await_in_thread
 from spillway._errors import SpillwayError
 from spillway._forks import daemon, leave_child
 from spillway._stream import REMINDER_SECONDS, UNREACHABLE, Stream, log
+from spillway._tenant_room import TenantUsage
 from spillway.app.v1 import work_pb2 as pb
 from spillway.app.v1.refusal_pb2 import Refusal
 
@@ -153,8 +154,11 @@ class Producer(Stream):
         self._settled = threading.Condition(self.lock)
         self._unanswered: OrderedDict[int, Entry] = OrderedDict()
         self._backlog: deque[Entry] = deque()
-        # The size of each pending command, by its number.
-        self._pending: dict[int, int] = {}
+        # The unsent adds of each tenant that has its whole part of the window.
+        self._set_aside: dict[str, deque[Entry]] = {}
+        # The tenant and the size of each pending command, by its number.
+        self._pending: dict[int, tuple[str, int]] = {}
+        self._usage = TenantUsage()
         self._pending_bytes = 0
         self._unsent_calls: deque[Call] = deque()
         # A call that has timed out stays here, because the sidecar still counts it.
@@ -341,36 +345,54 @@ class Producer(Stream):
             if not call.was_sent:
                 call.was_sent, call.waiting_since = True, time.monotonic()
             self._send(pb.ProduceRequest(commands=[pb.ProduceCommand(call=call.message)]))
-        request = pb.ProduceRequest()
-        while self._backlog and len(self._pending) < self._window.window_commands:
-            entry = self._backlog[0]
-            if entry.has_ended():
-                self._backlog.popleft()
-                continue
-            size_bytes = 0 if entry.add is None else entry.size_bytes
-            # Adds leave one slot to watches, because they stay pending while the queue is full.
-            is_full = (
-                len(self._pending) + 1 >= self._window.window_commands
-                or self._pending_bytes + size_bytes > self._window.window_bytes
-            )
-            if entry.add is not None and self._pending and is_full:
-                break
-            self._backlog.popleft()
-            if entry.add is None:
-                request.commands.add(watch=pb.Watch(number=entry.number, id=entry.id))
-            else:
-                entry.add.number = entry.number
-                entry.add.repeat = entry.was_sent
-                entry.add.confirmed_through = next(iter(self._unanswered)) - 1
-                if not entry.was_sent:
-                    # The time behind other adds of a long list is no reason for a warning.
-                    entry.was_sent, entry.waiting_since = True, time.monotonic()
-                request.commands.add(add=entry.add)
-            self._outbox.append(request.SerializeToString())
-            request.Clear()
-            self._pending[entry.number] = size_bytes
-            self._pending_bytes += size_bytes
+        for tenant, line in list(self._set_aside.items()):
+            self._send_from(line)
+            if not line:
+                del self._set_aside[tenant]
+        self._send_from(self._backlog)
         return not self._stopping.is_set()
+
+    def _send_from(self, backlog: deque[Entry]) -> None:
+        while backlog and len(self._pending) < self._window.window_commands:
+            if not backlog[0].has_ended() and not self._take(backlog[0], backlog):
+                return
+            backlog.popleft()
+
+    def _take(self, entry: Entry, backlog: deque[Entry]) -> bool:
+        """Sends a command, or sets it aside. Returns False if it must stay first in its backlog."""
+        request = pb.ProduceRequest()
+        tenant, size_bytes = "", 0
+        if entry.add is None:
+            request.commands.add(watch=pb.Watch(number=entry.number, id=entry.id))
+        else:
+            tenant, size_bytes = entry.add.options.tenant, entry.size_bytes
+            # Adds leave one slot to watches, because they stay pending while the queue is full.
+            free_slots = self._window.window_commands - len(self._pending) - 2
+            free_bytes = self._window.window_bytes - self._pending_bytes - size_bytes
+            if self._pending and free_slots < 0:
+                return False
+            if tenant and not entry.was_sent:
+                line = self._set_aside.get(tenant)
+                is_full = self._usage.is_full_for(tenant, size_bytes, free_slots, free_bytes)
+                if line is backlog and is_full:
+                    return False
+                if line is not backlog and (line is not None or is_full):
+                    self._set_aside.setdefault(tenant, deque()).append(entry)
+                    return True
+            if self._pending and free_bytes < 0:
+                return False
+            entry.add.number = entry.number
+            entry.add.repeat = entry.was_sent
+            entry.add.confirmed_through = next(iter(self._unanswered)) - 1
+            if not entry.was_sent:
+                # The time behind other adds of a long list is no reason for a warning.
+                entry.was_sent, entry.waiting_since = True, time.monotonic()
+            request.commands.add(add=entry.add)
+        self._outbox.append(request.SerializeToString())
+        self._pending[entry.number] = (tenant, size_bytes)
+        self._pending_bytes += size_bytes
+        self._usage.count(tenant, size_bytes, 1)
+        return True
 
     def _receive(self, events: list[pb.ProduceEvent]) -> None:
         if not all(event.HasField("opened") for event in events):
@@ -439,6 +461,7 @@ class Producer(Stream):
             self._down_since = time.monotonic()
         self._down_reason = error.message
         self._window, self._pending, self._pending_bytes = pb.ProducerOpened(), {}, 0
+        self._usage, self._set_aside = TenantUsage(), {}
         for call in self._sent_calls.values():
             if call.message.bulk.HasField("limit") and not call.has_ended():
                 call.response = SpillwayError(UNREACHABLE, _NOT_REPEATED)
@@ -453,7 +476,9 @@ class Producer(Stream):
                 self._end(entry, SpillwayError(error.code, error.message))
         # Watches go first, because adds can fill the window for as long as the queue is full.
         watches = [entry for entry in self._entries.values() if entry.is_answered()]
-        self._backlog = deque([*watches, *self._unanswered.values()])
+        # Repeats follow. Behind many adds of other tenants, one could outlast its receipt.
+        adds = sorted(self._unanswered.values(), key=lambda it: not it.was_sent)
+        self._backlog = deque([*watches, *adds])
 
     def _handle_outcomes(self) -> None:
         while self._handler and (outcome := self._outcomes.get()) and not self.is_inherited():
@@ -503,7 +528,9 @@ class Producer(Stream):
         )
 
     def _answered(self, number: int) -> Entry | None:
-        self._pending_bytes -= self._pending.pop(number, 0)
+        tenant, size_bytes = self._pending.pop(number, ("", 0))
+        self._pending_bytes -= size_bytes
+        self._usage.count(tenant, size_bytes, -1)
         return self._entries.get(number)
 
     def _give_up(self, entry: Entry, error: SpillwayError) -> None:

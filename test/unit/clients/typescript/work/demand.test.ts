@@ -273,6 +273,35 @@ describe("an outcome", () => {
   });
 });
 
+describe.each([
+  { windowCommands: 10, windowBytes: 1_000 },
+  { windowCommands: 1_000, windowBytes: 9 },
+])("the window %o", (window) => {
+  async function flooded() {
+    const opened = open();
+    Object.assign(opened.link, { window, autoAccept: false });
+    for (const tenant of "aaaaaaaaaab") void opened.demand.add(0, { tenant });
+    await tick();
+    return { ...opened, sent: () => opened.link.adds.splice(0).map((it) => Number(it.number)) };
+  }
+
+  test("has space for another tenant while a flood waits, which keeps its order", async () => {
+    const { link, sent } = await flooded();
+    expect(sent()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 11]);
+    for (const number of [11n, 1n, 2n]) link.accept(number);
+    await tick();
+    expect(sent()).toEqual([9, 10]);
+  });
+
+  test("takes all repeats first after a reconnect", async () => {
+    const { link, sent, reconnect } = await flooded();
+    const [, ...pending] = sent();
+    link.accept(1n);
+    await reconnect();
+    expect(sent()).toEqual(pending);
+  });
+});
+
 describe("addMany", () => {
   async function* numbers(read: number[], count = Infinity) {
     for (let number = 0; number < count; number++) yield (read.push(number), number);
