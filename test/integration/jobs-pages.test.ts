@@ -15,8 +15,8 @@ import { socketCall } from "../support/socket-client.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
-const guides = "overview adding workers failures schedules keys-and-limits kinds steps".split(" ");
-const blocks = guides.flatMap((guide) => {
+const guides = "overview adding workers failures schedules tenants keys-and-limits kinds steps";
+const blocks = guides.split(" ").flatMap((guide) => {
   const page = readFileSync(join(top, `docs/jobs/${guide}.md`), "utf8");
   return blocksOf(page).map((it) => ({ ...it, name: nameOf(page, it) ?? "" }));
 });
