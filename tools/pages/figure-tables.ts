@@ -5,6 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BenchRow, figure } from "../../test/bench/report.ts";
+import { type FloodName, floods, longestWaitMs } from "../../test/bench/workloads/floods.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { table } from "./page-table.ts";
 import { savedReport } from "./performance-page.ts";
@@ -140,6 +141,23 @@ function jobWorkloads(): string {
   return `${inMemory}\n\n${inPostgres}`;
 }
 
+function smallTenant(names: readonly FloodName[]): string {
+  const systems = {
+    "`Memory`": "spillway, Memory",
+    BullMQ: "bullmq",
+    "`Postgres`": "spillway, Postgres",
+    "pg-boss": "pg-boss, groups",
+  };
+  const waitOf = (name: FloodName, system: string): string => {
+    const { median } = rowOf(`tenants: pickup latency ${name}, p50`, system, "tenants");
+    return median < longestWaitMs ? `${figure(median)} ms` : `over ${longestWaitMs / 1_000} s`;
+  };
+  return table(
+    ["median pickup latency of a small tenant", ...Object.keys(systems)],
+    names.map((name) => [name, ...Object.values(systems).map((it) => waitOf(name, it))]),
+  );
+}
+
 function expressWorkloads(): string {
   const systems = { Spillway: "spillway", "connect-redis": "connect-redis" };
   return workloads("Express at 200 requests/s", systems, {
@@ -152,6 +170,8 @@ function expressWorkloads(): string {
 
 const tables: Readonly<Record<string, () => string>> = {
   "workloads of jobs": jobWorkloads,
+  "a small tenant": () => smallTenant(["alone", "beside quick jobs"]),
+  "a small tenant beside each flood": () => smallTenant(Object.keys(floods) as FloodName[]),
   "workloads of Express": expressWorkloads,
   "sessions beside Redis": besideRedis,
   "CPU of shared sessions": cpuOfSessions,

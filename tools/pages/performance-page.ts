@@ -13,6 +13,8 @@ import { table } from "./page-table.ts";
 const questions: Readonly<Record<string, string>> = {
   workloads:
     "Jobs and sessions over a network, with 100 Demands, and with large jobs. **+1 ms** is a round trip that is added to all TCP, and the rows **an echo** show what it really took. All processes share the machine, with their default settings. Spillway has the SDK, real sidecars, TLS and replicas. Redis has neither TLS nor a replica.",
+  tenants:
+    "How long the jobs of 1,000 small tenants wait for one of 8 slots, alone and beside a flood. A wait counts as at most 2 s. Beside jobs that hang, Spillway has `maxRunning.perTenant: 6`. BullMQ and pg-boss get each job's place within its tenant as its priority, and pg-boss always limits a tenant to 6 slots.",
   queue:
     "A replicated queue in memory beside BullMQ and NATS JetStream, with jobs of 128 bytes. A job that is **in flight** is added, run, and returns its result. To **drain** is to work off a backlog.",
   work: "How long an add waits during a failover of a queue in memory.",
@@ -28,6 +30,8 @@ const questions: Readonly<Record<string, string>> = {
 
 /** The cases that the page shows of a benchmark. It shows all of one that is not named here. */
 const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
+  workloads: [/^(?!tenants: )/],
+  tenants: [/(?<!longest)$/],
   queue: [
     /^replicated, (64 in flight(, CPU)?|1 in flight, p\d+|50 a second, CPU)$/,
     /^replicated, (bulk add|one add, p50|drain, \d+ slots?(, jobs of 10 ms)?)$/,
@@ -44,6 +48,7 @@ const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
 
 /** The reports that are parts of another benchmark. */
 const commands: Readonly<Record<string, string>> = {
+  tenants: "workloads tenants",
   queue: "work replicated backlog rest",
   work: "work general python faults many",
 };

@@ -1,13 +1,24 @@
 /** The client library of each queue, behind one interface. */
 import { join } from "node:path";
-import type { WorkOptions } from "pg-boss";
+import type { ConstructorOptions, WorkOptions } from "pg-boss";
 import type * as Sdk from "../../../clients/typescript/index.ts";
 
 export interface Job {
   readonly text: string;
   /** When its add was called, on the machine's monotonic clock. */
   readonly addedAtMs?: number;
+  /** These three are those of floods.ts. */
+  readonly trial?: number;
+  readonly runMs?: number;
+  readonly dies?: true;
+  /** Spillway's worker adds so many jobs like this one in a batch. */
+  readonly children?: number;
 }
+
+export type AddOptions = Pick<
+  Sdk.JobOptions,
+  "priority" | "uniqueKey" | "idempotencyKey" | "maxAttempts"
+> & { readonly tenant: string; readonly runAt?: Date };
 
 export interface ClientSetup {
   /** A socket's path, or the URI of a server. */
@@ -17,25 +28,61 @@ export interface ClientSetup {
   readonly checkout?: string;
 }
 
-interface Client {
-  /** Adds the jobs with one call. */
-  add(queue: string, jobs: readonly [Job, ...Job[]]): Promise<unknown>;
+export interface Client {
+  /** Adds the jobs with one call. graphile-worker takes no options. */
+  add(
+    queue: string,
+    jobs: readonly [Job, ...Job[]],
+    optionsOf?: (index: number) => AddOptions,
+  ): Promise<unknown>;
+  /** Removes the jobs that wait. */
+  clear?(queue: string): Promise<unknown>;
   /** Works for all queues. @returns a function that stops the worker. */
   work(slots: number, run: (job: Job) => Promise<void>): Promise<() => Promise<unknown>>;
+}
+
+/**
+ * Numbers the jobs of each tenant from 1. As priorities, these make the tenants take turns in a
+ * queue that knows no tenants. A job's own priority then counts for nothing.
+ */
+class Places {
+  readonly #last = new Map<string, number>();
+
+  next(tenant: string): number {
+    const place = (this.#last.get(tenant) ?? 0) + 1;
+    this.#last.set(tenant, place);
+    return place;
+  }
+
+  clear(): void {
+    this.#last.clear();
+  }
 }
 
 async function spillway({ address, queues, checkout = "" }: ClientSetup): Promise<Client> {
   const sdk: typeof Sdk = await import(join(checkout, "dist/library/index.js"));
   sdk.CML.Config.useSidecar(address);
   const demands = new Map<string, Sdk.Demand<Job, void>>();
+  const demandOf = (name: string) => {
+    const demand = demands.get(name) ?? new sdk.Demand<Job, void>(name);
+    demands.set(name, demand);
+    return demand;
+  };
+  const fanOut = async (name: string, { children, ...child }: Job, context: Sdk.WorkContext) => {
+    await context.batch("flood", demandOf(name), Array<Job>(children ?? 0).fill(child));
+  };
   return {
-    add(name, jobs) {
-      const demand = demands.get(name) ?? new sdk.Demand<Job, void>(name);
-      demands.set(name, demand);
-      return jobs.length === 1 ? demand.add(jobs[0]) : demand.addMany(jobs);
-    },
+    add: (name, jobs, optionsOf) =>
+      jobs.length === 1
+        ? demandOf(name).add(jobs[0], optionsOf?.(0))
+        : demandOf(name).addMany(jobs, optionsOf && ((_, index) => optionsOf(index))),
+    clear: (name) => demandOf(name).cancelMany({ all: true }),
     async work(concurrency, run) {
-      const all = queues.map((name) => new sdk.Capability({ name, json: name, concurrency }, run));
+      const all = queues.map((name) => {
+        const work = (job: Job, context: Sdk.WorkContext) =>
+          job.children === undefined ? run(job) : fanOut(name, job, context);
+        return new sdk.Capability({ name, json: name, concurrency }, work);
+      });
       return () => Promise.all(all.map((it) => it.close()));
     },
   };
@@ -63,17 +110,30 @@ async function graphile({ address, queues }: ClientSetup, worker = {}): Promise<
 async function boss(
   { address, queues: [queue = ""] }: ClientSetup,
   optionsOf = (slots: number): WorkOptions => ({ localConcurrency: slots }),
-  notify = false,
+  settings: ConstructorOptions = {},
 ): Promise<Client> {
   const { PgBoss } = await import("pg-boss");
-  const client = await new PgBoss({ connectionString: address, useListenNotify: notify }).start();
-  await client.createQueue(queue, { notify });
+  const client = await new PgBoss({ connectionString: address, ...settings }).start();
+  await client.createQueue(queue, { notify: settings.useListenNotify ?? false });
+  const places = new Places();
+  const fieldsOf = ({ tenant, runAt, uniqueKey, idempotencyKey, maxAttempts }: AddOptions) => ({
+    group: { id: tenant },
+    priority: -places.next(tenant),
+    ...(runAt && { startAfter: runAt }),
+    ...(uniqueKey && { singletonKey: `${tenant}/${uniqueKey}` }),
+    ...(idempotencyKey && { id: idempotencyKey }),
+    ...(maxAttempts && { retryLimit: maxAttempts - 1 }),
+  });
   return {
-    add: (name, jobs) =>
+    add: (name, jobs, addOptionsOf) =>
       client.insert(
         name,
-        jobs.map((data) => ({ data })),
+        jobs.map((data, index) => ({ data, ...(addOptionsOf && fieldsOf(addOptionsOf(index))) })),
       ),
+    clear(name) {
+      places.clear();
+      return client.deleteQueuedJobs(name);
+    },
     async work(slots, run) {
       await client.work<Job>(queue, optionsOf(slots), async (jobs) => {
         await Promise.all(jobs.map(({ data }) => run(data)));
@@ -87,11 +147,28 @@ async function bullmq({ address, queues: [name = ""] }: ClientSetup): Promise<Cl
   const { Queue, Worker } = await import("bullmq");
   const connection = { url: address };
   const queue = new Queue<Job>(name, { connection });
+  const places = new Places();
+  const optsOf = ({ tenant, runAt, uniqueKey, idempotencyKey }: AddOptions) => ({
+    priority: places.next(tenant),
+    ...(runAt && { delay: Math.max(0, runAt.getTime() - Date.now()) }),
+    ...(uniqueKey && { deduplication: { id: `${tenant}/${uniqueKey}` } }),
+    ...(idempotencyKey && { jobId: idempotencyKey }),
+  });
   return {
-    add: (_, jobs) =>
+    add: (_, jobs, optionsOf) =>
       jobs.length === 1
-        ? queue.add(name, jobs[0])
-        : queue.addBulk(jobs.map((data) => ({ name, data }))),
+        ? queue.add(name, jobs[0], optionsOf && optsOf(optionsOf(0)))
+        : queue.addBulk(
+            jobs.map((data, index) => ({
+              name,
+              data,
+              ...(optionsOf && { opts: optsOf(optionsOf(index)) }),
+            })),
+          ),
+    clear() {
+      places.clear();
+      return queue.drain(true);
+    },
     async work(concurrency, run) {
       const worker = new Worker<Job>(name, ({ data }) => run(data), { connection, concurrency });
       return () => worker.close();
@@ -116,7 +193,25 @@ export const clients = {
         pollingIntervalSeconds: 0.5,
         burstWhenBatchFull: true,
       }),
-      true,
+      { useListenNotify: true },
+    ),
+  // It fetches without a pause only while it knows of a backlog, so it counts every second.
+  "pg-boss, groups": (setup: ClientSetup) =>
+    boss(
+      setup,
+      (slots) => ({
+        localConcurrency: slots,
+        localGroupConcurrency: Math.floor(0.8 * slots),
+        notifyPollingIntervalSeconds: 0.5,
+        pollingIntervalSeconds: 0.5,
+        burstWhenReadyExceeds: 1,
+      }),
+      {
+        useListenNotify: true,
+        superviseIntervalSeconds: 1,
+        monitorIntervalSeconds: 1,
+        queueCacheIntervalSeconds: 1,
+      },
     ),
 };
 

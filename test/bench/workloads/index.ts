@@ -1,6 +1,8 @@
 /**
- * Question: how does Spillway compare over a network, with many Demands and with real jobs?
- * Method: all systems have their default settings, and Spillway has the SDK and real sidecars.
+ * Question: how does Spillway compare over a network, with many Demands, with real jobs, and
+ * beside the flood of one tenant?
+ * Method: systems have their default settings, unless their part says otherwise. Spillway has the
+ * SDK and real sidecars.
  * Rounds visit the systems in turn after a warm-up, and medians are reported. "+1 ms" is a round
  * trip that is added to all TCP alike, in a network namespace of its own. That needs root, gcc and
  * iptables. The head of each part's file has the details. If `BEFORE` names another built checkout,
@@ -11,10 +13,12 @@ import { execFileSync, spawn } from "node:child_process";
 import { nextMessage } from "../children.ts";
 import { benchOf } from "../parts.ts";
 import type { BenchRun, BenchSize } from "../report.ts";
+import { before } from "./before.ts";
 import { express } from "./express.ts";
 import { sizes, slots } from "./jobs.ts";
 import { demands, postgres } from "./postgres.ts";
 import { plans } from "./rounds.ts";
+import { tenants } from "./tenants.ts";
 
 export const runBench: BenchRun = (size, _progress, parts) => {
   const args = ["--net", process.execPath, import.meta.filename, size, ...parts];
@@ -28,6 +32,6 @@ export const runBench: BenchRun = (size, _progress, parts) => {
 if (import.meta.main) {
   execFileSync("ip", ["link", "set", "lo", "up"]);
   const [size, ...parts] = process.argv.slice(2);
-  const run = benchOf({ postgres, demands, slots, sizes, express }, plans);
+  const run = benchOf({ postgres, demands, slots, sizes, express, tenants, before }, plans);
   process.send?.(await run(size as BenchSize, (line) => process.stderr.write(`${line}\n`), parts));
 }

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { atRate, type Rate } from "../sessions/load.ts";
 import { type ClientName, type ClientSetup, clients, type Job } from "./clients.ts";
+import { floodCommands, trialCommands } from "./floods.ts";
 
 /** One call adds at most this much. */
 const page = { jobs: 1_000, bytes: 4e6 } as const;
@@ -20,14 +21,20 @@ function jobOf(sizeBytes: number): Job {
 }
 
 const commands = {
-  /** Adds jobs to the first queue. @returns the jobs per second. */
-  async fill({ count, sizeBytes }: { count: number; sizeBytes: number }): Promise<number> {
+  ...floodCommands(client, setup.queues),
+  ...trialCommands(client),
+
+  /** Adds jobs to the first queue, of `tenants` tenants in turn. @returns the jobs per second. */
+  async fill(backlog: { count: number; sizeBytes: number; tenants?: number | undefined }) {
+    const { count, sizeBytes, tenants } = backlog;
+    let added = 0;
+    const optionsOf = tenants ? () => ({ tenant: `tenant-${added++ % tenants}` }) : undefined;
     const job = jobOf(sizeBytes);
     const startMs = nowMs();
     const pageJobs = Math.min(page.jobs, Math.ceil(page.bytes / sizeBytes));
     for (let left = count; left > 0; left -= pageJobs) {
       const others = Array<Job>(Math.min(left, pageJobs) - 1).fill(job);
-      await client.add(setup.queues[0] ?? "", [job, ...others]);
+      await client.add(setup.queues[0] ?? "", [job, ...others], optionsOf);
     }
     return (1_000 * count) / (nowMs() - startMs);
   },

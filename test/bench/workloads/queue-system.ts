@@ -20,6 +20,8 @@ import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 type Input<Name extends keyof Commands> = Parameters<Commands[Name]>[0];
 
+const producerCommands = ["fill", "trickle", "flood", "addSmall", "clear"];
+
 const quiet: Spawn = (command, args) => spawn(command, args, { stdio: "ignore" });
 
 interface Parts {
@@ -48,7 +50,7 @@ export class QueueSystem {
   }
 
   ask<Name extends keyof Commands>(name: Name, input: Input<Name>) {
-    const program = this.#parts[name === "fill" || name === "trickle" ? "producer" : "worker"];
+    const program = this.#parts[producerCommands.includes(name) ? "producer" : "worker"];
     return askChild<Awaited<ReturnType<Commands[Name]>>>(program, { name, input }, this.name);
   }
 
@@ -114,54 +116,80 @@ export async function startRival(stack: AsyncDisposableStack, name: ClientName, 
   return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [] });
 }
 
-/**
- * Starts this checkout, and that of `BEFORE`. Each has two pods of its Demands, and a worker's. The
- * producer is at the pod that is not the primary of the first Demand.
- */
+/** Starts this checkout, and that of `BEFORE`. */
 export async function startSpillways(
   stack: AsyncDisposableStack,
   store: "Memory" | "Postgres",
   queueCount = 1,
 ): Promise<QueueSystem[]> {
   const checkouts = { spillway: repository, before: process.env["BEFORE"] };
-  const queues = queueNames(queueCount);
+  const queues = Object.fromEntries(queueNames(queueCount).map((name) => [name, {}]));
   const systems: QueueSystem[] = [];
   for (const [name, checkout] of Object.entries(checkouts)) {
-    if (!checkout) continue;
-    const database = store === "Postgres" ? await startDatabase(stack) : undefined;
-    const schema = [join(checkout, "dist/cli/main.js"), "postgres", "schema"];
-    await database?.run("postgres", String(execFileSync(process.execPath, schema)));
-    const sidecars = await startSidecars(quiet, {
-      programs: ["worker", "web-a", "web-b"],
-      manifests: queues.flatMap((it) => manifestsOf(it, store)),
-      postgresUri: database?.uriOf(),
-      hasDefaultLimit: true,
-      checkout,
-    });
-    stack.defer(() => sidecars.close());
-    const [workers = "", ...producers] = sidecars.socketPaths;
-    const start = (address: string) =>
-      startProgram(stack, "spillway", { address, queues, checkout });
-    const producer = await start(await eventually(() => otherThanPrimary(producers)));
-    const parts = { producer, worker: await start(workers), database, pids: sidecars.pids };
-    systems.push(new QueueSystem(name, parts));
+    if (checkout) systems.push(await startSpillway(stack, { name, store, queues, checkout }));
   }
   return systems;
+}
+
+interface QueuePlan {
+  /** Further fields of the Demand, and those that it has only in memory. */
+  readonly spec?: Json;
+  readonly memorySpec?: Json;
+  /** The Demand selects the worker's pod too. */
+  readonly workerAdds?: true;
+}
+
+interface SpillwayPlan {
+  readonly name: string;
+  readonly store: "Memory" | "Postgres";
+  /** The first is `queue-0`. */
+  readonly queues: Readonly<Record<string, QueuePlan>>;
+  /** The `concurrency` of each Capability. @default 64 */
+  readonly slots?: number;
+  /** @default this one */
+  readonly checkout?: string;
+}
+
+/**
+ * Starts two pods of the Demands, and a worker's. The producer is at the pod that is not the
+ * primary of the first Demand.
+ */
+export async function startSpillway(stack: AsyncDisposableStack, plan: SpillwayPlan) {
+  const { name, store, checkout = repository } = plan;
+  const queues = Object.keys(plan.queues);
+  const database = store === "Postgres" ? await startDatabase(stack) : undefined;
+  const schema = [join(checkout, "dist/cli/main.js"), "postgres", "schema"];
+  await database?.run("postgres", String(execFileSync(process.execPath, schema)));
+  const sidecars = await startSidecars(quiet, {
+    programs: ["worker", "web-a", "web-b"],
+    manifests: queues.flatMap((it) => manifestsOf(it, plan)),
+    postgresUri: database?.uriOf(),
+    hasDefaultLimit: true,
+    checkout,
+  });
+  stack.defer(() => sidecars.close());
+  const [workers = "", ...producers] = sidecars.socketPaths;
+  const start = (address: string) => startProgram(stack, "spillway", { address, queues, checkout });
+  const producer = await start(await eventually(() => otherThanPrimary(producers)));
+  const parts = { producer, worker: await start(workers), database, pids: sidecars.pids };
+  return new QueueSystem(name, parts);
 }
 
 function queueNames(length: number): string[] {
   return Array.from({ length }, (_, index) => `queue-${index}`);
 }
 
-function manifestsOf(name: string, store: string): Json[] {
+function manifestsOf(name: string, { store, queues, slots = 64 }: SpillwayPlan): Json[] {
+  const { spec: own, memorySpec, workerAdds } = queues[name] ?? {};
+  const producers = ["web-a", "web-b", ...(workerAdds ? ["worker"] : [])];
   const manifest = (kind: string, values: readonly string[], spec: Json) => {
     const selector = { matchExpressions: [{ key: "app", operator: "In", values }] };
     const contract = { json: name };
     return { apiVersion, kind, metadata: { name }, spec: { contract, selector, ...spec } };
   };
   return [
-    manifest("Demand", ["web-a", "web-b"], { store }),
-    manifest("Capability", ["worker"], { concurrency: 64 }),
+    manifest("Demand", producers, { store, ...own, ...(store === "Memory" && memorySpec) }),
+    manifest("Capability", ["worker"], { concurrency: slots }),
   ];
 }
 
@@ -180,7 +208,10 @@ async function startDatabase(stack: AsyncDisposableStack): Promise<PostgresServe
 }
 
 async function startProgram(stack: AsyncDisposableStack, name: ClientName, setup: ClientSetup) {
-  const child = fork(join(import.meta.dirname, "program.ts"), [name, JSON.stringify(setup)]);
+  // Some floods fail their jobs, and all are cancelled while they run.
+  const execArgv = ["ATTEMPT_FAILED", "RESULT_LOST"].map((it) => `--disable-warning=${it}`);
+  const program = join(import.meta.dirname, "program.ts");
+  const child = fork(program, [name, JSON.stringify(setup)], { execArgv });
   stack.defer(() => void child.kill("SIGKILL"));
   await nextMessage(child, name);
   return child;

@@ -1,0 +1,36 @@
+/**
+ * The part `before` compares the rates of plain jobs on both stores, and the memory of one that
+ * waits, with the checkout `BEFORE`. Without that variable it measures nothing.
+ */
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { repository } from "../../support/running-folder.ts";
+import { type BenchRatio, ratio } from "../report.ts";
+import type { Part } from "../sessions/part.ts";
+import { startSpillways } from "./queue-system.ts";
+import { inRounds, type Plan } from "./rounds.ts";
+
+export const before: Part<Plan> = async (plan, figures) => {
+  const earlier = process.env["BEFORE"];
+  if (!earlier) return [];
+  const share = (title: string) =>
+    figures.median(title, "spillway") / figures.median(title, "before");
+  const ratios: BenchRatio[] = [];
+  for (const store of ["Memory", "Postgres"] as const) {
+    await using stack = new AsyncDisposableStack();
+    const [add, drain] = [`${store}: bulk add of plain jobs`, `${store}: drain of plain jobs`];
+    const count = plan.share * 20_000;
+    await inRounds(plan, figures, await startSpillways(stack, store), async (system, own) => {
+      await system.measureRate(own, add, "fill", { count, sizeBytes: 128 });
+      await system.measureRate(own, drain, "drain", { count, slots: 64 });
+    });
+    ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), ">= 0.95")));
+  }
+  const memory = "memory of a plain job that waits";
+  const script = join(import.meta.dirname, "../work/job-heap.ts");
+  for (const [name, checkout] of Object.entries({ spillway: repository, before: earlier })) {
+    const bytes = execFileSync(process.execPath, ["--expose-gc", script, checkout]);
+    figures.add(memory, name, "bytes", Number(bytes));
+  }
+  return [...ratios, ratio(`${memory} ÷ before`, share(memory), "<= 1.05")];
+};

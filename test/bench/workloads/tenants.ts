@@ -1,0 +1,85 @@
+/**
+ * The part `tenants` measures the pickup latency of small tenants, alone and beside each flood of
+ * floods.ts. A worker has 8 slots. 1,000 small tenants take turns to add a job of 10 ms.
+ *
+ * Spillway has its defaults, but `maxRunning.perTenant: 6` beside jobs that hang. The rivals have
+ * no fair order, so their producer gives each job its place within its tenant as its priority.
+ * pg-boss always limits a tenant to 6 slots, and BullMQ has such a limit only in its paid edition.
+ * Neither they nor Spillway's PostgreSQL have a queue that can be full.
+ *
+ * Before that, Spillway drains jobs that do nothing, without a tenant and with 1,000.
+ */
+import { quantile } from "../quantile.ts";
+import { type BenchRatio, ratio } from "../report.ts";
+import { Figures, type Part } from "../sessions/part.ts";
+import { type FloodName, floodQueues, floods, tenantCount } from "./floods.ts";
+import { type QueueSystem, startRival, startSpillway } from "./queue-system.ts";
+import { inRounds, type Plan } from "./rounds.ts";
+
+const slots = 8;
+const smallJobs = { perSecond: 40, durationMs: 1_000 } as const;
+
+/** A round of all floods takes about two minutes. */
+const maxFloodRounds = 2;
+
+const backlogs = [
+  { title: "tenants: drain without a tenant", tenants: undefined },
+  { title: "tenants: drain of 1,000 tenants", tenants: tenantCount },
+] as const;
+
+export const tenants: Part<Plan> = async (plan, figures, progress) => {
+  await using stack = new AsyncDisposableStack();
+  const systems: QueueSystem[] = [];
+  const ratios: BenchRatio[] = [];
+  for (const store of ["Memory", "Postgres"] as const) {
+    await using own = new AsyncDisposableStack();
+    const name = `spillway, ${store}`;
+    const system = await startSpillway(own, { name, store, queues: { "queue-0": {} } });
+    ratios.push(await measureDrains(plan, figures, system));
+  }
+  for (const store of ["Memory", "Postgres"] as const) {
+    const name = `spillway, ${store}`;
+    systems.push(await startSpillway(stack, { name, store, queues: floodQueues, slots }));
+  }
+  systems.push(await startRival(stack, "bullmq"), await startRival(stack, "pg-boss, groups"));
+  let trials = 0;
+  const measure = (system: QueueSystem, own: Figures, name: FloodName) =>
+    measureTrial(plan, own, system, { trial: ++trials, name });
+  for (const system of systems) {
+    await system.ask("workInTrials", { slots });
+    await measure(system, new Figures(), "beside quick jobs");
+  }
+  const rounds = { ...plan, warmRounds: 0, rounds: Math.min(plan.rounds, maxFloodRounds) };
+  for (const name of Object.keys(floods) as FloodName[]) {
+    progress(name);
+    await inRounds(rounds, figures, systems, (system, own) => measure(system, own, name));
+  }
+  return ratios;
+};
+
+async function measureDrains(plan: Plan, figures: Figures, system: QueueSystem) {
+  const count = plan.share * 15_000;
+  await inRounds(plan, figures, backlogs, async ({ title, tenants: many }, own) => {
+    await system.ask("fill", { count, sizeBytes: 128, tenants: many });
+    own.add(title, system.name, "jobs/s", await system.ask("drain", { count, slots: 64 }));
+  });
+  const [plain, named] = backlogs;
+  const share = figures.median(named.title, system.name) / figures.median(plain.title, system.name);
+  return ratio(`${named.title} ÷ without a tenant, ${system.name}`, share, ">= 0.8");
+}
+
+async function measureTrial(
+  { share }: Plan,
+  figures: Figures,
+  system: QueueSystem,
+  trial: { readonly trial: number; readonly name: FloodName },
+): Promise<void> {
+  await system.ask("flood", { ...trial, share });
+  const durationMs = share * smallJobs.durationMs;
+  const count = await system.ask("addSmall", { ...trial, ...smallJobs, durationMs });
+  const waitsMs = await system.ask("endTrial", { ...trial, count });
+  await system.ask("clear", trial);
+  const title = `tenants: pickup latency ${trial.name}`;
+  figures.add(`${title}, p50`, system.name, "ms", quantile(waitsMs, 0.5));
+  figures.add(`${title}, longest`, system.name, "ms", Math.max(...waitsMs));
+}
