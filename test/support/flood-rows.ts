@@ -1,4 +1,4 @@
-/** Floods of rows in PostgreSQL. They are inserted directly, because `spillway.add` takes longer. */
+/** Floods of rows in PostgreSQL. They are inserted directly, because `spillway.add` is slower. */
 
 /** The strings are SQL expressions, which may use the row's number `n`, from 1. */
 export interface FloodRows {

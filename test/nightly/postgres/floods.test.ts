@@ -57,7 +57,7 @@ skipUnless(hasPostgres(), needsPostgres)("a small tenant's job starts behind a m
     const { rows } = await pool.query(
       `select count(*)::int as left from spillway.jobs where state = '${state}'`,
     );
-    // Unlike a time, this holds on a busy machine. In the order of their times, no row would be left.
+    // Unlike a time, this holds on a busy machine. In order of time, no row would be left.
     expect(rows[0].left).toBeGreaterThan(0.8 * count);
   });
 });
