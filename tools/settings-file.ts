@@ -4,6 +4,7 @@
  */
 import { schemas } from "../resources/index.ts";
 import type { SchemaDocument } from "../resources/schema/schema-document.ts";
+import { intOrStringKeyword } from "../resources/schema/count-or-percentage.ts";
 import { durationFormat } from "../resources/schema/duration.ts";
 import { orderKeyword } from "../resources/schema/order.ts";
 import { quantityFormat } from "../resources/schema/quantity.ts";
@@ -123,6 +124,9 @@ function fieldOf(
       ...text,
     };
   }
+  if (part[intOrStringKeyword] === true) {
+    return { name, is: "number", isWhole: true, min, max, orPercentage: true };
+  }
   const isWhole = part.type === "integer";
   const number = typeof otherwise === "number" ? { otherwise } : {};
   return { name, is: "number", isWhole, min, max, ...number };
@@ -160,7 +164,7 @@ function typeOf(field: Field, part: SchemaDocument): string {
     case "text":
       return "string";
     default:
-      return "number";
+      return "orPercentage" in field ? `number | \`\${number}%\`` : "number";
   }
 }
 

@@ -1,16 +1,20 @@
 /** The limits and schedules of a Demand. */
 import { z } from "zod";
 import { kindForm } from "../../runtime/pure/job-key.ts";
+import { countOrPercentage } from "../schema/count-or-percentage.ts";
 import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
 import { formattedField, type StringFormat } from "../schema/string-format.ts";
 
-const count = (description: string) => z.int().min(1).max(1_000_000).meta({ description });
+const maxCount = 1_000_000;
+
+const count = (description: string) => z.int().min(1).max(maxCount).meta({ description });
 
 export const maxRunningField = z
   .strictObject({
     demand: count("Most jobs of the whole queue that run at once.").optional(),
-    perTenant: count(
-      "Most jobs of one tenant that run at once. Jobs without one count as one tenant.",
+    perTenant: countOrPercentage(
+      "Most jobs of one tenant that run at once. Jobs without one count as one tenant. A percentage refers to the slots of the connected workers, rounds down, and is at least 1.",
+      maxCount,
     ).optional(),
   })
   .meta({ description: "How many jobs may run at once." });

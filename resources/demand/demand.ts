@@ -4,7 +4,7 @@ import { contractField, contractPresenceRule, withContract } from "./contract.ts
 import { maxRunningField, rateLimitField, schedulesField } from "./demand-limits.ts";
 import { demandStatus } from "./demand-status.ts";
 import { postgresRules } from "./postgres-queue.ts";
-import { maxVisibility, sqsQueueOf } from "./sqs.ts";
+import { maxVisibility, sqsDemandRule, sqsQueueOf } from "./sqs.ts";
 import { storeField, storeIsRequired } from "./store.ts";
 import { durationField } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
@@ -196,6 +196,7 @@ function withDefaults(given: z.output<typeof fields>) {
 export const demandSpec = fields
   .superRefine(workers.refine)
   .superRefine(postgresRules.refine)
+  .superRefine(sqsDemandRule.refine)
   .transform(withDefaults)
   .meta({
     description: "What work is asked for, which pods ask for it, and the limits of their queue.",
@@ -208,6 +209,7 @@ export const demandSpec = fields
       ...workers.meta["x-kubernetes-validations"],
       storeIsRequired,
       ...postgresRules.rules,
+      sqsDemandRule.cel,
     ],
   });
 

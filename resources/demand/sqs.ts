@@ -67,3 +67,28 @@ export const sqsRules = {
     return celRule(rule, mistake, field);
   }),
 };
+
+/** The slots of an sqs worker are `sqsConcurrency`, whatever its job framework runs at once. */
+const percentage = {
+  problem: "cannot be a percentage with an sqs contract",
+  remedy: "Write a number of jobs, because only your job framework knows its slots.",
+};
+
+interface DemandFields {
+  readonly contract?: Contract | undefined;
+  readonly maxRunning?: { readonly perTenant?: unknown } | undefined;
+}
+
+export const sqsDemandRule = {
+  refine: ({ contract, maxRunning }: DemandFields, context: z.core.$RefinementCtx): void => {
+    if (sqsQueueOf(contract) === undefined || typeof maxRunning?.perTenant !== "string") return;
+    const { error: message, params } = refusedWith(percentage);
+    context.addIssue({ code: "custom", path: ["maxRunning", "perTenant"], message, params });
+  },
+  cel: celRule(
+    "!has(self.contract) || !has(self.contract.sqs) || !has(self.maxRunning) || " +
+      "!has(self.maxRunning.perTenant) || type(self.maxRunning.perTenant) == int",
+    percentage,
+    "maxRunning.perTenant",
+  ),
+};

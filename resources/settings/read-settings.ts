@@ -4,6 +4,7 @@
  */
 import { parseDurationMs, formatDurationMs } from "../../runtime/pure/duration-format.ts";
 import type { Field, Settings } from "./field.ts";
+import { isPercentage, percentageForm } from "./percentage.ts";
 import { quantityBytes } from "./quantity-bytes.ts";
 
 /** A manifest has strings with units. Options have numbers of milliseconds and bytes. */
@@ -155,7 +156,9 @@ function describeExpected(
         return `a duration such as 5s, from ${formatDurationMs(min)} to ${formatDurationMs(max)}`;
       }
       const range = `${String(min)} to ${String(max)}${unitOf[field.is]}`;
-      return `a ${isWhole ? "whole " : ""}number from ${range}`;
+      const number = `a ${isWhole ? "whole " : ""}number from ${range}`;
+      if (field.is !== "number" || field.orPercentage !== true) return number;
+      return isPercentage(value) ? undefined : `${number}, or ${percentageForm}`;
     }
   }
 }

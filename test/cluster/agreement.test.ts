@@ -54,6 +54,10 @@ function numbersAround({ minimum = 0, maximum = 0 }: SchemaDocument): number[] {
 }
 
 function valuesFor(part: SchemaDocument): unknown[] {
+  if (part["x-kubernetes-int-or-string"] === true) {
+    const percentages = ["0%", "1%", "01%", "80%", "100%", "101%", "1.5%", "80 %", "80%\n", "%"];
+    return [...percentages, 1_000_000, 1_000_001, ...others, "1", "x"];
+  }
   switch (part.type) {
     case "string":
       return [...texts, ...others];

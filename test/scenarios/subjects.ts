@@ -20,6 +20,7 @@ import { outcomes } from "./outcomes.ts";
 import { retention } from "./retention.ts";
 import { room } from "./room.ts";
 import { runScenario, type Target } from "./rig/scenario.ts";
+import { slots } from "./slots.ts";
 import { statements } from "./statements.ts";
 import { steps } from "./steps.ts";
 import { times } from "./times.ts";
@@ -33,6 +34,7 @@ export const subjects = [
   uniqueKeys,
   options,
   order,
+  slots,
   times,
   filters,
   keyScopes,

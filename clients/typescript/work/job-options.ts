@@ -17,7 +17,7 @@ export interface JobOptions {
   readonly idempotencyKey?: string;
   /** Jobs with the same key and tenant run one at a time, in the order of adding. */
   readonly orderingKey?: string;
-  /** Within a priority, tenants take turns. Jobs without one count as one tenant. */
+  /** A free slot goes to the tenant that runs fewest jobs. Jobs without one count as one tenant. */
   readonly tenant?: string;
   /**
    * If a job with this key, tenant and kind waits, also for a retry, the add gets its id, and

@@ -70,8 +70,8 @@ export interface DemandSettings {
   readonly maxRunning?: {
     /** Most jobs of the whole queue that run at once. 1 to 1,000,000. */
     readonly demand?: number;
-    /** Most jobs of one tenant that run at once. Jobs without one count as one tenant. 1 to 1,000,000. */
-    readonly perTenant?: number;
+    /** Most jobs of one tenant that run at once. Jobs without one count as one tenant. A percentage refers to the slots of the connected workers, rounds down, and is at least 1. 1 to 1,000,000. */
+    readonly perTenant?: number | `${number}%`;
   };
   /** How fast jobs are given to workers. Every attempt counts. */
   readonly rateLimit?: {
@@ -207,7 +207,14 @@ export const demandSettings: Settings<DemandSettings> = {
       is: "group",
       fields: [
         { name: "demand", is: "number", isWhole: true, min: 1, max: 1000000 },
-        { name: "perTenant", is: "number", isWhole: true, min: 1, max: 1000000 },
+        {
+          name: "perTenant",
+          is: "number",
+          isWhole: true,
+          min: 1,
+          max: 1000000,
+          orPercentage: true,
+        },
       ],
       isOptional: true,
     },

@@ -33,6 +33,11 @@ export class IndexedHeap<T> {
     return this.#members[0];
   }
 
+  /** The member at an index. Index 0 comes out first, and low indexes tend to follow. */
+  at(index: number): T | undefined {
+    return this.#members[index];
+  }
+
   /** Whether the member is in this heap, and not in another one that stores its index alike. */
   has(member: T): boolean {
     return this.#members[this.#access.indexOf(member)] === member;

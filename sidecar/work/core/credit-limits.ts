@@ -14,3 +14,6 @@ export const maxUnconfirmed = 1_000;
  * the largest concurrency and the jobs that are leased ahead.
  */
 export const maxHeldLeases = 2_500;
+
+/** Longer jobs are not leased ahead. They would gain little, and keep the parked jobs waiting. */
+export const maxAheadRunMs = 40;

@@ -1,12 +1,31 @@
 /**
- * Fairness between the tenants of one queue. The grantable jobs of one tenant and one priority form a
- * lane, and the lanes of a priority are served in rotation. This is deficit round robin in which
- * every job costs one quantum, so no deficit is ever carried over. A lane that joins goes last, so
- * its job waits for at most one grant of each other tenant.
+ * Decides whose job gets a free slot. The grantable jobs of one tenant and one priority form a
+ * *lane*, and the lanes of one priority a *level*.
  *
- * Source: M. Shreedhar, G. Varghese, "Efficient Fair Queuing Using Deficit Round Robin", 1995.
+ * **Between tenants** `compare` decides: the fewest running jobs, then the highest priority, then
+ * the least worker time. The first sees a job while it runs, so it needs no estimate. The others
+ * matter most when there are more tenants than slots.
+ *
+ * **Priorities are not strict.** One that was passed over `maxPassedOver` times goes next, so while
+ * k lower priorities wait, each gets one of 9 + k grants. This is counted twice: by the levels for
+ * the ties between tenants, and by each tenant for its own lanes. With only the first count, other
+ * tenants could take every turn of a low priority. A job's age plays no part, so a backlog never
+ * delays an urgent job.
+ *
+ * **Worker time** is charged when an attempt ends, and is measured on a virtual clock. A grant
+ * brings the clock and its tenant to the later of their times, and a tenant that begins to wait is
+ * brought up to the clock. So nobody saves credit, and nobody owes time from before its last grant.
+ *
+ * **Leasing ahead.** A job that waits in a worker takes the next free slot, whoever frees it. So a
+ * slow tenant would get the slots of a quick one. While several tenants wait, its job is granted
+ * only for a slot that is free.
+ *
+ * Nothing is stored. A new primary counts the leases, and forgets the times and the turns.
+ *
+ * Source: P. Goyal, H. Vin, H. Cheng, "Start-time Fair Queueing", 1996.
  */
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { maxAheadRunMs } from "./credit-limits.ts";
 
 /** The fields of a job that a lane needs. */
 interface Queued {
@@ -14,6 +33,24 @@ interface Queued {
   readonly failed: number;
   readyIndex: number;
 }
+
+type Ranked = Pick<Lane<Queued>, "turnIndex"> & {
+  readonly tenant: Pick<Tenant<Queued>, "running" | "usedMs" | "turn">;
+  readonly level: { readonly priority: number };
+};
+
+/** Negative if the first lane's tenant should get a free slot before the other's. */
+function compare(one: Ranked, other: Ranked): number {
+  return (
+    one.tenant.running - other.tenant.running ||
+    other.level.priority - one.level.priority ||
+    one.tenant.usedMs - other.tenant.usedMs ||
+    one.tenant.turn - other.tenant.turn
+  );
+}
+
+/** A waiting priority gets a grant for every so many that go to the highest one. */
+const maxPassedOver = 9;
 
 /** The search for a first attempt gives up after this many lanes, because each tick repeats it. */
 const maxSearchedLanes = 1_000;
@@ -35,6 +72,14 @@ const byFirstJob: HeapAccess<{ readonly order: number; ageIndex: number }> = {
   },
 };
 
+const byTurn: HeapAccess<Ranked> = {
+  before: (left, right) => compare(left, right) < 0,
+  indexOf: (lane) => lane.turnIndex,
+  setIndex: (lane, index) => {
+    lane.turnIndex = index;
+  },
+};
+
 /** The usage that counts against the limits of a tenant, or of a whole queue. See limiter.ts. */
 export interface Usage {
   /** The number of live leases. */
@@ -49,7 +94,7 @@ export interface Usage {
 export class Tenant<T extends Queued> implements Usage {
   /** Empty for the jobs without a tenant. */
   readonly name: string;
-  /** One for each priority that the tenant has used. */
+  /** One for each priority that the tenant has used, the highest first. */
   lanes: readonly Lane<T>[] = [];
   /** Its ready, delayed and running jobs. */
   openJobs = 0;
@@ -57,10 +102,16 @@ export class Tenant<T extends Queued> implements Usage {
   openBytes = 0;
   /** The jobs in its lanes. */
   queuedJobs = 0;
-  /** A limit keeps its lanes out of the round. */
+  /** A limit keeps its lanes out of their levels. */
   isBlocked = false;
   /** A job has held the tenant, so its next grant goes to its oldest job of any priority. */
   owesTurn = false;
+  /** Its worker time, on the virtual clock. */
+  usedMs = 0;
+  /** How long its last attempt took. Undefined until one has ended. */
+  lastRunMs: number | undefined;
+  /** Rises when it begins to wait and with each grant, so that equal tenants take turns. */
+  turn = 0;
   running = 0;
   unsent = 0;
   fullAtMs = -Infinity;
@@ -75,6 +126,29 @@ export class Tenant<T extends Queued> implements Usage {
   constructor(name: string) {
     this.name = name;
   }
+
+  /** Whether it has a job that could be granted now. */
+  get isWaiting(): boolean {
+    return this.queuedJobs > 0 && !this.isBlocked;
+  }
+
+  /** Chooses the next of its own jobs, which the caller must grant. */
+  choose(): T | undefined {
+    const { lanes } = this;
+    if (lanes.length === 1) return lanes[0]?.first();
+    const lane = lanes.find(isDue) ?? lanes.find(hasJob);
+    if (lane !== undefined) countTurn(lanes, lane, hasJob);
+    if (!this.owesTurn) return lane?.first();
+    this.owesTurn = false;
+    const firsts = lanes.flatMap((it) => it.first() ?? []);
+    return firsts.sort((one, other) => one.order - other.order)[0];
+  }
+
+  /** @returns n if this priority gets one of its n grants, or undefined if none is higher. */
+  shareOf(priority: number): number | undefined {
+    const [highest, ...lower] = this.lanes.filter(hasJob);
+    return (highest?.level.priority ?? 0) > priority ? maxPassedOver + lower.length : undefined;
+  }
 }
 
 /** The grantable jobs of one tenant and one priority, first in, first out. */
@@ -84,12 +158,13 @@ export class Lane<T extends Queued> {
   readonly firstAttempts = new IndexedHeap<T>(byOrder);
   /** The jobs that have failed before. Most lanes never have one. */
   retries: IndexedHeap<T> | undefined;
-  /** Its neighbours in the round, while it takes part. */
-  next: Lane<T> = this;
-  previous: Lane<T> = this;
-  /** The order of its first job, and its index in the level's heap or -1. */
+  /** The grants that higher priorities of its tenant got by their rank while it waited. */
+  passedOver = 0;
+  /** The order of its first job. */
   order = 0;
+  /** Its indexes in the heaps of its level, or -1. */
   ageIndex = -1;
+  turnIndex = -1;
 
   constructor(tenant: Tenant<T>, level: Level<T>) {
     this.tenant = tenant;
@@ -113,76 +188,219 @@ export class Lane<T extends Queued> {
 }
 
 /** The lanes of one priority that have a job to grant. */
-export class Level<T extends Queued> {
+class Level<T extends Queued> {
   readonly priority: number;
-  /** The grants that higher priorities got by their rank while this one waited (ready-queue.ts). */
+  /** The ties between tenants that higher priorities have won against this one. */
   passedOver = 0;
-  /** The lane whose turn it is. */
-  #current: Lane<T> | undefined;
-  readonly #byAge = new IndexedHeap<Lane<T>>(byFirstJob);
+  readonly byTurn = new IndexedHeap<Lane<T>>(byTurn);
+  readonly byAge = new IndexedHeap<Lane<T>>(byFirstJob);
 
   constructor(priority: number) {
     this.priority = priority;
   }
 
-  /** The number of lanes that take turns. */
-  get size(): number {
-    return this.#byAge.size;
-  }
-
-  /** The job whose turn it is. */
-  next(): T | undefined {
-    return this.#current?.first();
-  }
-
-  /** The next job in the round that has not failed before. */
-  nextFirstAttempt(): T | undefined {
-    let lane = this.#current;
-    for (let left = Math.min(this.size, maxSearchedLanes); left > 0; left -= 1) {
-      const job = lane?.firstAttempts.peek();
-      if (job !== undefined) return job;
-      lane = lane?.next;
+  /** The first lane with a job that has not failed before. */
+  withFirstAttempt(): Lane<T> | undefined {
+    let best: Lane<T> | undefined;
+    for (let index = 0; index < Math.min(this.byTurn.size, maxSearchedLanes); index += 1) {
+      const lane = this.byTurn.at(index);
+      if (lane === undefined || lane.firstAttempts.size === 0) continue;
+      if (index === 0) return lane;
+      best = earlier(best, lane);
     }
-    return undefined;
+    return best;
   }
 
-  /** The job that has waited longest. */
-  oldest(): T | undefined {
-    return this.#byAge.peek()?.first();
-  }
-
-  /** Passes the turn on, because a job of this lane is being granted. */
-  endTurn(lane: Lane<T>): void {
-    if (this.#current === lane) this.#current = lane.next;
-  }
-
-  /** Lets a lane join, stay or leave after it has changed. */
+  /** Lets a lane join, stay or leave after its jobs have changed. */
   update(lane: Lane<T>): void {
     const first = lane.tenant.isBlocked ? undefined : lane.first();
-    const isMember = lane.ageIndex >= 0;
+    const isMember = lane.turnIndex >= 0;
     if (first === undefined) {
-      if (isMember) this.#leave(lane);
+      this.byTurn.remove(lane);
+      this.byAge.remove(lane);
     } else if (!isMember || lane.order !== first.order) {
-      if (!isMember) this.#join(lane);
       lane.order = first.order;
-      if (!isMember || lane.next !== lane) this.#byAge.put(lane);
+      this.byAge.put(lane);
+      if (!isMember) this.byTurn.put(lane);
     }
   }
+}
 
-  #join(lane: Lane<T>): void {
-    this.#current ??= lane;
-    lane.next = this.#current;
-    lane.previous = this.#current.previous;
-    lane.previous.next = lane;
-    lane.next.previous = lane;
+/** The grantable jobs of a queue. Each change costs O(log n) for each priority of its tenant. */
+export class Fairness<T extends Queued> {
+  /** The priorities that have been used, the highest first. Most queues have one. */
+  readonly #levels: Level<T>[] = [];
+  #grantable = 0;
+  #waitingTenants = 0;
+  #clockMs = 0;
+  #lastTurn = 0;
+
+  /** The number of jobs that could be granted now, unless the whole queue is at a limit. */
+  get grantable(): number {
+    return this.#grantable;
   }
 
-  #leave(lane: Lane<T>): void {
-    this.#byAge.remove(lane);
-    if (this.#current === lane) this.#current = lane.next === lane ? undefined : lane.next;
-    lane.previous.next = lane.next;
-    lane.next.previous = lane.previous;
-    lane.next = lane;
-    lane.previous = lane;
+  /** The number of tenants that have such a job. */
+  get waitingTenants(): number {
+    return this.#waitingTenants;
   }
+
+  /** Whether the next job must not be leased ahead. A tenant's first job shows if it is quick. */
+  get needsFreeSlot(): boolean {
+    const tenant = this.#waitingTenants > 1 ? this.#next()?.tenant : undefined;
+    if (tenant === undefined) return false;
+    return tenant.lastRunMs === undefined ? tenant.running > 0 : tenant.lastRunMs > maxAheadRunMs;
+  }
+
+  /** Finds or creates a lane. */
+  lane(tenant: Tenant<T>, priority: number): Lane<T> {
+    for (const lane of tenant.lanes) if (lane.level.priority === priority) return lane;
+    const level = this.#levels.find((it) => it.priority === priority) ?? new Level<T>(priority);
+    if (!this.#levels.includes(level)) {
+      this.#levels.push(level);
+      this.#levels.sort((one, other) => other.priority - one.priority);
+    }
+    const lane = new Lane(tenant, level);
+    // `push` would reserve room for 16 more lanes in every tenant.
+    tenant.lanes = tenant.lanes.concat(lane).sort((a, b) => b.level.priority - a.level.priority);
+    return lane;
+  }
+
+  /** The number of lanes of a priority that have a job to grant. */
+  lanesOf(priority: number): number {
+    return this.#levels.find((it) => it.priority === priority)?.byTurn.size ?? 0;
+  }
+
+  add(lane: Lane<T>, job: T): void {
+    lane.add(job);
+    this.#countJob(lane, 1);
+  }
+
+  /** @param hasEnded the job will not return, so a later one must not inherit its turn. */
+  remove(lane: Lane<T>, job: T, hasEnded: boolean): void {
+    lane.remove(job);
+    this.#countJob(lane, -1);
+    if (hasEnded && !hasJob(lane)) lane.passedOver = 0;
+    if (hasEnded && lane.level.byTurn.size === 0) lane.level.passedOver = 0;
+  }
+
+  /** Takes the lanes of a tenant out of their levels, or puts them back. It touches no job. */
+  setBlocked(tenant: Tenant<T>, isBlocked: boolean): void {
+    if (tenant.isBlocked === isBlocked) return;
+    const wasWaiting = tenant.isWaiting;
+    tenant.isBlocked = isBlocked;
+    this.#grantable += isBlocked ? -tenant.queuedJobs : tenant.queuedJobs;
+    this.#countTenant(tenant, wasWaiting);
+    for (const lane of tenant.lanes) lane.level.update(lane);
+  }
+
+  leaseBegan(tenant: Tenant<T>): void {
+    tenant.running += 1;
+    this.#goToBack(tenant);
+    this.#clockMs = tenant.usedMs;
+    reorder(tenant);
+  }
+
+  /** @param ranMs is undefined if the attempt has used no known time of a worker. */
+  leaseEnded(tenant: Tenant<T>, ranMs: number | undefined): void {
+    tenant.running -= 1;
+    if (ranMs !== undefined) {
+      // New tenants start at the clock. Unless they move it, they could pass others for ever.
+      if (tenant.lastRunMs === undefined) this.#clockMs += ranMs / (this.#waitingTenants + 1);
+      tenant.lastRunMs = ranMs;
+      tenant.usedMs += ranMs;
+    }
+    reorder(tenant);
+  }
+
+  /** Chooses the next job, which the caller must grant. It looks at no more than ten levels. */
+  choose(): T | undefined {
+    const lane = this.#next();
+    if (lane === undefined) return undefined;
+    if (this.#levels.length > 1) countTurn(this.#levels, lane.level, (it) => isTied(it, lane));
+    return lane.tenant.choose();
+  }
+
+  /**
+   * The next job that has not failed before. Its grant takes no turn of a priority, because a retry
+   * that it passes could otherwise lose every turn.
+   */
+  nextFirstAttempt(): T | undefined {
+    let best: Lane<T> | undefined;
+    for (const level of this.#levels) best = earlier(best, level.withFirstAttempt());
+    return best?.firstAttempts.peek();
+  }
+
+  /** The job of each priority that has waited longest. */
+  oldestJobs(): T[] {
+    return this.#levels.flatMap(({ byAge }) => byAge.peek()?.first() ?? []);
+  }
+
+  /** The lane whose tenant gets the next slot. */
+  #next(): Lane<T> | undefined {
+    let best: Lane<T> | undefined;
+    for (const level of this.#levels) best = earlier(best, level.byTurn.peek());
+    if (best === undefined) return undefined;
+    for (const level of this.#levels) {
+      if (level.passedOver >= maxPassedOver && isTied(level, best)) return level.byTurn.peek();
+    }
+    return best;
+  }
+
+  #countJob(lane: Lane<T>, change: 1 | -1): void {
+    const { tenant } = lane;
+    const wasWaiting = tenant.isWaiting;
+    tenant.queuedJobs += change;
+    if (!tenant.isBlocked) this.#grantable += change;
+    this.#countTenant(tenant, wasWaiting);
+    lane.level.update(lane);
+  }
+
+  /** Call it before a lane of the tenant joins its level, because it may change their order. */
+  #countTenant(tenant: Tenant<T>, wasWaiting: boolean): void {
+    if (tenant.isWaiting === wasWaiting) return;
+    this.#waitingTenants += wasWaiting ? -1 : 1;
+    if (!wasWaiting) this.#goToBack(tenant);
+  }
+
+  #goToBack(tenant: Tenant<T>): void {
+    this.#lastTurn += 1;
+    tenant.turn = this.#lastTurn;
+    tenant.usedMs = Math.max(tenant.usedMs, this.#clockMs);
+  }
+}
+
+function earlier<L extends Ranked>(one: L | undefined, other: L | undefined): L | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  return compare(other, one) < 0 ? other : one;
+}
+
+/** Restores the order of the levels after a change of what `compare` reads. */
+function reorder<T extends Queued>({ lanes }: Tenant<T>): void {
+  for (const lane of lanes) if (lane.turnIndex >= 0) lane.level.byTurn.put(lane);
+}
+
+/** Whether the level has a tenant with as few running jobs as that of the best lane. */
+function isTied<T extends Queued>(level: Level<T>, best: Lane<T>): boolean {
+  return level.byTurn.peek()?.tenant.running === best.tenant.running;
+}
+
+function hasJob<T extends Queued>(lane: Lane<T>): boolean {
+  return lane.first() !== undefined;
+}
+
+function isDue<T extends Queued>(lane: Lane<T>): boolean {
+  return lane.passedOver >= maxPassedOver && hasJob(lane);
+}
+
+/** Counts a grant to one of several priorities. One that was due passes nobody over. */
+function countTurn<P extends { passedOver: number }>(
+  priorities: readonly P[],
+  chosen: P,
+  competes: (priority: P) => boolean,
+): void {
+  if (chosen.passedOver < maxPassedOver) {
+    for (const it of priorities) if (competes(it)) it.passedOver += 1;
+  }
+  chosen.passedOver = 0;
 }

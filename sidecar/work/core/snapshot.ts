@@ -33,7 +33,7 @@ export interface DemandSnapshot extends DemandReport {
   readonly pendingJobs: number;
   /** The size of their requests. */
   readonly pendingBytes: number;
-  /** Ready jobs that cannot be leased now: a pause, a busy key or a limit stops them. */
+  /** Ready jobs that more workers would not get: a pause, a busy key or a limit stops them. */
   readonly blockedJobs: number;
   /** The number of adds that wait for capacity. */
   readonly waiters: number;

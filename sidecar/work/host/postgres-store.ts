@@ -359,7 +359,9 @@ export class PostgresStore implements Store, Rows {
 
   #isLimited({ paused }: DemandReport): boolean {
     const { maxRunning, rateLimit } = this.#parts.prepared().options;
-    return paused || (maxRunning ?? rateLimit) !== undefined;
+    // More workers would raise a percentage, so it must not hide rows from the autoscaler.
+    const hasCount = Object.values(maxRunning ?? {}).some((it) => typeof it === "number");
+    return paused || hasCount || rateLimit !== undefined;
   }
 
   async #run(statement: Statement): Promise<void> {

@@ -5,6 +5,9 @@
  * **Tenants.** A tenant at a limit is blocked: its lanes leave the order (fairness.ts), so it holds
  * up no other, and no grant looks at it. The end of one of its leases or a timer lets it in again.
  *
+ * **A percentage** in `maxRunning.perTenant` refers to the slots of the admitted workers. It rounds
+ * down, and is at least 1. When workers leave, a tenant may be above it until its jobs end.
+ *
  * **Rates.** In t seconds at most `burst` + t × `perSecond` grants leave the pod. Three rules
  * uphold the promise:
  * - Buckets (rate-bucket.ts) are not records. A queue begins with empty ones, since its predecessor
@@ -17,11 +20,10 @@
  */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { DemandOptions } from "./demand-options.ts";
-import type { Tenant, Usage } from "../core/fairness.ts";
+import type { Fairness, Tenant, Usage } from "../core/fairness.ts";
 import type { Job } from "../core/job.ts";
 import { maxDurationMs } from "../core/limits.ts";
 import { fillTimeMs, intervalMs, sameRate, tokenAtMs, useToken } from "./rate-bucket.ts";
-import type { ReadyQueue } from "./ready-queue.ts";
 import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
 import type { Tenants } from "./tenants.ts";
 import { optionsMessage } from "../core/add-options.ts";
@@ -30,7 +32,13 @@ type Scope = "demand" | "perTenant";
 
 /** A limit that stops a grant. */
 export type ReachedLimit =
-  | { readonly code: "MAX_RUNNING"; readonly scope: Scope; readonly limit: number }
+  | {
+      readonly code: "MAX_RUNNING";
+      readonly scope: Scope;
+      readonly limit: number;
+      /** The percentage of the workers' slots that the limit follows from, if any. */
+      readonly percentage?: string;
+    }
   /** `remainingMs` is Infinity while a whole burst of grants waits for the backup. */
   | { readonly code: "RATE_LIMITED"; readonly scope: Scope; readonly remainingMs: number }
   | { readonly code: "KEY_HELD"; readonly remainingMs: number };
@@ -49,21 +57,25 @@ export class Limiter {
   /** Whether grants leave the pod only at `grantsSent`. */
   holdsGrants = false;
   readonly #tenants: Tenants;
-  readonly #ready: ReadyQueue;
+  readonly #fairness: Fairness<Job>;
   readonly #records: StateRecords;
   readonly #demand: Usage = { running: 0, unsent: 0, fullAtMs: -Infinity };
   /** The grants that have reserved tokens, in order. */
   readonly #unsent: { readonly number: number; readonly tenant: Tenant<Job> }[] = [];
   #maxRunning: NonNullable<DemandOptions["maxRunning"]> = {};
   #rateLimit: NonNullable<DemandOptions["rateLimit"]> = {};
+  /** The slots of the admitted workers. */
+  #slots = 0;
+  /** `maxRunning.perTenant` as a number of jobs. */
+  #maxPerTenant = Infinity;
   /** The time of the current tick. */
   #nowMs = -Infinity;
   /** When tokens were freed outside of a tick. */
   #freedAtMs = Infinity;
 
-  constructor(tenants: Tenants, ready: ReadyQueue, records: StateRecords) {
+  constructor(tenants: Tenants, fairness: Fairness<Job>, records: StateRecords) {
     this.#tenants = tenants;
-    this.#ready = ready;
+    this.#fairness = fairness;
     this.#records = records;
   }
 
@@ -82,13 +94,19 @@ export class Limiter {
 
   /** Applies options. Scans all tenants if a limit for tenants has changed. */
   configure({ maxRunning = {}, rateLimit = {} }: DemandOptions): void {
-    const before = { maxRunning: this.#maxRunning, rateLimit: this.#rateLimit };
+    const before = this.#rateLimit;
     this.#maxRunning = maxRunning;
     this.#rateLimit = rateLimit;
-    if (!sameRate(before.rateLimit.demand, rateLimit.demand)) this.#emptyDemandBucket();
-    if (!sameRate(before.rateLimit.perTenant, rateLimit.perTenant)) this.#emptyTenantBuckets();
-    if (before.maxRunning.perTenant === maxRunning.perTenant) return;
-    for (const tenant of this.#tenants.all()) this.#review(tenant);
+    if (!sameRate(before.demand, rateLimit.demand)) this.#emptyDemandBucket();
+    if (!sameRate(before.perTenant, rateLimit.perTenant)) this.#emptyTenantBuckets();
+    this.#applyMaxPerTenant();
+  }
+
+  /** Follows the slots of the admitted workers. Scans all tenants if that changes their limit. */
+  setSlots(slots: number): void {
+    if (slots === this.#slots) return;
+    this.#slots = slots;
+    this.#applyMaxPerTenant();
   }
 
   dropTokens(nowMs: number): void {
@@ -108,7 +126,7 @@ export class Limiter {
   nextDeadlineMs(): number {
     const tokenMs = tokenAtMs(this.#demand, this.#rateLimit.demand);
     return Math.min(
-      tokenMs > this.#nowMs && this.#ready.grantable > 0 ? tokenMs : Infinity,
+      tokenMs > this.#nowMs && this.#fairness.grantable > 0 ? tokenMs : Infinity,
       this.#tenants.nextDeadlineMs,
       this.#freedAtMs,
     );
@@ -119,7 +137,7 @@ export class Limiter {
    * such a tenant is reviewed only when its bucket is full.
    */
   isBlocked(tenant: Tenant<Job>): boolean {
-    const isAtMax = tenant.running >= (this.#maxRunning.perTenant ?? Infinity);
+    const isAtMax = tenant.running >= this.#maxPerTenant;
     return isAtMax || this.#freeAtMs(tenant) > this.#nowMs;
   }
 
@@ -142,10 +160,16 @@ export class Limiter {
     if (tenant.openJobs === 0 && tenant !== this.#tenants.unnamed) this.#review(tenant);
   }
 
-  /** A lease has begun or ended. */
-  countRunning(tenant: Tenant<Job>, change: 1 | -1): void {
-    this.#demand.running += change;
-    tenant.running += change;
+  leaseBegan(tenant: Tenant<Job>): void {
+    this.#demand.running += 1;
+    this.#fairness.leaseBegan(tenant);
+    if (this.#maxRunning.perTenant !== undefined) this.#review(tenant);
+  }
+
+  /** See `Fairness.leaseEnded`. */
+  leaseEnded(tenant: Tenant<Job>, ranMs: number | undefined): void {
+    this.#demand.running -= 1;
+    this.#fairness.leaseEnded(tenant, ranMs);
     if (this.#maxRunning.perTenant !== undefined) this.#review(tenant);
   }
 
@@ -211,7 +235,7 @@ export class Limiter {
     this.#records.remove(tenant.holdSequence);
     tenant.holdSequence = this.#records.put(holdRecord(tenant), restored.sequence);
     // Even a hold that is over waits for the next tick, whose changes delete it from the store.
-    this.#ready.setBlocked(tenant, true);
+    this.#fairness.setBlocked(tenant, true);
     this.#tenants.wakeAt(tenant, this.#nowMs);
   }
 
@@ -228,7 +252,7 @@ export class Limiter {
   /** Undefined if no limit stops a ready job. Scans the tenants if one of them may be blocked. */
   limited(nowMs: number): DemandReport["limited"] {
     const names = new Set(this.#reachedIn("demand", this.#demand, nowMs).map(nameOf));
-    let jobs = names.size > 0 ? this.#ready.grantable : 0;
+    let jobs = names.size > 0 ? this.#fairness.grantable : 0;
     const mayBeBlocked = this.#tenants.isAnyWaking || this.#maxRunning.perTenant !== undefined;
     for (const tenant of mayBeBlocked ? this.#tenants.all() : []) {
       if (!tenant.isBlocked || tenant.queuedJobs === 0) continue;
@@ -241,20 +265,29 @@ export class Limiter {
 
   #reachedIn(scope: Scope, usage: Usage, nowMs: number): ReachedLimit[] {
     const limits: ReachedLimit[] = [];
-    const limit = this.#maxRunning[scope] ?? Infinity;
-    if (usage.running >= limit) limits.push({ code: "MAX_RUNNING", scope, limit });
+    const given = this.#maxRunning[scope];
+    const limit = jobsOf(given, this.#slots);
+    if (usage.running >= limit) {
+      const origin = typeof given === "string" && { percentage: given };
+      limits.push({ code: "MAX_RUNNING", scope, limit, ...origin });
+    }
     const remainingMs = tokenAtMs(usage, this.#rateLimit[scope]) - nowMs;
     if (remainingMs > 0) limits.push({ code: "RATE_LIMITED", scope, remainingMs });
     return limits;
   }
 
-  /** How many jobs unlimited credit would get now. Scans the tenants if they have limits. */
+  /**
+   * How many jobs unlimited workers would get now, so a percentage stops none. Scans the tenants if
+   * they have limits.
+   */
   runnableJobs(nowMs: number): number {
-    const most = Math.min(this.#ready.grantable, this.#room(this.#demand, "demand", nowMs));
+    const most = this.#room(this.#demand, "demand", nowMs);
     if (this.#maxRunning.perTenant === undefined && this.#rateLimit.perTenant === undefined)
-      return most;
+      return Math.min(this.#fairness.grantable, most);
     const runnable = (tenant: Tenant<Job>): number =>
-      tenant.isBlocked ? 0 : Math.min(tenant.queuedJobs, this.#room(tenant, "perTenant", nowMs));
+      this.#freeAtMs(tenant) > this.#nowMs
+        ? 0
+        : Math.min(tenant.queuedJobs, this.#room(tenant, "perTenant", nowMs));
     let sum = runnable(this.#tenants.unnamed);
     for (const tenant of this.#tenants.named()) {
       if (sum >= most) break;
@@ -264,11 +297,19 @@ export class Limiter {
   }
 
   #room(usage: Usage, scope: Scope, nowMs: number): number {
-    const slots = (this.#maxRunning[scope] ?? Infinity) - usage.running;
+    const limit = this.#maxRunning[scope];
+    const slots = typeof limit === "number" ? limit - usage.running : Infinity;
     const rate = this.#rateLimit[scope];
     if (rate === undefined) return Math.max(0, slots);
     const refilled = 1 + Math.floor((nowMs - tokenAtMs(usage, rate)) / intervalMs(rate));
     return Math.max(0, Math.min(slots, refilled, rate.burst - usage.unsent));
+  }
+
+  #applyMaxPerTenant(): void {
+    const limit = jobsOf(this.#maxRunning.perTenant, this.#slots);
+    if (limit === this.#maxPerTenant) return;
+    this.#maxPerTenant = limit;
+    for (const tenant of this.#tenants.all()) this.#review(tenant);
   }
 
   #freeAtMs(tenant: Tenant<Job>): number {
@@ -282,7 +323,7 @@ export class Limiter {
       this.#records.remove(tenant.holdSequence);
       tenant.holdSequence = undefined;
     }
-    this.#ready.setBlocked(tenant, this.isBlocked(tenant));
+    this.#fairness.setBlocked(tenant, this.isBlocked(tenant));
     this.#tenants.schedule(tenant, this.#freeAtMs(tenant), nowMs);
   }
 
@@ -301,6 +342,12 @@ export class Limiter {
     for (const tenant of tenants) tenant.fullAtMs = this.#tenants.newFullAtMs;
     for (const tenant of tenants) this.#review(tenant);
   }
+}
+
+/** A limit of `maxRunning` as a number of jobs. */
+function jobsOf(limit: number | string | undefined, slots: number): number {
+  if (typeof limit !== "string") return limit ?? Infinity;
+  return Math.max(1, Math.floor((Number.parseInt(limit, 10) * slots) / 100));
 }
 
 function nameOf(limit: ReachedLimit): (typeof limitNames)[number] {

@@ -9,23 +9,25 @@ export type LimitReason =
   | { readonly code: "SCHEDULED"; readonly schedule: string; readonly skipped: number }
   /** An earlier job with the same unique key has not ended. */
   | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly jobId: string }
-  /** Jobs of a higher priority wait too, so the job's priority gets one of `oneIn` grants. */
+  /** The tenant has jobs of a higher priority, so this one gets one of its `oneIn` grants. */
   | { readonly code: "LOWER_PRIORITY"; readonly priority: number; readonly oneIn: number }
-  /** Other tenants have jobs of the same priority, and each gets one grant in a round. */
-  | { readonly code: "TAKING_TURNS"; readonly otherKeys: number };
+  /** Other tenants wait too. `running` is the number of running jobs of the job's own tenant. */
+  | { readonly code: "TAKING_TURNS"; readonly otherTenants: number; readonly running: number };
 
 /** @param job must be open. */
 export function limitReasons(state: DemandState, job: Job, nowMs: number): LimitReason[] {
   const { store, schedules } = state;
-  const { tenant, level } = laneOf(job);
+  const { tenant } = laneOf(job);
   const reasons: LimitReason[] = job.state === "ready" ? store.limiter.reached(tenant, nowMs) : [];
   const first = store.ready.uniqueKeys.first(job) ?? job;
   if (first !== job) reasons.unshift({ code: "UNIQUE_KEY_BLOCKED", jobId: first.id });
   if (job.readyIndex >= 0 && !tenant.isBlocked) {
     const { priority } = job;
-    const oneIn = store.ready.shareOf(priority);
+    const oneIn = tenant.shareOf(priority);
     if (oneIn !== undefined) reasons.push({ code: "LOWER_PRIORITY", priority, oneIn });
-    if (level.size > 1) reasons.push({ code: "TAKING_TURNS", otherKeys: level.size - 1 });
+    const otherTenants = store.fairness.waitingTenants - 1;
+    const { running } = tenant;
+    if (otherTenants > 0) reasons.push({ code: "TAKING_TURNS", otherTenants, running });
   }
   for (const { name: schedule, skipped, jobId } of schedules.statuses()) {
     if (jobId === job.id) reasons.push({ code: "SCHEDULED", schedule, skipped });

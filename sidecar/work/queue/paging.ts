@@ -154,7 +154,7 @@ export class Paging {
 
   /** The number of lanes of a priority that have a job to grant. */
   lanesOf(priority: number): number {
-    return this.#state.store.ready.lanesOf(priority);
+    return this.#state.store.fairness.lanesOf(priority);
   }
 
   /** @param key is empty for the jobs without one. */

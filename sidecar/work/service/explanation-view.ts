@@ -120,12 +120,15 @@ function messageOf(
       return `it waits for ${reason.jobId}, which has the same ordering key and is ${reason.state}`;
     case "UNIQUE_KEY_BLOCKED":
       return `it waits for ${reason.jobId}, which has the same unique key`;
-    case "MAX_RUNNING":
-      return `maxRunning.${reason.scope} is reached: ${scopeNames[reason.scope]} may run ${formatCount(reason.limit, "job")} at once`;
+    case "MAX_RUNNING": {
+      const { scope, limit, percentage } = reason;
+      const origin = percentage === undefined ? "" : ` (${percentage} of the workers' slots)`;
+      return `maxRunning.${scope} is reached: ${scopeNames[scope]} may run ${formatCount(limit, "job")} at once${origin}`;
+    }
     case "LOWER_PRIORITY":
-      return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that start`;
+      return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that its tenant starts`;
     case "TAKING_TURNS":
-      return `its tenant takes turns with ${formatCount(reason.otherKeys, "other key")}`;
+      return `its tenant runs ${formatCount(reason.running, "job")}, and takes turns with ${formatCount(reason.otherTenants, "other tenant")}. A free slot goes to the one that runs fewest, and then by priority`;
     case "SCHEDULED":
       return `the schedule ${reason.schedule} has added it, and adds no other until it has ended or waits for a retry`;
     case "PAUSED":

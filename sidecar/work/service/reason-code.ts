@@ -19,9 +19,9 @@ export const reasonCodes = [
   "MAX_RUNNING",
   /** `rateLimit` allows no job yet, for the Demand or for the job's tenant. */
   "RATE_LIMITED",
-  /** Jobs of a higher priority wait too. The job's priority gets only its share. */
+  /** The job's tenant has jobs of a higher priority. The job's priority gets only its share. */
   "LOWER_PRIORITY",
-  /** Other tenants have waiting jobs too. Each tenant gets one job in a round. */
+  /** Other tenants have waiting jobs too. A free slot goes to the one that runs fewest. */
   "TAKING_TURNS",
   /** A schedule has added the job. It skips times until the job ends or waits for a retry. */
   "SCHEDULED",

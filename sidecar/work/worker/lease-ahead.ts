@@ -8,19 +8,18 @@
  * next `horizonMs`, by the run times that it has seen. They are parked until a slot is free. That
  * needs a backlog, so an idle worker pod sends no further Credit. It also needs the consent of
  * every joined demand (Admit), because a parked job would count towards `maxRunning` and
- * `rateLimit`.
+ * `rateLimit`. Among several tenants, a queue uses such credit only for those whose jobs are short
+ * (../core/fairness.ts).
  *
  * **A worker that turns slow** gives back what has not started within `aheadParkMs`, without
  * counting an attempt. It then forgets its run times, so it leases nothing ahead until jobs end
  * quickly again. When a job puts its tenant on hold, the worker releases the parked jobs at
  * once.
  */
+import { maxAheadRunMs } from "../core/credit-limits.ts";
 
 /** How much work is leased ahead. It is rounded up to whole jobs. */
 const horizonMs = 10;
-
-/** Longer jobs are never leased ahead. They would gain little, and outlast `aheadParkMs`. */
-const maxRunMs = 40;
 
 /** How long a job that was leased ahead may wait for a slot. */
 export const aheadParkMs = 50;
@@ -51,7 +50,7 @@ export class RunTimes {
    * @param slots those that the application uses or pulls for.
    */
   jobsAhead(slots: number): number {
-    if (slots === 0 || this.#meanMs > maxRunMs) return 0;
+    if (slots === 0 || this.#meanMs > maxAheadRunMs) return 0;
     return Math.min(this.#count, Math.ceil((slots * horizonMs) / this.#meanMs));
   }
 }

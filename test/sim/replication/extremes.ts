@@ -42,7 +42,7 @@ export function missingAtExtremes(
   const held = new Set([...running, ...delayed].map(lineOf));
   const isLimited =
     [rateLimit?.demand, rateLimit?.perTenant].some((it) => it && 1_000 / it.perSecond > longMs) ||
-    [maxRunning?.demand, maxRunning?.perTenant].some((it) => it && running.length >= it);
+    [maxRunning?.demand, maxRunning?.perTenant].some((it) => running.length >= Number(it));
   const stuck = open.find((it) => !isLimited && !held.has(lineOf(it)));
   if (stuck) return new Violation("liveness", `job ${stuck.number} stays ${state(stuck)}`);
   return promises.missing(new Set(open.map(({ id }) => id)));

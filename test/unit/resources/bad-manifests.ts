@@ -59,6 +59,20 @@ const demands: readonly BadManifest[] = [
       "spec.desiredProviders: Invalid value: 0: spec.desiredProviders in body should be greater than or equal to 1",
   },
   {
+    name: "a percentage above 100",
+    change: (it) => (it.spec.maxRunning = { perTenant: "120%" }),
+    up: 'spec.maxRunning.perTenant is not an allowed value (it is "120%"). Write a whole number from 1 to 1000000, or a percentage from 1% to 100%.',
+    server:
+      'spec.maxRunning.perTenant: Invalid value: "120%": is not an allowed value. Write a whole number from 1 to 1000000, or a percentage from 1% to 100%.',
+  },
+  {
+    name: "a percentage with an sqs contract",
+    change: (it) => useSqs(it, { maxRunning: { perTenant: "80%" } }),
+    up: 'spec.maxRunning.perTenant cannot be a percentage with an sqs contract (it is "80%"). Write a number of jobs, because only your job framework knows its slots.',
+    server:
+      "spec.maxRunning.perTenant: Invalid value: cannot be a percentage with an sqs contract. Write a number of jobs, because only your job framework knows its slots.",
+  },
+  {
     name: "a Demand without a store",
     change: (it) => delete it.spec.store,
     up: `spec.store ${addStore}`,

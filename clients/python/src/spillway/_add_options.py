@@ -23,7 +23,7 @@ class AddOptions(TypedDict, total=False):
     ordering_key: str | None
     """Jobs with the same key and tenant run one at a time, in order. At most 256 characters."""
     tenant: str | None
-    """Within a priority, keys such as tenants take turns. At most 256 characters."""
+    """A free slot goes to the tenant that runs fewest jobs. At most 256 characters."""
     unique_key: str | None
     """Replaces the request and delay of a job with this key, tenant and kind that waits, also for
     a retry, and gets its handle. If it runs, one more may wait. At most 256 characters."""

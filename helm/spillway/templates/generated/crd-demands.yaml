@@ -80,6 +80,9 @@ spec:
                 - rule: "!has(self.store) || self.store != 'Postgres' || self.retention.keys.maxJobs == 100000"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .retention.keys.maxJobs
+                - rule: "!has(self.contract) || !has(self.contract.sqs) || !has(self.maxRunning) || !has(self.maxRunning.perTenant) || type(self.maxRunning.perTenant) == int"
+                  message: cannot be a percentage with an sqs contract. Write a number of jobs, because only your job framework knows its slots.
+                  fieldPath: .maxRunning.perTenant
               type: object
               properties:
                 store:
@@ -488,11 +491,11 @@ spec:
                       description: Most jobs of the whole queue that run at once.
                       format: int32
                     perTenant:
-                      type: integer
-                      minimum: 1
-                      maximum: 1000000
-                      description: Most jobs of one tenant that run at once. Jobs without one count as one tenant.
-                      format: int32
+                      description: Most jobs of one tenant that run at once. Jobs without one count as one tenant. A percentage refers to the slots of the connected workers, rounds down, and is at least 1.
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - rule: "type(self) == int ? self >= 1 && self <= 1000000 : self.matches(r'^(100|[1-9][0-9]?)%$')"
+                          message: is not an allowed value. Write a whole number from 1 to 1000000, or a percentage from 1% to 100%.
                 rateLimit:
                   type: object
                   description: How fast jobs are given to workers. Every attempt counts.

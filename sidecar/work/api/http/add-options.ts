@@ -45,7 +45,7 @@ const ordering = {
 const tenant = {
   ...key,
   description:
-    "Within a priority, tenants take turns. The Demand's limits `perTenant` count for " +
+    "A free slot goes to the tenant that runs fewest jobs. The limits `perTenant` count for " +
     "each. Jobs without one count as one tenant.",
 } as const;
 const unique = {

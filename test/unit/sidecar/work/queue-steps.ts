@@ -69,6 +69,9 @@ export interface SeenJob {
   readonly granted: number[];
 }
 
+/** The worker has a slot for every pull, so no job counts as leased ahead. */
+const capacity = 1_000;
+
 /** Plays steps. The worker has credit only during a `pull`, and for one job. */
 export class QueuePlayer {
   rig: DemandRig;
@@ -84,7 +87,8 @@ export class QueuePlayer {
   constructor(options: PartialDemandOptions = {}) {
     this.#options = { lease: { durationMs: 1e9 }, ...options };
     this.rig = new DemandRig(this.#options, { queueId });
-    this.worker = this.rig.worker("worker-0");
+    this.worker = this.rig.open("worker-0");
+    this.worker.hello({ capacity });
   }
 
   /** @returns the job that a `pull` got. */
@@ -137,7 +141,7 @@ export class QueuePlayer {
     this.rig = restoreQueue(this.rig, new DemandRig(this.#options, { self, queueId }));
     this.worker = this.rig.open("worker-0");
     const held = this.inState("running").map((job) => this.leaseOf(job));
-    this.worker.hello({ held, heldOfIncarnation: queueId });
+    this.worker.hello({ capacity, held, heldOfIncarnation: queueId });
   }
 
   #act(action: (typeof actions)[number], pick: number): void {
@@ -189,7 +193,8 @@ export class FailingOver {
   constructor(options: PartialDemandOptions = {}) {
     this.#options = options;
     this.rig = this.#newRig();
-    this.worker = this.rig.worker("worker-0");
+    this.worker = this.rig.open("worker-0");
+    this.worker.hello({ capacity });
   }
 
   /** Grants and starts one job. @returns undefined if none is ready. */
@@ -217,7 +222,7 @@ export class FailingOver {
     this.rig.nowMs = nowMs;
     restoreAtOnce(this.rig, records, queue.numbers);
     this.worker = this.rig.open("worker-0");
-    this.worker.hello({ held, heldOfIncarnation: queueId });
+    this.worker.hello({ capacity, held, heldOfIncarnation: queueId });
   }
 
   #newRig(): DemandRig {

@@ -375,7 +375,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
   traceparent?: string | undefined;
 
   /**
-   * Within a priority, keys such as tenants take turns. At most 256 characters.
+   * A free slot goes to the tenant that runs fewest jobs. At most 256 characters.
    *
    * @generated from field: optional string tenant = 7;
    */

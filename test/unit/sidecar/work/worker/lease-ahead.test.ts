@@ -72,6 +72,7 @@ test.each([
 test.each([
   { when: "jobs take longer than 40 ms", runMs: 41, more: {} },
   { when: "the Demand has maxRunning", runMs: 1, more: { maxRunning: { demand: 50 } } },
+  { when: "it has a percentage", runMs: 1, more: { maxRunning: { perTenant: "100%" as const } } },
   {
     when: "the Demand has a rate limit",
     runMs: 1,
