@@ -11,7 +11,7 @@ test.each([41, 42, 43, 44, 45, 46])(
 );
 
 test("queues and workers violate no invariant through the faults of 40 seeds", () => {
-  const facts = { kills: 0, breaks: 0, crashes: 0, shared: 0, late: 0 };
+  const facts = { kills: 0, breaks: 0, crashes: 0, shared: 0, late: 0, contested: 0 };
   for (let seed = 1; seed <= 40; seed++) {
     const result = runWorkSimulation(seed);
     expect(result.violation, `seed ${String(seed)}`).toBeUndefined();
@@ -20,6 +20,7 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
     facts.crashes += result.facts.crashes;
     facts.shared += result.facts.shared;
     facts.late += result.facts.late;
+    facts.contested += result.facts.contested;
   }
   expect(facts.kills).toBeGreaterThan(40);
   expect(facts.breaks).toBeGreaterThan(40);
@@ -27,6 +28,7 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
   // Turns of several inputs, and turns in which inputs meet what is due.
   expect(facts.shared).toBeGreaterThan(4_000);
   expect(facts.late).toBeGreaterThan(400);
+  expect(facts.contested).toBeGreaterThan(400);
 });
 
 // Without the cap on a worker's credit, this seed stalls.

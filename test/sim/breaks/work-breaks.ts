@@ -31,6 +31,20 @@ export const workBreaks: readonly SourceBreak[] = [
     to: '    this.#setState(job, "ready");\n    void nowMs;',
   },
   {
+    name: "running-jobs-do-not-count",
+    checker: "fewest-running",
+    file: "sidecar/work/core/fairness.ts",
+    from: "    one.tenant.running - other.tenant.running ||\n",
+    to: "",
+  },
+  {
+    name: "tenant-keeps-its-place-after-a-lease",
+    checker: "fewest-running",
+    file: "sidecar/work/core/fairness.ts",
+    from: "      tenant.usedMs += ranMs;\n    }\n    reorder(tenant);\n",
+    to: "      tenant.usedMs += ranMs;\n    }\n",
+  },
+  {
     name: "contract-not-described",
     checker: "liveness",
     file: "sidecar/work/worker/capability-channels.ts",
@@ -147,8 +161,8 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "granted-stays-ready",
     checker: "no-throw",
     file: "sidecar/work/jobs/job-store.ts",
-    from: "    this.ready.remove(job, false);\n    this.limiter.countRunning(",
-    to: "    this.limiter.countRunning(",
+    from: "    this.ready.remove(job, false);\n    this.limiter.leaseBegan(",
+    to: "    this.limiter.leaseBegan(",
   },
   {
     name: "settled-before-recorded",

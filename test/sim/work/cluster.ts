@@ -11,6 +11,7 @@ import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts"
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { SimSidecar } from "../sim-sidecar.ts";
 import type { World } from "../world.ts";
+import type { Flood } from "./floods.ts";
 import type { JobBehaviour } from "./job-behaviour.ts";
 import type { Watcher } from "./observed.ts";
 import { ProducerApp } from "./producer-app.ts";
@@ -28,6 +29,8 @@ export interface Place {
   readonly mixture?: readonly JobBehaviour[];
   /** The most jobs that a producer adds at once. @default 12 */
   readonly maxBurst?: number;
+  /** With these, the other jobs of its producers have tenants too. */
+  readonly floods?: readonly Flood[];
 }
 
 interface Living {
@@ -141,6 +144,7 @@ export class Cluster {
         ...(place.mixture && { mixture: place.mixture }),
       });
       living.producers.set(name, producer);
+      for (const flood of place.floods ?? []) producer.flood(flood, this.#producing.untilMs);
       producer.produce(this.#producing.untilMs, this.#producing.meanGapMs, place.maxBurst);
       this.#announce(node, name);
     }

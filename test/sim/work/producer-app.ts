@@ -3,6 +3,7 @@ import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { World } from "../world.ts";
+import type { Flood } from "./floods.ts";
 import { type JobBehaviour, requestOf } from "./job-behaviour.ts";
 import type { SimNode } from "./sim-node.ts";
 
@@ -30,6 +31,7 @@ export class ProducerApp {
   readonly #sequences: number[] = [];
   #lastCall = 0;
   #isOver = false;
+  #hasTenants = false;
 
   constructor(
     node: SimNode,
@@ -71,6 +73,19 @@ export class ProducerApp {
     next();
   }
 
+  /** Adds a flood, unless its time is after `untilMs`. From now on, most jobs have a tenant. */
+  flood({ afterMs, count, behaviour, sizeBytes, optionsOf }: Flood, untilMs: number): void {
+    this.#hasTenants = true;
+    this.#world.after(afterMs, () => {
+      if (!this.#node.isAlive || this.#isOver || this.#world.nowMs >= untilMs) return;
+      const request = requestOf(behaviour, sizeBytes);
+      for (let index = 0; index < count; index++) {
+        const call = this.#open(() => undefined);
+        this.#say({ type: "add", call, request, options: optionsOf(index) });
+      }
+    });
+  }
+
   reply(call: number, reply: DemandReply): void {
     const listener = this.#calls.get(call);
     this.#calls.delete(call);
@@ -84,6 +99,7 @@ export class ProducerApp {
       ...(random.chance(0.3) && { priority: random.integer(0, 9) }),
       ...(random.chance(0.1) && { delayMs: random.integer(0, 3_000) }),
       ...(random.chance(0.1) && { deadlineMs: random.integer(50, 8_000) }),
+      ...(this.#hasTenants && random.chance(0.8) && { tenant: random.pick(["a", "b", "c"]) }),
       ...(random.chance(0.15) && orderingKeyOf(random.integer(0, 3))),
       ...(random.chance(0.1) && idempotencyKeyOf(random.integer(0, 40))),
     };

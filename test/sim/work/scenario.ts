@@ -6,6 +6,7 @@ import { type SimResult, violationOf } from "../result.ts";
 import { World } from "../world.ts";
 import { Bounds, CreditBound, WorkerBound, SlotBound, WorkBound } from "./limit-checkers.ts";
 import { Cluster, type Place } from "./cluster.ts";
+import { drawFloods, FewestRunning } from "./floods.ts";
 import { OneLease, OneOutcome, RightAttempts, StaleLease } from "./job-checkers.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
 import { ClosedLast, OneAnswer, RecordedFirst, StartedFirst } from "./channel-checkers.ts";
@@ -22,6 +23,8 @@ interface WorkFacts {
   readonly shared: number;
   /** Turns in which inputs met what was due. */
   readonly late: number;
+  /** Turns in which a tenant got a job while another one waited. */
+  readonly contested: number;
 }
 
 /** Faults come this long. */
@@ -56,21 +59,22 @@ export function workCheckers() {
     new StartedFirst(),
     work,
   ];
-  return { watchers, outcomes, work };
+  return { watchers, ledger, outcomes, work };
 }
 
 /** Runs one seed. */
 export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
   const random = new SeededRandom(seed);
   const world = new World();
-  const { watchers, outcomes, work } = workCheckers();
+  const { watchers, ledger, outcomes, work } = workCheckers();
+  const slots = new FewestRunning(ledger);
   const turns = new TurnCount();
   const maxDelayMs = random.pick([2, 10, 60]);
   const cluster = new Cluster({
     world,
     random: random.fork(),
     turns: turnHabits(random),
-    watchers: [...watchers, turns],
+    watchers: [...watchers, slots, turns],
     log: work,
     weather: { minDelayMs: 0.2, maxDelayMs, maxNoticeMs: 3_000 },
   });
@@ -78,7 +82,7 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
   const faultsUntilMs = world.nowMs + faultTimeMs;
   let violation: SimResult["violation"];
   try {
-    const places = makePlaces(random);
+    const places = withFloods(makePlaces(random), new SeededRandom(seed + 1_000_003));
     cluster.produce(faultsUntilMs - 2_000, random.pick([40, 150, 400]));
     for (const place of places) {
       world.after(random.integer(0, 500), () => {
@@ -103,7 +107,8 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     violation = violationOf(error, world);
   }
   const { shared, late } = turns;
-  return { seed, events: world.eventCount, facts: { ...faults, shared, late }, violation };
+  const facts = { ...faults, shared, late, contested: slots.contested };
+  return { seed, events: world.eventCount, facts, violation };
 }
 
 /** Once faults stop, every accepted job of a living producer ends and every call is answered. */
@@ -231,6 +236,19 @@ function makePlaces(random: SeededRandom): Place[] {
     });
   }
   return places;
+}
+
+/** Half of the runs have floods, and some of those limit each to a share of the slots. */
+function withFloods(places: Place[], random: SeededRandom): Place[] {
+  if (random.chance(0.5)) return places;
+  const limit = random.chance(0.3) && ({ maxRunning: { perTenant: "80%" } } as const);
+  return places.map((place) => {
+    const demands = place.spec.demands.map((it) => ({
+      ...it,
+      options: { ...it.options, ...limit },
+    }));
+    return { ...place, spec: { ...place.spec, demands }, floods: drawFloods(random) };
+  });
 }
 
 function demandOptions(random: SeededRandom): DemandOptions {
