@@ -156,7 +156,7 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "dropping",
-    what: "More jobs have died than the queue retains. The oldest were deleted, and cannot be retried.",
+    what: "More jobs have died than the queue retains. Some were deleted, and cannot be retried.",
     says: { status: ["DEAD_JOBS_DROPPED", "were deleted because too many are kept"] },
     next: "Raise `deadLetter.maxJobs`. The producers got an error, and can add the jobs again.",
     reproducedBy: "folder",
