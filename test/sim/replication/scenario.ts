@@ -128,7 +128,7 @@ function addJobs(dependencies: Dependencies, demand: SimDemand, maxGapMs: number
   const burst = hasShortJobs ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
   for (let count = burst; count > 0 && pods.length > 0; count--) {
     const keyed = promises.jobs.slice(-20).filter((it) => it.idempotencyKey ?? it.producerId);
-    // Four jobs in a row have one key. They differ in their tenants, or `SimPod.add` in their kinds.
+    // Four jobs in a row have one key. They differ in their tenant or kind (`SimPod.add`).
     const tenant = promises.jobs.length % 4 < 2 ? undefined : "acme";
     const idempotencyKey =
       random.chance(0.5) && keepsKeys ? `key-${String(promises.jobs.length >> 2)}` : undefined;

@@ -51,8 +51,8 @@ const tenant = {
 const unique = {
   ...key,
   description:
-    "If a job with this key, tenant and kind waits, also for a retry, the call replaces its request " +
-    "and its delay, and returns its id. If it runs, one more may wait behind it. A delay " +
+    "If a job with this key, tenant and kind waits, also for a retry, the call replaces its " +
+    "request and its delay, and returns its id. If it runs, one more may wait behind it. A delay " +
     "debounces: the job starts after ten delays at the latest.",
 } as const;
 const ifExists = {
