@@ -46,11 +46,14 @@ room.scenario(
       steps: [{ batch: "send", tasks: Array.from({ length }, () => ({})), options }],
     });
     for (const length of [8, 1]) {
-      await queue.reaches(await queue.add(parentOf(length, later), flood), "delayed");
+      await queue.reaches(
+        await queue.add(parentOf(length, { ...later, kind: "child" }), flood),
+        "delayed",
+      );
     }
     const parent = await queue.add(parentOf(1, {}), small);
     expect(await queue.result(parent)).toMatchObject({ result: [{ done: 1 }] });
-    expect(await queue.counts(flood)).toEqual({ delayed: 2 + 8 });
+    expect(await queue.counts({ ...flood, kind: "child" })).toEqual({ delayed: 8 });
   },
 );
 
