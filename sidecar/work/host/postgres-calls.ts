@@ -9,13 +9,8 @@ import { type JobInfo, jobStates } from "../core/job.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
 import { noJobs } from "../jobs/kinds.ts";
 import type { RowFilter, Upkeep } from "../postgres/index.ts";
-import {
-  batchToSeal,
-  keyOfTenantRefusal,
-  maxChangedJobs,
-  parseBulkCursor,
-  unconfirmedKeys,
-} from "../queue/job-changes.ts";
+import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
+import { keyOfTenantRefusal, unconfirmedKeys } from "../jobs/job-filter.ts";
 import { listedBytes } from "../service/job-pages.ts";
 import type { Bulk, BulkSlice, JobFilter, JobPage } from "../service/work-service.ts";
 import { rowIdOf, type Pinned } from "../window/index.ts";

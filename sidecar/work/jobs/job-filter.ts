@@ -46,7 +46,7 @@ export interface JobFilter {
   readonly ids?: readonly string[] | undefined;
 }
 
-export type Keys = Pick<JobFilter, "idempotencyKey" | "uniqueKey" | "orderingKey">;
+type Keys = Pick<JobFilter, "idempotencyKey" | "uniqueKey" | "orderingKey">;
 
 export function validateFilter(filter: JobFilter): WorkRefusal | undefined {
   const { kind, batch, tenant, code, olderThanMs = 0, ids } = filter;
@@ -118,6 +118,38 @@ function openJobsOfKey({ ready }: JobStore, filter: JobFilter) {
   const heaps = ready.ofOrderingKey(filter, filter.orderingKey);
   const count = heaps.reduce((sum, { size }) => sum + size, 0);
   return count > maxSortedJobs ? undefined : heaps.flatMap((it) => it.values());
+}
+
+/** The part of a bulk call that says whose jobs it may change. */
+interface FilteredCall {
+  readonly action: string;
+  readonly filter: JobFilter;
+  readonly all?: boolean | undefined;
+}
+
+/**
+ * A key without a tenant looks in all tenants, and a caller that has forgotten the tenant must not
+ * change their jobs. So the first slice of such a bulk call is refused if a named tenant has the
+ * keys on an open job, or on a dead one that the call could change. All slices leave named tenants
+ * alone, because one may get such a job meanwhile.
+ * @returns what the store must look for, or undefined if the call needs no such check.
+ */
+export function unconfirmedKeys({ action, filter, all }: FilteredCall) {
+  if (action === "count" || all === true || filter.tenant !== undefined) return undefined;
+  const { idempotencyKey, uniqueKey, orderingKey } = filter;
+  if ((idempotencyKey ?? uniqueKey ?? orderingKey) === undefined) return undefined;
+  const keys = { idempotencyKey, uniqueKey, orderingKey };
+  const open = ["ready", "delayed", "running"] as const;
+  const states: readonly JobState[] = action === "cancel" ? open : [...open, "dead"];
+  return { keys, states, narrowedFilter: { ...filter, tenant: "" } };
+}
+
+export function keyOfTenantRefusal({ action }: FilteredCall, keys: Keys): WorkRefusal {
+  const detail =
+    "The filter has a key but no tenant, and a named tenant has that key. Name the tenant, or " +
+    `confirm with all that you want to ${action} the jobs of all tenants with that key.`;
+  const value = keys.idempotencyKey ?? keys.uniqueKey ?? keys.orderingKey ?? "";
+  return { code: "INVALID_ARGUMENT", detail, value };
 }
 
 /**
