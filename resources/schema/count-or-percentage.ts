@@ -1,6 +1,6 @@
 /** A field that is a whole number or a percentage, like `maxUnavailable` of a Deployment. */
 import { z } from "zod";
-import { isPercentage, percentageForm, percentagePattern } from "../settings/percentage.ts";
+import { isPercentage, percentageForm, percentagePattern } from "../settings/index.ts";
 import { celRule, refusedWith } from "./rule.ts";
 import { formatKeyword, matchesExpression, rangeKeyword } from "./string-format.ts";
 

@@ -6,8 +6,7 @@ export type Field = {
   readonly name: string;
   /** @default false */
   readonly isRequired?: true;
-} & /** With `orPercentage`, it may also be a string such as `80%`, which stays a string. */
-(
+} /** With `orPercentage`, it may also be a string such as `80%`, which stays a string. */ & (
   | (Amount & { readonly is: "number"; readonly isWhole: boolean; readonly orPercentage?: true })
   /** A string such as `5s` in a manifest. In settings it is a number, and its name ends in `Ms`. */
   | (Amount & { readonly is: "duration" })

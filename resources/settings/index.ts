@@ -13,6 +13,7 @@ export {
   sessionTierSettings,
   type SessionTierSettings,
 } from "./gen/settings.ts";
+export { isPercentage, percentageForm, percentagePattern } from "./percentage.ts";
 export { quantityBytes } from "./quantity-bytes.ts";
 export { readSettings, pickSettings } from "./read-settings.ts";
 export type { ReadSettings, SettingsForm } from "./read-settings.ts";
