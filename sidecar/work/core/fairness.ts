@@ -17,8 +17,8 @@
  * brought up to the clock. So nobody saves credit, and nobody owes time from before its last grant.
  *
  * **Leasing ahead.** A job that waits in a worker takes the next free slot, whoever frees it. So a
- * slow tenant would get the slots of a quick one. While several tenants wait, its job is granted
- * only for a slot that is free.
+ * slow tenant would get the slots of a quick one. While several tenants wait, the job of one that
+ * is much slower than the quickest is granted only for a slot that is free.
  *
  * Nothing is stored. A new primary counts the leases, and forgets the times and the turns.
  *
@@ -51,6 +51,12 @@ function compare(one: Ranked, other: Ranked): number {
 
 /** A waiting priority gets a grant for every so many that go to the highest one. */
 const maxPassedOver = 9;
+
+/**
+ * A tenant is slow if its jobs take so many times as long as the quickest. Below `minMs`, a queue
+ * cannot tell a run time from the delays of its messages.
+ */
+const slowness = { factor: 4, minMs: 5 } as const;
 
 /** The search for a first attempt gives up after this many lanes, because each tick repeats it. */
 const maxSearchedLanes = 1_000;
@@ -108,8 +114,8 @@ export class Tenant<T extends Queued> implements Usage {
   owesTurn = false;
   /** Its worker time, on the virtual clock. */
   usedMs = 0;
-  /** How long its last attempt took. Undefined until one has ended. */
-  lastRunMs: number | undefined;
+  /** How long its attempts have lately taken. Undefined until one has ended. */
+  runMs: number | undefined;
   /** Rises when it begins to wait and with each grant, so that equal tenants take turns. */
   turn = 0;
   running = 0;
@@ -234,6 +240,8 @@ export class Fairness<T extends Queued> {
   #waitingTenants = 0;
   #clockMs = 0;
   #lastTurn = 0;
+  /** The shortest recent attempt. It rises with each longer one, so that it forgets. */
+  #quickestMs = Infinity;
 
   /** The number of jobs that could be granted now, unless the whole queue is at a limit. */
   get grantable(): number {
@@ -249,7 +257,9 @@ export class Fairness<T extends Queued> {
   get needsFreeSlot(): boolean {
     const tenant = this.#waitingTenants > 1 ? this.#next()?.tenant : undefined;
     if (tenant === undefined) return false;
-    return tenant.lastRunMs === undefined ? tenant.running > 0 : tenant.lastRunMs > maxAheadRunMs;
+    if (tenant.runMs === undefined) return tenant.running > 0;
+    const slowMs = Math.max(slowness.minMs, slowness.factor * this.#quickestMs);
+    return tenant.runMs > Math.min(slowMs, maxAheadRunMs);
   }
 
   /** Finds or creates a lane. */
@@ -306,8 +316,9 @@ export class Fairness<T extends Queued> {
     tenant.running -= 1;
     if (ranMs !== undefined) {
       // New tenants start at the clock. Unless they move it, they could pass others for ever.
-      if (tenant.lastRunMs === undefined) this.#clockMs += ranMs / (this.#waitingTenants + 1);
-      tenant.lastRunMs = ranMs;
+      if (tenant.runMs === undefined) this.#clockMs += ranMs / (this.#waitingTenants + 1);
+      tenant.runMs = nextRunMs(tenant.runMs, ranMs);
+      this.#quickestMs = Math.min(ranMs, 1.01 * this.#quickestMs + 0.001);
       tenant.usedMs += ranMs;
     }
     reorder(tenant);
@@ -368,6 +379,11 @@ export class Fairness<T extends Queued> {
     tenant.turn = this.#lastTurn;
     tenant.usedMs = Math.max(tenant.usedMs, this.#clockMs);
   }
+}
+
+/** One late message must not make a quick tenant slow, so a short time at most doubles. */
+function nextRunMs(runMs: number | undefined, ranMs: number): number {
+  return ranMs > maxAheadRunMs ? ranMs : Math.min(ranMs, 2 * (runMs ?? 0) + 1);
 }
 
 function earlier<L extends Ranked>(one: L | undefined, other: L | undefined): L | undefined {

@@ -74,25 +74,27 @@ const near = (share: number): unknown => expect.closeTo(share, 1);
 
 describe("a tenant gets half of the time beside one whose jobs are 100 times slower", () => {
   test.each([
-    { slots: 1, ahead: 0, durationMs: 10_000 },
-    { slots: 8, ahead: 0, durationMs: 2_000 },
-    { slots: 4, ahead: 8, durationMs: 3_000 },
-  ])("with $slots slots, and $ahead jobs leased ahead", ({ slots, ahead, durationMs }) => {
+    { slots: 1, ahead: 0, slowMs: 1_000, rounds: 10 },
+    { slots: 8, ahead: 0, slowMs: 1_000, rounds: 2 },
+    { slots: 4, ahead: 8, slowMs: 1_000, rounds: 3 },
+    { slots: 4, ahead: 8, slowMs: 10, rounds: 3 },
+  ])("at $slowMs ms, with $slots slots and $ahead jobs leased ahead", (given) => {
+    const { slots, ahead, slowMs, rounds } = given;
     const workshop = new Workshop(slots, ahead);
     const loads = [
-      { tenant: "slow", runMs: 1_000 },
-      { tenant: "quick", runMs: 10 },
+      { tenant: "slow", runMs: slowMs },
+      { tenant: "quick", runMs: slowMs / 100 },
     ];
     // The first tenant is alone for a moment, and takes all that it can.
-    workshop.run(3_500, loads);
-    expect(workshop.run(durationMs, loads)).toEqual([near(0.5), near(0.5)]);
+    workshop.run(4.5 * slowMs, loads);
+    expect(workshop.run(rounds * slowMs, loads)).toEqual([near(0.5), near(0.5)]);
   });
 });
 
-test("the jobs of several quick tenants are leased ahead", () => {
+test.each([1, 20])("the jobs of several tenants are leased ahead if all take %i ms", (runMs) => {
   const workshop = new Workshop(2, 6);
-  const loads = ["a", "b", "c"].map((tenant) => ({ tenant, runMs: 5 }));
-  workshop.run(100, loads);
+  const loads = ["a", "b", "c"].map((tenant) => ({ tenant, runMs }));
+  workshop.run(20 * runMs, loads);
   expect(workshop.rig.queue.snapshot(workshop.rig.nowMs).counts.running).toBe(8);
 });
 
