@@ -30,12 +30,15 @@ import { blankRecord } from "./state-records.ts";
 
 /**
  * Beyond `perProducer`, a producer's oldest receipts are evicted. That is safe as long as far fewer
- * adds can be pending on a stream. Beyond `perQueue`, the oldest of all producers are evicted.
+ * adds can be pending on a stream. Beyond `perQueue`, the producer that has most loses its oldest,
+ * if it has more than `spared`. It has so many only while one waiting add keeps it from confirming
+ * the later ones. Otherwise the oldest of all producers are evicted.
  */
 export const receiptLimits = {
   lifetimeMs: 600_000,
   perProducer: 10_000,
   perQueue: 50_000,
+  spared: 2_000,
 } as const;
 
 /**
@@ -122,8 +125,7 @@ export class Receipts {
     this.#sweepAtMs = Math.min(this.#sweepAtMs, expiresAtMs);
     if (isDetached) this.#detach(receipt);
     if (list.length > receiptLimits.perProducer) this.#evictOldestOf(list);
-    if (this.#bySequence.size <= receiptLimits.perQueue) return;
-    this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictionBatchSize);
+    if (this.#bySequence.size > receiptLimits.perQueue) this.#evictForQueue();
   }
 
   /** Detaches the receipt of a job that the queue has dropped. */
@@ -156,6 +158,13 @@ export class Receipts {
     if (receipt?.isDetached !== true) return undefined;
     const { id, producerId, number: addNumber } = receipt;
     return Object.assign(blankRecord(id, "receipt"), { producerId, addNumber });
+  }
+
+  #evictForQueue(): void {
+    const lists = [...this.#byProducer.values()];
+    const longest = lists.reduce((one, other) => (other.length > one.length ? other : one));
+    if (longest.length > receiptLimits.spared) return this.#evictOldestOf(longest);
+    this.#removeOldest(() => this.#bySequence.size > receiptLimits.perQueue - evictionBatchSize);
   }
 
   /** A low number may be new, because its add has waited while those of other tenants passed. */

@@ -96,6 +96,18 @@ test("receipts stay bounded if a producer never confirms, or if many producers l
   expect([has("busy", perProducer), has(String(perQueue - 1), 1)]).toEqual([false, true]);
 });
 
+test("producers that cannot confirm lose their own receipts, and not those of a quiet one", () => {
+  const receipts = new Receipts(() => undefined);
+  const quiet = { producerId: "quiet", number: 1 };
+  receipts.add(quiet, "id", { sequence: 0, isDetached: true }, 0);
+  for (let sequence = 1; sequence < receiptLimits.perQueue + 1_000; sequence++) {
+    const addId = { producerId: `busy-${String(sequence % 6)}`, number: sequence };
+    receipts.add(addId, "id", { sequence, isDetached: true }, 0);
+  }
+  expect(receipts.find(quiet)).toBeDefined();
+  expect(receipts.detached.size).toBeLessThanOrEqual(receiptLimits.perQueue);
+});
+
 test("the receipt of an add that many later ones have passed is not evicted first", () => {
   const receipts = new Receipts(() => undefined);
   const { perProducer } = receiptLimits;
