@@ -112,3 +112,31 @@ describe("with overflow Wait", () => {
     expect(replies.slice(8)).toMatchObject([{ refusal: { code: "TOO_MANY_WAITERS" } }, undefined]);
   });
 });
+
+describe("a waiting add that is larger than those of a flood", () => {
+  function flooded(sizeBytes: number) {
+    const rig = new DemandRig({ queue: { maxBytes: 10_000, overflow: "wait" } });
+    const flood = () => rig.tryAdd({}, new Uint8Array(100));
+    for (let count = 0; count < 105; count++) flood();
+    rig.tryAdd({ tenant: "small" }, new Uint8Array(sizeBytes));
+    const replaceJobs = (count: number): void => {
+      for (let done = 0; done < count; done++) {
+        rig.bulk("cancel", { tenant: "" }, { limit: 1, all: true });
+        flood();
+      }
+    };
+    return { rig, replaceJobs };
+  }
+
+  test("gets the room that becomes free", () => {
+    const { rig, replaceJobs } = flooded(1_000);
+    replaceJobs(12);
+    expect(rig.list({ tenant: "small" })).toHaveLength(1);
+  });
+
+  test("holds up nobody if it needs most of the queue", () => {
+    const { rig, replaceJobs } = flooded(9_000);
+    replaceJobs(12);
+    expect(rig.queue.snapshot(rig.nowMs).counts.ready).toBe(100);
+  });
+});
