@@ -285,7 +285,7 @@ function pushSection(): string {
 If a Capability has \`deliver\`, the sidecar sends each job as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
 JSON. The headers are \`Spillway-Job-Id\`, \`Spillway-Lease\`, \`Spillway-Attempt\`, \`Spillway-Created-At\` and, if they apply,
 \`Spillway-Is-Last-Attempt: true\`, \`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`,
-\`Spillway-Tenant\` (in UTF-8), \`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the job:
+\`Spillway-Tenant\` (in UTF-8, and without outer spaces, which HTTP trims), \`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the job:
 
 ${["| your response | meaning |", "|---|---|", ...rows].join("\n")}
 
