@@ -89,6 +89,8 @@ interface Book {
   readonly jobs: Map<number, LedgerJob>;
   readonly live: Set<LedgerJob>;
   readonly links: Map<number, BookLink>;
+  /** The calls of the adds with a unique key that have no reply yet. */
+  readonly uniqueAdds: Set<number>;
 }
 
 /** A turn while the account of it is made. */
@@ -129,7 +131,11 @@ export class LeaseLedger implements Watcher {
       this.#takeInput(open, input, { input: index, caused });
       for (const { sequence } of caused) this.#ended(open, sequence);
       for (const sequence of redrivenBy(input, turn)) this.#redriven(open, sequence);
+      if (input.type !== "add" || input.options.uniqueKey === undefined) continue;
+      book.uniqueAdds.add(input.call);
+      this.#takeReplacement(open, turn, input.call);
     }
+    for (const call of book.uniqueAdds) this.#takeReplacement(open, turn, call);
     const delivered: { before: LedgerJob | undefined; lease: Lease }[] = [];
     for (const effect of turn.effects) {
       if (effect.type === "closeChannel") book.links.delete(effect.channelId);
@@ -324,6 +330,18 @@ export class LeaseLedger implements Watcher {
     job.ended = false;
   }
 
+  /** A job whose request is replaced counts its attempts from 0, and takes no late result. */
+  #takeReplacement({ book }: OpenTurn, { effects }: DemandTurn, call: number): void {
+    const effect = effects.find((it) => it.type === "reply" && it.call === call);
+    if (effect?.type !== "reply") return;
+    book.uniqueAdds.delete(call);
+    const { reply } = effect;
+    const job = reply.kind === "added" ? book.jobs.get(reply.sequence) : undefined;
+    if (job === undefined) return;
+    job.failed = 0;
+    if (job.end === "lapsed") job.end = "withdrawn";
+  }
+
   #lapseAll(open: OpenTurn, holder: string): void {
     for (const job of [...open.book.live]) {
       if (job.holder === holder) this.#lapse(open, job);
@@ -347,7 +365,7 @@ export class LeaseLedger implements Watcher {
   #book(demand: ObservedDemand): Book {
     let book = this.#books.get(demand.id);
     if (book === undefined) {
-      book = { jobs: new Map(), live: new Set(), links: new Map() };
+      book = { jobs: new Map(), live: new Set(), links: new Map(), uniqueAdds: new Set() };
       this.#books.set(demand.id, book);
     }
     return book;
