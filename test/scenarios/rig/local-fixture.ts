@@ -36,7 +36,11 @@ import { VirtualTime } from "./virtual-time.ts";
 export class LocalFixture implements Fixture {
   readonly driver: Driver = {
     call: (...call) => this.#time.runUntil(this.#running.driver.call(...call)),
-    close: () => this.#time.runUntil(this.#running.driver.close()),
+    close: () => {
+      // With running jobs, the SDK closes after a real timer, which the clock must not overtake.
+      void this.#time.holdFor(new Promise((resolve) => setTimeout(resolve, 2)));
+      return this.#time.runUntil(this.#running.driver.close());
+    },
   };
   readonly sql: Fixture["sql"];
   readonly #time: VirtualTime;
