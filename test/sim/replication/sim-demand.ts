@@ -302,9 +302,9 @@ export class SimDemand {
       (it) => it === undefined || this.#forced.has(it.nodeId) || isForgotten(it),
     );
     const isExcused = this.weather === "many" || (this.weather === "one" && isForced);
-    // A first primary may stop before it hears of its term.
-    const { term: known } = this.pods.get(last.primary.nodeId)?.engine ?? {};
-    const hasBegun = isLoss(decision) || known?.queueId === last.queueId;
+    // A first primary may drain before it hears of its term, and still linger for other Demands.
+    const knownQueueId = this.pods.get(last.primary.nodeId)?.lastQueueId;
+    const hasBegun = isLoss(decision) || knownQueueId === last.queueId;
     if (!isExcused && !this.mayEnd && hasBegun) {
       throw new Violation("queue-lost", `the queue was lost in term ${String(last.number)}`);
     }

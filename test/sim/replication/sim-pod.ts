@@ -51,6 +51,7 @@ export class SimPod extends CheckedPod {
   #lastNumber = 0;
   #hasDemand = true;
   #lingersUntilMs = 0;
+  #whenDrained: { readonly queueId: number | undefined } | undefined;
   /** The stream with which this pod fills another, by the id of that pod. */
   readonly #fills = new Map<string, number>();
 
@@ -111,6 +112,11 @@ export class SimPod extends CheckedPod {
   /** Whether only other Demands keep it alive. */
   get isLingering(): boolean {
     return this.engine.isDrained && this.world.nowMs <= this.#lingersUntilMs;
+  }
+
+  /** The queue that it knew when it first had drained. A term that comes later is too late. */
+  get lastQueueId(): number | undefined {
+    return (this.#whenDrained ?? { queueId: this.queueId }).queueId;
   }
 
   protected get queueId(): number | undefined {
@@ -177,6 +183,7 @@ export class SimPod extends CheckedPod {
   }
 
   #endIfDrained(): void {
+    if (this.engine.isDrained) this.#whenDrained ??= { queueId: this.queueId };
     const isDone = this.engine.isDrained && this.#calls.size === 0;
     if (isDone && this.world.nowMs >= this.#lingersUntilMs) this.#listener.canEnd(this);
   }
