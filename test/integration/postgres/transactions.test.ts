@@ -67,7 +67,7 @@ database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.pop("dbname")
 url["time_zone"] = psycopg.connect(uri).info.parameter_status("TimeZone")  # set_config is planted
 settings.configure(USE_TZ=True, DATABASES={"default": database | {k.upper(): v for k, v in url.items()}})
 from django.db import connection, transaction
-for request, refused in ((1, {"idempotency_key": "i"}), (1, {"unique_key": "u", "ordering_key": "o"}), (chr(0), {})):
+for request, refused in ((1, {"tenant": "f", "idempotency_key": "i"}), (1, {"unique_key": "u", "ordering_key": "o"}), (chr(0), {})):
     try:
         with transaction.atomic():
             mails.add_in_transaction(connection, "rolled back by Django")
