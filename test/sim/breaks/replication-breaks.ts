@@ -44,7 +44,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "former-primary-is-confirmed",
     checker: "one-id",
-    firstSeed: 464,
+    firstSeed: 694,
     file: `${folder}queue-pod.ts`,
     from: "        return term && this.#role.receiveChanges(from, kind.value, term, nowMs);",
     to: `if (term !== undefined && !isFromPrimary) {

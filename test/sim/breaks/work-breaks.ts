@@ -239,6 +239,6 @@ export const extremesBreaks: readonly SourceBreak[] = [
     file: "sidecar/work/worker/capability-state.ts",
     from: "Math.min(free + ahead - this.parked.length, maxChannelCredit)",
     to: "free + ahead - this.parked.length",
-    firstSeed: 31,
+    firstSeed: 20,
   },
 ];
