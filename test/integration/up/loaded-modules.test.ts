@@ -1,7 +1,11 @@
 /** Loading `@kubernetes/client-node` takes half a second, which only a cluster is worth. */
 import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { reservePort } from "../../support/ports.ts";
 import { repository } from "../../support/running-folder.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 /** The bundler does not keep the names of packages, so this looks for the library's user agent. */
 const hook = `
@@ -17,10 +21,16 @@ test.each([
   [false, ["--help"]],
   [false, ["postgres", "schema"]],
   [false, ["status", "examples/orders"]],
-  [true, ["status", "-n", "shop", "--kubeconfig", "/nowhere"]],
-])("the command loads the Kubernetes client: %s for %j", (isLoaded, words) => {
+  [true, ["status", "-n", "shop"]],
+])("the command loads the Kubernetes client: %s for %j", async (isLoaded, words) => {
   const args = ["--import", `data:text/javascript,${encodeURIComponent(hook)}`, "dist/cli/main.js"];
-  const options = { cwd: repository, encoding: "utf8" } as const;
+  const KUBECONFIG = join(temporaryFolder(), "config");
+  const server = `https://127.0.0.1:${await reservePort()}`;
+  const contexts = [{ name: "a", context: { cluster: "a" } }];
+  const clusters = [{ name: "a", cluster: { server } }];
+  writeFileSync(KUBECONFIG, JSON.stringify({ "current-context": "a", contexts, clusters }));
+  const env = { ...process.env, KUBECONFIG };
+  const options = { cwd: repository, env, encoding: "utf8" } as const;
   const { stderr } = spawnSync(process.execPath, [...args, ...words], options);
   expect(stderr.includes("LOADED")).toBe(isLoaded);
 });
