@@ -67,9 +67,10 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     });
   }
   const status = await eventually(() => {
-    const { stdout } = runCli(["status", folder]);
-    expect(stdout).toContain("no problems");
-    return stdout;
+    // The refused add is the only problem.
+    const { problemCodes } = JSON.parse(runCli(["status", folder, "--json"]).stdout);
+    expect(problemCodes).toEqual(["QUEUE_FULL"]);
+    return runCli(["status", folder]).stdout;
   });
   expect(status).toMatch(/primary web-\d, backup web-\d {2}1 held back by maxRunning.perTenant/);
   const scrapes = sidecars.map(async ({ adminUrl }) => (await fetch(`${adminUrl}/metrics`)).text());
