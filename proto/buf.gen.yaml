@@ -17,6 +17,7 @@ plugins:
       - spillway.app.v1.WorkResponse
       - spillway.queues.v1.Job
       - spillway.queues.v1.PodMessage
+      - spillway.queues.v1.Record
       - spillway.queues.v1.ToQueue
       - spillway.sessions.v1.Catalog
       - spillway.sessions.v1.FrontBatch

@@ -65,6 +65,15 @@ export type {
   RedriveOptions,
   RedriveResult,
 } from "./work/admin.ts";
+export type {
+  EraseOptions,
+  ListTenantsOptions,
+  PauseOptions,
+  Tenant,
+  TenantPage,
+  TenantSettings,
+  TenantStatus,
+} from "./work/tenant.ts";
 export type { JobBatch } from "../../sidecar/work/core/job-batches.ts";
 export type { JobState } from "../../sidecar/work/core/job.ts";
 export type {

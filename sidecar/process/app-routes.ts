@@ -6,6 +6,7 @@ import { parseBulkAddBody, parseSettleBody } from "../http/bodies/json-body.ts";
 import { capabilityRoutes, pullRoute } from "../work/api/http/capability-routes.ts";
 import { contractRoutes } from "../work/api/http/contract-routes.ts";
 import { adminRoutes } from "../work/api/http/admin-routes.ts";
+import { tenantRoutes } from "../work/api/http/tenant-routes.ts";
 import { demandRoutes } from "../work/api/http/demand-routes.ts";
 import { addRoute, jobRoutes } from "../work/api/http/job-routes.ts";
 import {
@@ -62,6 +63,7 @@ export function appRoutes(
       jobRoutes(others, context);
       demandRoutes(others, context);
       adminRoutes(others, context);
+      tenantRoutes(others, context);
       capabilityRoutes(others, context, presences);
       contractRoutes(others, context);
       leaseRoutes(others, settler);

@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { acceptJson, acceptPayloads } from "../http/bodies/body-parsers.ts";
 import { listCapabilitiesRoute } from "../work/api/http/capability-routes.ts";
 import { adminRoutes } from "../work/api/http/admin-routes.ts";
+import { tenantRoutes } from "../work/api/http/tenant-routes.ts";
 import { listDemandsRoute } from "../work/api/http/demand-routes.ts";
 import {
   closeServer,
@@ -77,7 +78,7 @@ export class OpsServer {
         this.#hasToken(call) ? view : redactedExplanation(view),
       );
       listDemandsRoute(open, components, "pod", (report, call) =>
-        this.#isOnPort && !this.#hasToken(call) ? withoutJobIds(report) : report,
+        this.#isOnPort && !this.#hasToken(call) ? withoutNames(report) : report,
       );
       activityRoute(open, components, (call) => this.#hasToken(call));
       listCapabilitiesRoute(open, components);
@@ -94,6 +95,7 @@ export class OpsServer {
       acceptJson(guarded, components);
       inspectJobRoutes(guarded, components);
       adminRoutes(guarded, components);
+      tenantRoutes(guarded, components);
       redriveRoute(guarded, components);
       searchRoute(guarded, components, false);
     });
@@ -190,13 +192,15 @@ export class OpsServer {
   }
 }
 
-function withoutJobIds({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
+/** A report without the ids of jobs and batches, and the names of tenants. */
+function withoutNames({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
   return {
     ...report,
     lastDead: lastDead && { ...lastDead, jobId: "" },
     progress: progress && { ...progress, jobId: "" },
     schedules: schedules?.map((it) => ({ ...it, jobId: undefined })),
     stalledBatches: report.stalledBatches?.map((it) => ({ ...it, id: "" })),
+    busiestTenants: report.busiestTenants?.map((it) => ({ ...it, name: undefined })),
   };
 }
 

@@ -11,7 +11,14 @@ export interface DemandReport extends Omit<Plain<Message>, RareList>, RareLists 
 }
 
 /** These lists are absent if they are empty. */
-const rareLists = ["schedules", "pauses", "kinds", "unknownKinds", "stalledBatches"] as const;
+const rareLists = [
+  "schedules",
+  "pauses",
+  "kinds",
+  "unknownKinds",
+  "stalledBatches",
+  "busiestTenants",
+] as const;
 type RareList = (typeof rareLists)[number];
 type RareLists = { readonly [Name in RareList]?: Plain<Message[Name]> | undefined };
 

@@ -75,8 +75,14 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
   limited: {
     kind: "gauge",
     name: "spillway_demand_limited_jobs",
-    help: "Ready jobs that maxRunning, rateLimit or a held tenant stops now.",
+    help: "Ready jobs that maxRunning, rateLimit or a paused tenant stops now.",
     labels: demand,
+  },
+  largestTenant: {
+    kind: "gauge",
+    name: "spillway_demand_largest_tenant_share",
+    help: "The share of the ready or the running jobs that one tenant has, from 0 to 1. It is absent while no named tenant has any.",
+    labels: ["demand", "state"],
   },
   scheduleTimes: {
     kind: "gauge",
@@ -298,6 +304,7 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
   metrics.onCollect(() => {
     handles.jobs.reset();
     handles.kindJobs.reset();
+    handles.largestTenant.reset();
     handles.scheduleTimes.reset();
     handles.scheduleNext.reset();
     for (const key of [...demandGauges, ...replicationGauges]) handles[key].reset();
@@ -317,6 +324,7 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
           handles.kindJobs.set({ demand: name, kind, state }, count);
         }
       }
+      setLargestTenant(handles, snapshot);
       setSchedules(handles, name, host.queue.schedules());
       const gauges = gaugesOf(snapshot, host.options.queue);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
@@ -345,6 +353,15 @@ function setDatabase(handles: NodeHandles, name: string, view: DatabaseReport): 
   const { problem, countsAgeSeconds } = view;
   handles.databaseUp.set(labels, Number(problem === undefined));
   if (countsAgeSeconds !== undefined) handles.countsAge.set(labels, countsAgeSeconds);
+}
+
+/** A tenant's name may be personal data, so it is no label. */
+function setLargestTenant(handles: NodeHandles, { name, counts, busiestTenants }: DemandSnapshot) {
+  if (busiestTenants === undefined) return;
+  for (const state of ["ready", "running"] as const) {
+    const most = Math.max(...busiestTenants.map((it) => it[state]));
+    handles.largestTenant.set({ demand: name, state }, most / Math.max(1, most, counts[state]));
+  }
 }
 
 function setSchedules(handles: NodeHandles, name: string, schedules: ScheduleStatus[]): void {

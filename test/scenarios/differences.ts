@@ -80,12 +80,12 @@ export const differences = {
       text:
         "The counts of `spillway status` and of the metrics are a second old. With millions of " +
         "rows they are up to a few minutes old, and `status` then says how old. The call " +
-        "`counts` of a client reads the rows.",
+        "`counts` of a client reads the rows, and so does the `status` of a tenant.",
     },
     {
       subject: "filters",
       text:
-        "An index finds the jobs of a batch. It also finds those of a state, a kind, an " +
+        "An index finds the jobs of a batch. It also finds those of a state, a kind, a tenant, an " +
         "idempotency key, a unique key or an ordering key that has fewer than " +
         "10,000 rows. Any other filter scans the rows of the Demand. A list that finds no full page in about " +
         "10 s fails with `QUEUE_AWAY`, so narrow its filter.",

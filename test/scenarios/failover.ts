@@ -51,8 +51,8 @@ failover.scenario("a pause and its end outlive their pod", async (queue) => {
   expect(await queue.resume()).toBe(false);
 });
 
-failover.scenario("a hold goes on for the rest of its time", async (queue) => {
-  const id = await queue.add({ name: "held", hang: true, holdKeyMs: hourMs });
+failover.scenario("a worker's pause goes on for the rest of its time", async (queue) => {
+  const id = await queue.add({ name: "held", hang: true, pauseTenantMs: hourMs });
   await queue.add({ name: "next" });
   await queue.finish(id);
   await queue.wait(100);

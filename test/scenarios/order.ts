@@ -1,4 +1,4 @@
-/** The order in which jobs start: priorities, fairness, ordering keys, holds and limits. */
+/** The order in which jobs start: priorities, fairness, ordering keys, pauses and limits. */
 import { expect } from "vitest";
 import type { Queue } from "./rig/queue.ts";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
@@ -120,21 +120,24 @@ order.scenario(
   },
 );
 
-order.scenario("a hold stops one tenant and no other, and counts no attempt", async (queue) => {
-  const first = await queue.add({ holdKeyMs: hourMs }, { tenant: "held" });
-  await queue.seen("started", first);
-  await queue.until(async () => (await queue.counts()).running === undefined);
-  await queue.add({ name: "second" }, { tenant: "held" });
-  for (const tenant of ["free", "other"]) await queue.addEnded({}, { tenant });
-  expect(queue.started).toEqual([]);
-  expect(await queue.lookup(first)).toMatchObject({ attempts: 1, failedAttempts: 0 });
-});
+order.scenario(
+  "a worker's pause stops one tenant and no other, and counts no attempt",
+  async (queue) => {
+    const first = await queue.add({ pauseTenantMs: hourMs }, { tenant: "held" });
+    await queue.seen("started", first);
+    await queue.until(async () => (await queue.counts()).running === undefined);
+    await queue.add({ name: "second" }, { tenant: "held" });
+    for (const tenant of ["free", "other"]) await queue.addEnded({}, { tenant });
+    expect(queue.started).toEqual([]);
+    expect(await queue.lookup(first)).toMatchObject({ attempts: 1, failedAttempts: 0 });
+  },
+);
 
-order.scenario("a worker sees how often its job was held", async (queue) => {
-  const id = await queue.add({ holdKeyMs: 20 });
+order.scenario("a worker sees how often its job has paused its tenant", async (queue) => {
+  const id = await queue.add({ pauseTenantMs: 20 });
   const third = await queue.until(() => queue.events("started")[2]);
   await queue.cancel(id);
-  expect(third).toMatchObject({ attempt: 1, holds: 2 });
+  expect(third).toMatchObject({ attempt: 1, pauses: 2 });
 });
 
 order.scenario(

@@ -90,3 +90,16 @@ slots.scenario(
     expect(queue.started).toHaveLength(6);
   },
 );
+
+slots.scenario(
+  "weights of 3 and 1 get 75 % and 25 % of the workers' time, although the jobs wait already",
+  { needs: ["clock"], concurrency: 8 },
+  async (queue) => {
+    await queue.pause();
+    await addHanging(queue, 80, { tenant: "pro" });
+    await addHanging(queue, 40, { tenant: "free" });
+    await queue.tenant("pro").configure({ weight: 3 });
+    const shareOf = await work(queue, 40, { pro: 4, free: 7 });
+    expect(shareOf("pro")).toBeCloseTo(0.75, 1);
+  },
+);

@@ -456,15 +456,16 @@ rule("the counts of a report have each state, kind and failure", async (bare) =>
     }
   }
   const counts = {
-    ...(await bare.call("count_waiting", ["0", "9"])),
+    ...(await bare.call("count_waiting", ["0", "9"], 0)),
     ...(await bare.call("count_ended")),
   };
   const failures = [
     { state: "dead", code: "NO", count: 2 },
     { state: "delayed", count: 1 },
   ];
-  expect(counts).toMatchObject({ ...rows, free: 1, failures });
-  expect(await bare.call("count_waiting", [])).toMatchObject({ free: 2 });
+  expect(counts).toMatchObject({ ...rows, free: 1, tenants: [["0", 1]], failures });
+  await bare.add("tenant => '1'");
+  expect(await bare.call("count_waiting", [], 1)).toMatchObject({ free: 3, tenants: [["1", 2]] });
   const { kinds } = await bare.call("count_labels", ["k3"], 2, 0, 0);
   const done = kinds.flatMap((it: Json) => (it.state === "done" ? `${it.name} ${it.count}` : []));
   expect(done).toEqual(["k3 1", "k0 1", "null 2"]);

@@ -93,8 +93,8 @@ const programs: Readonly<Record<string, Program>> = {
     steps: [{ try: [{ step: "card", reject }], catch: [{ step: "invoice", failures: 1 }] }, sleep],
     runs: [["card invoice invoice", "done"]],
   },
-  "a hold is never final": {
-    steps: saga({ holds: 4 }),
+  "a worker's pause is never final": {
+    steps: saga({ pauses: 4 }),
     runs: [["pay ship ship ship ship ship", "done"]],
   },
   "a step may lower its attempts, but not raise them": {

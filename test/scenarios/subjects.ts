@@ -10,6 +10,7 @@
 import { describe, test } from "vitest";
 import { batches } from "./batches.ts";
 import { changes } from "./changes.ts";
+import { erasure } from "./erasure.ts";
 import { failover } from "./failover.ts";
 import { filters } from "./filters.ts";
 import { keyScopes } from "./key-scopes.ts";
@@ -23,6 +24,7 @@ import { runScenario, type Target } from "./rig/scenario.ts";
 import { slots } from "./slots.ts";
 import { statements } from "./statements.ts";
 import { steps } from "./steps.ts";
+import { tenants } from "./tenants.ts";
 import { times } from "./times.ts";
 import { uniqueKeys } from "./unique-keys.ts";
 import { waking } from "./waking.ts";
@@ -35,6 +37,8 @@ export const subjects = [
   options,
   order,
   slots,
+  tenants,
+  erasure,
   times,
   filters,
   keyScopes,

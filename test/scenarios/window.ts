@@ -195,7 +195,7 @@ window.scenario("a bulk call covers more rows than one slice has", async (queue)
 
 for (const [what, task, state] of [
   ["a woken job", { snoozeMs: hourMs }, "delayed"],
-  ["a redriven hold", { holdKeyMs: 1, retryMs: hourMs }, "delayed"],
+  ["a redriven pause", { pauseTenantMs: 1, retryMs: hourMs }, "delayed"],
   ["a redriven retry", { failures: 1, retryMs: hourMs }, "delayed"],
   ["a redriven dead job", { reject }, "dead"],
 ] as const) {

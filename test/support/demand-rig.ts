@@ -1,5 +1,6 @@
 /** Runs a DemandQueue on a fake clock. The test acts as its workers. */
-import { create } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { ChangeTenantSchema } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
   ApplicationErrorSchema,
   type Delivery,
@@ -29,6 +30,7 @@ import { JobIdIssuer } from "../../sidecar/work/core/job-id.ts";
 import type { WorkContract } from "../../sidecar/contract/work-contract.ts";
 import { queueOptions, type PartialDemandOptions } from "./engine-options.ts";
 import { splitAdd, type TestAdd } from "./split-add.ts";
+import { jobIn } from "../../sidecar/work/jobs/state-records.ts";
 
 /** The contract that both sides have unless a test says otherwise. */
 export const rigContract: WorkContract = {
@@ -175,9 +177,18 @@ export class DemandRig {
     return replyIn(this.handle({ ...input, call: this.#call }), this.#call);
   }
 
-  liftHolds(tenant?: string): DemandReply | undefined {
-    const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", tenant } as const;
-    return this.call({ type: "admin", request: { case: "liftHolds", value } });
+  changeTenant(name: string, kind: MessageInitShape<typeof ChangeTenantSchema>["kind"]) {
+    const value = create(ChangeTenantSchema, { name, kind });
+    return this.call({ type: "admin", request: { case: "changeTenant", value } });
+  }
+
+  resumeTenant(name = ""): DemandReply | undefined {
+    return this.changeTenant(name, { case: "resume", value: true });
+  }
+
+  /** The record of a job, as it is now. */
+  record(sequence: number) {
+    return jobIn(this.queue.record(sequence, this.nowMs));
   }
 
   /** Handles one slice of a bulk call, which must not be refused. */
@@ -307,7 +318,7 @@ export class RigWorker {
     fields: {
       readonly retryable?: boolean;
       readonly delayMs?: number;
-      readonly holdKeyMs?: number;
+      readonly pauseTenantMs?: number;
     } = {},
   ): RigSettled {
     const error = rigError(fields.retryable ?? true);
@@ -315,7 +326,7 @@ export class RigWorker {
       lease,
       error,
       ...(fields.delayMs !== undefined && { delayMs: fields.delayMs }),
-      ...(fields.holdKeyMs !== undefined && { holdKeyMs: fields.holdKeyMs }),
+      ...(fields.pauseTenantMs !== undefined && { pauseTenantMs: fields.pauseTenantMs }),
     };
     return settledIn(this.send({ case: "fail", value }), this.channel);
   }

@@ -3,7 +3,7 @@
 /** The strings are SQL expressions, which may use the row's number `n`, from 1. */
 export interface FloodRows {
   readonly count: number;
-  readonly state: "delayed" | "unmerged";
+  readonly state: "ready" | "delayed" | "unmerged";
   readonly tenant: string;
   /** @default 4 */
   readonly priority?: number;

@@ -20,11 +20,15 @@ export function testWork(node: Node) {
     bulk: (demand: string, bulk: Bulk) => work.call(bulkCall(demand, bulk)),
     batch: (demand: string, value: BatchCall) => work.call({ demand, case: "batch", value }),
     setPaused: (demand: string, value: boolean) => work.call({ demand, case: "setPaused", value }),
-    liftHolds: (demand: string, tenant?: string) =>
+    resumeTenant: (demand: string, name: string) =>
       work.call({
         demand,
-        case: "liftHolds",
-        value: { $typeName: "spillway.queues.v1.LiftHoldsCall", tenant },
+        case: "changeTenant",
+        value: {
+          $typeName: "spillway.app.v1.ChangeTenant",
+          name,
+          kind: { case: "resume", value: true },
+        },
       }),
   };
 }

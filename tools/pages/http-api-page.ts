@@ -144,7 +144,12 @@ export const opsRoutes = [
       ["POST", "pause", "pauses the Demand"],
       ["POST", "resume", "ends that pause"],
       ["GET", "batches/{id}", "shows a batch"],
-      ["POST", "lift-holds", "ends holds of tenants"],
+      ["GET", "tenants", "lists tenants"],
+      ["GET", "tenants/status", "shows a tenant"],
+      ["POST", "tenants/configure", "replaces its settings"],
+      ["POST", "tenants/pause", "pauses it"],
+      ["POST", "tenants/resume", "ends its pause"],
+      ["POST", "tenants/erase", "deletes its jobs and its settings"],
     ] as const
   ).map(([method, route, what]) => ({
     method,
@@ -258,8 +263,8 @@ const pushAnswers = [
     "The attempt failed. The job is tried again after `Retry-After`, or after the backoff",
   ],
   [
-    "one of these statuses with a header such as `Spillway-Hold-Key: 30s`",
-    "As `fail` with `holdKey`: no job of this tenant starts for that long, and no attempt " +
+    "one of these statuses with a header such as `Spillway-Pause-Tenant: 30s`",
+    "As `fail` with `pauseTenant`: no job of this tenant starts for that long, and no attempt " +
       "is counted. A value that is no duration is ignored",
   ],
   [
@@ -284,7 +289,7 @@ function pushSection(): string {
 
 If a Capability has \`deliver\`, the sidecar sends each job as \`POST http://127.0.0.1:PORT/PATH\`. The body is the request message as
 JSON. The headers are \`Spillway-Job-Id\`, \`Spillway-Lease\`, \`Spillway-Attempt\`, \`Spillway-Created-At\` and, if they apply,
-\`Spillway-Is-Last-Attempt: true\`, \`Spillway-Holds\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`,
+\`Spillway-Is-Last-Attempt: true\`, \`Spillway-Pauses\`, \`Spillway-Scheduled-At\`, \`Spillway-Kind\`, \`Spillway-Batch\`, \`Spillway-Generation\`,
 \`Spillway-Tenant\` (in UTF-8, and without outer spaces, which HTTP trims), \`Spillway-Checkpoint-Bytes\` and \`traceparent\`. Your response decides what happens to the job:
 
 ${["| your response | meaning |", "|---|---|", ...rows].join("\n")}

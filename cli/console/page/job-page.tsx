@@ -50,7 +50,7 @@ function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps)
   const batches = checkpoint?.steps?.filter((it) => it.type === "batch").filter(mayBeOpen) ?? [];
   return (
     <div class="buttons">
-      {reasons.some(({ code }) => code === "KEY_HELD") && (
+      {reasons.some(({ code }) => code === "TENANT_PAUSED") && (
         <LiftHolds demand={demand} tenant={tenant} onEnd={onChange} />
       )}
       <JobButtons jobs={[job]} detail={detail} onEnd={onChange} />

@@ -72,9 +72,9 @@ def fail_as_told(task: Any, attempt: int) -> None:
     if attempt <= task.get("failures", 0):
         seconds = task["retryMs"] / 1000 if "retryMs" in task else None
         raise spillway.RetryableError("NOT_YET", "Try again.", delay_seconds=seconds)
-    if "holdKeyMs" in task:
-        seconds = task["holdKeyMs"] / 1000
-        raise spillway.RetryableError("TOO_FAST", "Wait.", hold_key_seconds=seconds)
+    if "pauseTenantMs" in task:
+        seconds = task["pauseTenantMs"] / 1000
+        raise spillway.RetryableError("TOO_FAST", "Wait.", pause_tenant_seconds=seconds)
     if "throws" in task:
         raise Error(task["throws"])
     if "reject" in task:
@@ -130,7 +130,7 @@ class Driver:
 
     def work(self, task: Any) -> Any:
         attempt = spillway.current_attempt()
-        names = ("holds", "kind", "tenant", "batch_id", "scheduled_at", "traceparent")
+        names = ("pauses", "kind", "tenant", "batch_id", "scheduled_at", "traceparent")
         seen = {it: getattr(attempt, it) for it in names} | {"name": task.get("name")}
         self.report("started", attempt.id, attempt=attempt.attempt, **seen)
         results = self.run_calls(attempt, task)
@@ -153,7 +153,7 @@ class Driver:
             self.report("step", attempt.id, name=it["step"])
             self.run_calls(attempt, it)
             runs = self.step_runs[attempt.id, it["step"]]
-            fail_as_told({"holdKeyMs": 1} if runs <= it.get("holds", 0) else it, runs)
+            fail_as_told({"pauseTenantMs": 1} if runs <= it.get("pauses", 0) else it, runs)
             return {"key": key, "attempt": attempt.attempt}
 
         def run_block(steps: Any) -> Any:

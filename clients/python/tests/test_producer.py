@@ -325,7 +325,7 @@ def test_a_wrong_option_is_refused_by_its_name(rig: Rig) -> None:
         (partial(spillway.JsonContract, "work"), {"encoder": ["str"]}),
         (spillway.Worker, {"grace_seconds": ["5", -1]}),
         (partial(spillway.Worker().capability, "work", contract), {"concurrency": ["4", 0]}),
-        (partial(spillway.RetryableError, "LATER", ""), {"hold_key_seconds": ["5"]}),
+        (partial(spillway.RetryableError, "LATER", ""), {"pause_tenant_seconds": ["5"]}),
     ]
     for call, options in cases:
         for name, values in options.items():

@@ -198,7 +198,7 @@ def test_a_step_that_runs_beside_an_error_outside_of_steps_is_saved(
     ("error", "ran"),
     [
         (RejectError("NO", "Never."), ["ship", "refund"]),
-        (RetryableError("BUSY", "Later.", hold_key_seconds=1), ["ship", "ship"]),
+        (RetryableError("BUSY", "Later.", pause_tenant_seconds=1), ["ship", "ship"]),
     ],
 )
 def test_a_task_group_in_a_step_hides_no_rejection_and_no_hold(
@@ -361,7 +361,7 @@ def test_a_hold_is_not_hidden_by_a_failure_beside_it(story: Story) -> None:
     async def bad(key: str) -> None:
         await asyncio.sleep(0)
         if key.endswith("b"):
-            raise RetryableError("BUSY", "Later.", hold_key_seconds=1)
+            raise RetryableError("BUSY", "Later.", pause_tenant_seconds=1)
         raise ConnectionError
 
     async def work(_: None) -> None:

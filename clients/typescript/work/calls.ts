@@ -43,7 +43,8 @@ export class Calls {
   /** See `Caller`. */
   call(kind: Call["kind"]): Promise<Called["kind"]> {
     if (this.#refusal !== undefined) return Promise.resolve(refused(this.#refusal));
-    const timeoutMs = timeoutsMs[kind.case === "bulk" || kind.case === "list" ? "scan" : "usual"];
+    const mayScan = kind.case === "bulk" || kind.case === "list" || kind.case === "readTenants";
+    const timeoutMs = timeoutsMs[mayScan ? "scan" : "usual"];
     return new Promise((resolve) => {
       const end = (response: Called["kind"]): void => {
         clearTimeout(this.#timers.get(pending));

@@ -60,11 +60,11 @@ export class RetryableError extends Error {
   /** Delay before the next attempt, in ms. @default `retry.backoff` of the Demand */
   readonly delayMs: number | undefined;
   /**
-   * No job with this job's tenant starts for this long, in ms, and the attempt is not
-   * counted. Use it for a 429 of another API. Jobs without a tenant share one. If each pod
-   * has its own queue, only the job's queue holds the key. @default none
+   * Pauses this job's tenant for this long, in ms, with this error as the reason. The attempt is
+   * not counted. Use it for a 429 of another API. It never shortens a pause. Jobs without a tenant
+   * share one. @default none
    */
-  readonly holdKeyMs: number | undefined;
+  readonly pauseTenantMs: number | undefined;
 
   static {
     brandError(this, "RetryableError");
@@ -77,13 +77,13 @@ export class RetryableError extends Error {
   constructor(
     code: string,
     message: string,
-    options?: WorkErrorOptions & { readonly delayMs?: number; readonly holdKeyMs?: number },
+    options?: WorkErrorOptions & { readonly delayMs?: number; readonly pauseTenantMs?: number },
   ) {
     super(message, options);
     this.code = code;
     this.details = options?.details;
     this.delayMs = options?.delayMs;
-    this.holdKeyMs = options?.holdKeyMs;
+    this.pauseTenantMs = options?.pauseTenantMs;
   }
 }
 

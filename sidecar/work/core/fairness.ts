@@ -4,7 +4,8 @@
  *
  * **Between tenants** `compare` decides: the fewest running jobs, then the highest priority, then
  * the least worker time. The first sees a job while it runs, so it needs no estimate. The others
- * matter most when there are more tenants than slots.
+ * matter most when there are more tenants than slots. Running jobs and worker time are divided by
+ * the tenant's *weight*.
  *
  * **Priorities are not strict.** One that was passed over `maxPassedOver` times goes next, so while
  * k lower priorities wait, each gets one of 9 + k grants. This is counted twice: by the levels for
@@ -25,6 +26,7 @@
  * Source: P. Goyal, H. Vin, H. Cheng, "Start-time Fair Queueing", 1996.
  */
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import type { Rate } from "../../../runtime/pure/token-bucket.ts";
 import { maxAheadRunMs } from "./credit-limits.ts";
 
 /** The fields of a job that a lane needs. */
@@ -35,14 +37,14 @@ interface Queued {
 }
 
 type Ranked = Pick<Lane<Queued>, "turnIndex"> & {
-  readonly tenant: Pick<Tenant<Queued>, "running" | "usedMs" | "turn">;
+  readonly tenant: Pick<Tenant<Queued>, "runningShare" | "usedMs" | "turn">;
   readonly level: { readonly priority: number };
 };
 
 /** Negative if the first lane's tenant should get a free slot before the other's. */
 function compare(one: Ranked, other: Ranked): number {
   return (
-    one.tenant.running - other.tenant.running ||
+    one.tenant.runningShare - other.tenant.runningShare ||
     other.level.priority - one.level.priority ||
     one.tenant.usedMs - other.tenant.usedMs ||
     one.tenant.turn - other.tenant.turn
@@ -96,6 +98,22 @@ export interface Usage {
   fullAtMs: number;
 }
 
+/** See `TenantSettings` in work.proto of spillway.app.v1. */
+export interface TenantSettings {
+  readonly weight?: number | undefined;
+  readonly maxRunning?: number | undefined;
+  readonly rateLimit?: Rate | undefined;
+}
+
+/** See `TenantPauseRecord` in queues.proto. */
+export interface TenantPause {
+  readonly reason: string;
+  readonly sinceEpochMs: number;
+  /** Infinity if it has no end. */
+  readonly untilMs: number;
+  readonly isOfCall: boolean;
+}
+
 /** The state of one tenant. */
 export class Tenant<T extends Queued> implements Usage {
   /** Empty for the jobs without a tenant. */
@@ -106,11 +124,12 @@ export class Tenant<T extends Queued> implements Usage {
   openJobs = 0;
   /** The size of their requests. */
   openBytes = 0;
+  delayedJobs = 0;
   /** The jobs in its lanes. */
   queuedJobs = 0;
   /** A limit keeps its lanes out of their levels. */
   isBlocked = false;
-  /** A job has held the tenant, so its next grant goes to its oldest job of any priority. */
+  /** A job has paused the tenant, so its next grant goes to its oldest job of any priority. */
   owesTurn = false;
   /** Its worker time, on the virtual clock. */
   usedMs = 0;
@@ -121,9 +140,10 @@ export class Tenant<T extends Queued> implements Usage {
   running = 0;
   unsent = 0;
   fullAtMs = -Infinity;
-  heldUntilMs = -Infinity;
-  /** The sequence of its hold's record. */
-  holdSequence: number | undefined;
+  /** Undefined if it has none. Change them with `Fairness.configure`. */
+  settings: TenantSettings | undefined;
+  /** It may be over, until the tenant's next review. */
+  pause: TenantPause | undefined;
   /** The heap that has its timer, if any. */
   timers: IndexedHeap<Tenant<T>> | undefined;
   timerIndex = -1;
@@ -131,6 +151,23 @@ export class Tenant<T extends Queued> implements Usage {
 
   constructor(name: string) {
     this.name = name;
+  }
+
+  get weight(): number {
+    return this.settings?.weight ?? 1;
+  }
+
+  get runningShare(): number {
+    return this.running / this.weight;
+  }
+
+  /** This includes those that wait for an earlier job of their key. */
+  get readyJobs(): number {
+    return this.openJobs - this.running - this.delayedJobs;
+  }
+
+  get pausedUntilMs(): number {
+    return this.pause?.untilMs ?? -Infinity;
   }
 
   /** Whether it has a job that could be granted now. */
@@ -304,6 +341,15 @@ export class Fairness<T extends Queued> {
     for (const lane of tenant.lanes) lane.level.update(lane);
   }
 
+  /** Time that was charged at the old weight is forgotten, so that the new one acts at once. */
+  configure(tenant: Tenant<T>, settings: TenantSettings | undefined): void {
+    const { weight } = tenant;
+    tenant.settings = settings;
+    if (tenant.weight === weight) return;
+    tenant.usedMs = Math.min(tenant.usedMs, this.#clockMs);
+    reorder(tenant);
+  }
+
   leaseBegan(tenant: Tenant<T>): void {
     tenant.running += 1;
     this.#goToBack(tenant);
@@ -319,7 +365,7 @@ export class Fairness<T extends Queued> {
       if (tenant.runMs === undefined) this.#clockMs += ranMs / (this.#waitingTenants + 1);
       tenant.runMs = nextRunMs(tenant.runMs, ranMs);
       this.#quickestMs = Math.min(ranMs, 1.01 * this.#quickestMs + 0.001);
-      tenant.usedMs += ranMs;
+      tenant.usedMs += ranMs / tenant.weight;
     }
     reorder(tenant);
   }
@@ -398,7 +444,7 @@ function reorder<T extends Queued>({ lanes }: Tenant<T>): void {
 
 /** Whether the level has a tenant with as few running jobs as that of the best lane. */
 function isTied<T extends Queued>(level: Level<T>, best: Lane<T>): boolean {
-  return level.byTurn.peek()?.tenant.running === best.tenant.running;
+  return level.byTurn.peek()?.tenant.runningShare === best.tenant.runningShare;
 }
 
 function hasJob<T extends Queued>(lane: Lane<T>): boolean {

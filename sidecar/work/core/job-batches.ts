@@ -1,7 +1,7 @@
 /**
  * Finds a parent's batches in the checkpoint of a client (clients/typescript/work/steps/). They are
- * for display only, and the queue bases no decision on them. A worker may save any bytes. The rest
- * of a checkpoint is as secret as a payload, so only each batch's name, Demand and id are exposed.
+ * displayed, and an erasure seals them. A worker may save any bytes. The rest of a checkpoint is as
+ * secret as a payload, so only each batch's name, Demand and id are exposed.
  */
 import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { parseBatchId } from "./batch-id.ts";

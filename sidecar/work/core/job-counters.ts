@@ -1,5 +1,5 @@
 /**
- * The counters of one job have 32 bits in messages and records, but a job can be released or held
+ * The counters of one job have 32 bits in messages and records, but a job can be released or paused
  * any number of times. So counts saturate, and delivery and generation numbers wrap around, far
  * below the limit at which pods reject a record.
  */

@@ -80,6 +80,14 @@ export class RetentionShares<T> {
     this.#review(tenant, share);
   }
 
+  countOf(tenant: string | undefined): number {
+    return this.#byTenant.get(tenant)?.count ?? 0;
+  }
+
+  oldestOf(tenant: string | undefined): T | undefined {
+    return this.#byTenant.get(tenant)?.entries.peek();
+  }
+
   /** @returns the entry to evict for an exceeded limit, or undefined if it is the oldest of all. */
   victim(measure: "count" | "bytes", limit: number): T | undefined {
     const largest = (measure === "count" ? this.#byCount : this.#byBytes).peek();

@@ -1,5 +1,5 @@
 /** The part that replicated and own queues share: their engine has all jobs, in memory. */
-import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Batch, BatchCall, ReadTenants } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import { jobsLostWarning } from "../../reports/demand-report.ts";
 import type { AddOptions } from "../core/add-options.ts";
@@ -63,6 +63,11 @@ export abstract class MemoryStore {
 
   bulk(bulk: Bulk): Promise<Result<BulkSlice>> {
     return this.host.bulk(bulk);
+  }
+
+  async tenants(query: ReadTenants) {
+    const value = this.host.queue().tenants(query, this.components.clock.nowMs());
+    return { ok: true, value } as const;
   }
 
   failureGroups(state: "dead" | "delayed"): FailureGroup[] {

@@ -1,14 +1,15 @@
 /**
- * Lists and bulk changes for a queue in PostgreSQL. The database selects the jobs, and the engine
+ * Lists, bulk changes and tenants for a queue in PostgreSQL. The database selects the jobs, and the engine
  * acts on them. The engine rechecks the filter, because a job may have changed. Cursors are row
  * ids.
  */
+import type { ReadTenants, TenantPage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
 import { type JobInfo, jobStates } from "../core/job.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
-import { noJobs } from "../jobs/kinds.ts";
-import type { RowFilter, Upkeep } from "../postgres/index.ts";
+import { noJobs, totalOf } from "../jobs/kinds.ts";
+import type { RowCounts, RowFilter, Upkeep } from "../postgres/index.ts";
 import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
 import { keyOfTenantRefusal, unconfirmedKeys } from "../jobs/job-filter.ts";
 import { listedBytes } from "../service/job-pages.ts";
@@ -114,6 +115,7 @@ export async function bulkOfRows(
     slice.counts.ready += rows.blocked ?? 0;
   }
   if (rowIds.length === 0) return { ok: true, value: slice };
+  if (action === "erase") return eraseRows(host, store, { filter, rowIds }, slice);
   return store.withPinned(rowIds, async (sequences) => {
     const own = narrowed(host, filter, sequences);
     const result = await host.bulk({ action, filter: own, all, restart, cursor: allSequences });
@@ -125,9 +127,78 @@ export async function bulkOfRows(
   });
 }
 
+/**
+ * The jobs end in one write and are deleted in the next, so that their batches count them as
+ * cancelled. The rows that are no jobs go last, because the sweep may make more of them meanwhile.
+ */
+async function eraseRows(
+  host: StoreHost,
+  store: Rows,
+  { filter, rowIds }: { readonly filter: JobFilter; readonly rowIds: readonly number[] },
+  slice: BulkSlice & { readonly counts: ReturnType<typeof noJobs> },
+): Promise<Result<BulkSlice>> {
+  const erased = await store.withPinned(rowIds, async (sequences) => {
+    const own = { filter: narrowed(host, filter, sequences), cursor: allSequences };
+    const batches = batchesOfOpenJobs(host, filter, sequences);
+    const sealed = await store.find(async (upkeep) => {
+      for (const it of batches) await upkeep.cancelBatch(it);
+    });
+    const cancelled = sealed.ok ? await host.bulk({ action: "cancel", ...own }) : sealed;
+    const deleted = cancelled.ok ? await host.bulk({ action: "erase", ...own }) : cancelled;
+    if (!cancelled.ok || !deleted.ok) return deleted;
+    for (const state of jobStates) {
+      slice.counts[state] += cancelled.value.counts[state] + deleted.value.counts[state];
+    }
+    slice.counts.cancelled -= totalOf(cancelled.value.counts);
+    return deleted;
+  });
+  if (!erased.ok) return erased;
+  const rest = await store.find((upkeep) => upkeep.eraseKeys(filter.tenant ?? "", rowIds));
+  return rest.ok ? { ok: true, value: slice } : rest;
+}
+
+/** The ids of the batches that a tenant's open jobs add to their own Demand. */
+function batchesOfOpenJobs(
+  host: StoreHost,
+  { tenant }: JobFilter,
+  sequences: NonNullable<Pinned["sequences"]>,
+): string[] {
+  const queue = host.queue();
+  return sequences.flatMap((sequence = 0) => {
+    const job = queue.paging.get(sequence);
+    if (job?.outcome !== undefined || (job?.tenant ?? "") !== tenant) return [];
+    return queue.batchesOf(sequence).flatMap((it) => (it.demand === queue.name ? it.id : []));
+  });
+}
+
+/** Replaces the counts of the window in a page of tenants by those of the rows. */
+export async function tenantsOfRows(
+  store: Rows,
+  { name, managed }: ReadTenants,
+  page: TenantPage,
+): Promise<Result<TenantPage>> {
+  const rows = await store.find((upkeep) => upkeep.countTenants(page.tenants.map((it) => it.name)));
+  if (!rows.ok) return rows;
+  const tenants = page.tenants.map((tenant, index) => {
+    const { oldestReadySeconds = 0, ...own } = rows.value[index] ?? {};
+    const { ready = 0, running = 0, delayed = 0, dead = 0 }: RowCounts = own;
+    const $typeName = "spillway.app.v1.TenantCounts";
+    const counts = { $typeName, ready, running, delayed, dead } as const;
+    return { ...tenant, counts, oldestReadySeconds };
+  });
+  if (name !== undefined || managed) return { ok: true, value: { ...page, tenants } };
+  // They were chosen by older counts.
+  const busy = tenants.filter(({ counts }) => counts.ready + counts.running + counts.delayed > 0);
+  busy.sort(
+    ({ counts: one }, { counts: other }) => other.ready - one.ready || other.running - one.running,
+  );
+  return { ok: true, value: { ...page, tenants: busy } };
+}
+
 /** Selects only the rows that the action can change. */
 function rowFilterOf({ action, filter }: Bulk): RowFilter {
   if (action === "count") return { ...filter, isCount: true, isRead: true };
+  if (action === "erase") return { ...filter, states: [...jobStates, "merged", "dropped"] };
   if (action === "cancel") return { ...filter, states: ["ready", "delayed", "running"] };
   return filter.state === "delayed"
     ? { ...filter, isRetry: true }

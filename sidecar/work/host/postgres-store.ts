@@ -3,7 +3,7 @@
  * `WindowPod`, inserts new jobs and batch pages, and runs database maintenance (`Upkeep`) while the
  * pod is the primary. ../window/window.ts explains the protocol.
  */
-import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Batch, BatchCall, ReadTenants } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { payloadFromJson, redactedDetail } from "../../http/bodies/payload.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
 import type { DemandReport, JobCounts } from "../../reports/demand-report.ts";
@@ -39,11 +39,19 @@ import {
 import type { HostComponents } from "./host-components.ts";
 import { primaryAway } from "./queue-away.ts";
 import type { Action, Store, StoreHost } from "./store.ts";
-import { bulkOfRows, listRows, type Rows, type PinnedAction } from "./postgres-calls.ts";
+import {
+  bulkOfRows,
+  listRows,
+  tenantsOfRows,
+  type Rows,
+  type PinnedAction,
+} from "./postgres-calls.ts";
 import { jobStates } from "../core/job.ts";
 
 type PostgresFields =
   | "counts"
+  | "limited"
+  | "busiestTenants"
   | "failing"
   | "database"
   | "kinds"
@@ -106,7 +114,7 @@ export class PostgresStore implements Store, Rows {
         return { demands: all.length, terms };
       },
       createQueue: (queueId, scheduledJobId) => {
-        // These job ids only name holds and schedules, so their key need not be secret.
+        // These job ids name no job, so their key need not be secret.
         const own = new JobIdIssuer(self, new Uint8Array(16), name);
         own.skip(Math.floor(random.next() * rowJobIds.offset));
         const queueParts = { idIssuer: own, scheduledJobId, options: windowOptions(options()) };
@@ -237,6 +245,12 @@ export class PostgresStore implements Store, Rows {
     return bulkOfRows(this.#parts, this, bulk);
   }
 
+  tenants(query: ReadTenants) {
+    const nowMs = this.#components.clock.nowMs();
+    const own = this.#parts.queue().tenants(query, nowMs, this.upkeep?.readyByTenant);
+    return tenantsOfRows(this, query, own);
+  }
+
   failureGroups(state: "dead" | "delayed") {
     return this.upkeep?.groupsOf(state) ?? [];
   }
@@ -290,12 +304,12 @@ export class PostgresStore implements Store, Rows {
     this.upkeep?.close();
     const { clock, timers, random } = this.#components;
     const options = () => this.#parts.prepared().options;
-    const blockedKeys = () => queue?.paging.blockedKeys() ?? [];
+    const restricted = () => queue?.paging.restrictedTenants() ?? [];
     const kinds = () => queue?.report(clock.nowMs()).kinds?.map(({ name }) => name) ?? [];
     const grantCount = () => (queue?.paging.allowsGrant === true ? queue.grantCount : undefined);
     const merge = (rowIds: readonly number[]) =>
       this.withFirstPinned(rowIds, () => ({ ok: true, value: {} }));
-    const components = { clock, timers, random, options, blockedKeys, kinds, grantCount, merge };
+    const components = { clock, timers, random, options, restricted, kinds, grantCount, merge };
     const upkeep = queue && new Upkeep(this.#demand, components);
     this.#served = queue && upkeep && { queue, upkeep };
   }
@@ -319,8 +333,12 @@ export class PostgresStore implements Store, Rows {
       queueId: this.pod.term?.queueId,
       countsAgeSeconds: Number.isNaN(countedAtMs) ? undefined : (nowMs - countedAtMs) / 1_000,
     };
+    const ready = { all: upkeep?.waiting?.counts.ready ?? 0, byTenant: upkeep?.readyByTenant };
+    const { limited, busiestTenants } = queue?.paging.tenantsReport(ready, nowMs) ?? {};
     return {
       counts,
+      ...(limited && { limited }),
+      ...(busiestTenants?.length && { busiestTenants }),
       failing: queue?.paging.failing(pendingJobs, retries, nowMs),
       database,
       runnableSeconds: own.runnableSeconds ?? upkeep?.standstillSeconds,

@@ -8,7 +8,12 @@
  *   store loads the jobs that a call needs, and replaces the engine's counts with those of the
  *   database.
  */
-import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type {
+  Batch,
+  BatchCall,
+  ReadTenants,
+  TenantPage,
+} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { Refusal, Result } from "../../refusals/refusal.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { Term } from "../../terms/queue-term.ts";
@@ -81,6 +86,7 @@ export interface Store {
   list(filter: JobFilter, page: { limit: number; after: number }): Promise<Result<JobPage>>;
   /** Counts or changes one slice of the jobs that match a filter. */
   bulk(bulk: Bulk): Promise<Result<BulkSlice>>;
+  tenants(query: ReadTenants): Promise<Result<TenantPage>>;
 
   /** This method and the next two complete the numbers of an engine that lacks some jobs. */
   report?(own: DemandReport): Partial<DemandReport>;

@@ -49,7 +49,13 @@ import { TenantUsage } from "../../../runtime/pure/tenant-room.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { FinalState, Job } from "../core/job.ts";
 import { type Charge, chargeOf, type PodMemory, recordBytes } from "../core/memory-charge.ts";
-import type { Recorded, RestoredRecord, StateRecords } from "./state-records.ts";
+import type {
+  QueueRecord,
+  Recorded,
+  RecordOf,
+  RestoredRecord,
+  StateRecords,
+} from "./state-records.ts";
 import { batchLimits } from "../core/batch-id.ts";
 
 /** A record without open jobs ends this long after its last move. */
@@ -102,9 +108,11 @@ class Batch implements Recorded {
     return Math.max(this.movedAtMs, this.refusedAtMs);
   }
 
-  fields(nowMs: number): ReturnType<Recorded["fields"]> {
-    const batchState = { ...this.state, open: 0 };
-    return { state: "batch", batch: this.id, batchState, createdMsAgo: nowMs - this.movedAtMs };
+  record(nowMs: number): QueueRecord {
+    const $typeName = "spillway.queues.v1.BatchRecord";
+    const state = { ...this.state, open: 0 };
+    const movedMsAgo = nowMs - this.movedAtMs;
+    return { case: "batch", value: { $typeName, id: this.id, state, movedMsAgo } };
   }
 }
 
@@ -300,16 +308,16 @@ export class Batches {
     this.#moved(batch, nowMs);
   }
 
-  restore({ record, recordedAtMs, sequence }: RestoredRecord): void {
-    if (record.batch === undefined || record.batchState === undefined) return;
-    const batch = this.#batch(record.batch);
+  restore({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"batch">>): void {
+    if (record.state === undefined) return;
+    const batch = this.#batch(record.id);
     const { state } = batch;
-    const { cursor } = record.batchState;
+    const { cursor } = record.state;
     this.#textLength += (cursor?.length ?? 0) - (state.cursor?.length ?? 0);
-    Object.assign(state, record.batchState, { cursor, open: state.open });
+    Object.assign(state, record.state, { cursor, open: state.open });
     // A count or an age that grew out of its range would make every backup refuse the record.
     for (const name of counters) state[name] = Math.min(state[name], batchLimits.size);
-    const ageMs = Math.min(Math.max(0, record.createdMsAgo), maxRestoredAgeMs);
+    const ageMs = Math.min(Math.max(0, record.movedMsAgo), maxRestoredAgeMs);
     this.#records.remove(batch.sequence);
     batch.sequence = sequence;
     this.#moved(batch, recordedAtMs - ageMs);

@@ -115,10 +115,10 @@ export function failedAtMs({ attempts, createdAtMs }: Job): number {
 export class WorkerCounts {
   readonly #rows = new Map<string, Mutable<WorkerCount> & { lastAtMs: number }>();
 
-  /** Counts a lease that has just ended, unless it was released or its work never began. */
-  count({ worker, startedAtMs, end }: JobLease, nowMs: number): void {
+  /** Counts a lease that has just ended, unless it counts as no attempt. */
+  count({ worker, startedAtMs, end, hasPaused }: JobLease, nowMs: number): void {
     const isSettled = end === "complete" || end === "fail" || end === "reject";
-    if (end === "release" || (!isSettled && startedAtMs === undefined)) return;
+    if (end === "release" || hasPaused || (!isSettled && startedAtMs === undefined)) return;
     const { nodeId: id, capability } = worker;
     let row = this.#rows.get(id);
     if (row === undefined) {

@@ -85,6 +85,10 @@ export class OutcomeLog {
     return this.#excerptBytes;
   }
 
+  countOf(tenant: string | undefined): number {
+    return this.#shares.countOf(tenant);
+  }
+
   /** Appends a job that has just received its outcome. */
   add(known: KnownJob, nowMs: number): void {
     const { outcomeNumber } = known;

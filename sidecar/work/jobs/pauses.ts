@@ -1,7 +1,7 @@
 /** Tracks why and since when a queue is paused. Each cause is a record, and survives failover. */
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { Calendar } from "../core/ports.ts";
-import type { RestoredRecord, StateRecords } from "./state-records.ts";
+import type { RecordOf, RestoredRecord, StateRecords } from "./state-records.ts";
 
 const causes = ["manifest", "call"] as const;
 type Cause = (typeof causes)[number];
@@ -31,11 +31,11 @@ export class Pauses {
     return true;
   }
 
-  restore({ record, sequence }: RestoredRecord): void {
-    const cause = causes.find((it) => it === record.digest);
+  restore({ record, sequence }: RestoredRecord<RecordOf<"pause">>): void {
+    const cause = causes.find((it) => it === record.cause);
     if (cause === undefined) return;
     this.set(cause, false);
-    this.#put(cause, record.scheduleEpochMs ?? 0, sequence);
+    this.#put(cause, record.sinceEpochMs, sequence);
   }
 
   report(): DemandReport["pauses"] {
@@ -46,8 +46,8 @@ export class Pauses {
   }
 
   #put(cause: Cause, sinceEpochMs: number, restored?: number): void {
-    const fields = { state: "pause", digest: cause, scheduleEpochMs: sinceEpochMs } as const;
-    const sequence = this.#records.put({ fields: () => fields }, restored);
+    const value = { $typeName: "spillway.queues.v1.PauseRecord", cause, sinceEpochMs } as const;
+    const sequence = this.#records.put({ record: () => ({ case: "pause", value }) }, restored);
     this.#byCause.set(cause, { sinceEpochMs, sequence });
   }
 }

@@ -31,6 +31,17 @@ export function useToken(bucket: Bucket, rate: Rate | undefined, nowMs: number):
   if (rate !== undefined) bucket.fullAtMs = Math.max(bucket.fullAtMs, nowMs) + intervalMs(rate);
 }
 
+/** When a bucket will be full after a change of its rate. It keeps the tokens that it has. */
+export function convertedFullAtMs(
+  { fullAtMs }: Bucket,
+  { from, to }: { readonly from: Rate | undefined; readonly to: Rate | undefined },
+  nowMs: number,
+): number {
+  if (from === undefined || to === undefined) return -Infinity;
+  const tokens = from.burst - Math.max(0, fullAtMs - nowMs) / intervalMs(from);
+  return nowMs + Math.max(0, to.burst - tokens) * intervalMs(to);
+}
+
 export function sameRate(one: Rate | undefined, other: Rate | undefined): boolean {
   return one?.perSecond === other?.perSecond && one?.burst === other?.burst;
 }

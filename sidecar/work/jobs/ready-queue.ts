@@ -1,8 +1,8 @@
 /**
  * Decides which ready jobs are grantable. ../core/fairness.ts decides which of those is next.
  *
- * A lane is first in, first out. A job that puts its tenant on hold goes to the back. That does not
- * help the tenant's lower priorities, so the first grant after a hold goes to its oldest job.
+ * A lane is first in, first out. A job that pauses its tenant goes to the back. That does not
+ * help the tenant's lower priorities, so the first grant after a pause goes to its oldest job.
  *
  * A tenant's ordering key lists its open jobs by position, whether ready, delayed or running.
  * Only the first, its head, can be granted, and it stays the head until it ends. So the order

@@ -24,9 +24,8 @@
  * - The sidecar restarts: the backup has the receipt with its job.
  * - The queue is lost: the receipt is lost with the job, and the repeat rightly adds it again.
  */
-import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { SequenceMap } from "../../../runtime/pure/collections/sequence-map.ts";
-import { blankRecord } from "./state-records.ts";
+import type { QueueRecord } from "./state-records.ts";
 
 /**
  * Beyond `perProducer`, a producer's oldest receipts are evicted. That is safe as long as far fewer
@@ -65,11 +64,6 @@ export interface ReceiptSlot {
 export interface Receipt extends AddId, ReceiptSlot {
   readonly id: string;
   readonly expiresAtMs: number;
-}
-
-/** Whether a record is a detached receipt, and not a job. */
-export function isReceipt(record: JobRecord): boolean {
-  return record.state === "receipt";
 }
 
 /** The receipts of one queue. An ordinary add costs three map lookups of its producer. */
@@ -153,11 +147,12 @@ export class Receipts {
   }
 
   /** The record of a detached receipt. */
-  record(sequence: number): JobRecord | undefined {
+  record(sequence: number): QueueRecord | undefined {
     const receipt = this.#bySequence.get(sequence);
     if (receipt?.isDetached !== true) return undefined;
-    const { id, producerId, number: addNumber } = receipt;
-    return Object.assign(blankRecord(id, "receipt"), { producerId, addNumber });
+    const { id: jobId, producerId, number: addNumber } = receipt;
+    const $typeName = "spillway.queues.v1.ReceiptRecord";
+    return { case: "receipt", value: { $typeName, jobId, producerId, addNumber } };
   }
 
   #evictForQueue(): void {

@@ -7,8 +7,13 @@
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { type KeyScope, KeysByTenantAndKind } from "./scoped-keys.ts";
-import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
-import { optionsMessage } from "../core/add-options.ts";
+import type {
+  QueueRecord,
+  Recorded,
+  RecordOf,
+  RestoredRecord,
+  StateRecords,
+} from "./state-records.ts";
 import { RetentionShares } from "../core/retention-shares.ts";
 
 /** An add that had an idempotency key. */
@@ -47,11 +52,11 @@ class RetainedKey implements KeyedAdd, Recorded {
     this.addedAtMs = addedAtMs;
   }
 
-  fields(nowMs: number): ReturnType<Recorded["fields"]> {
-    const { tenant, kind, key: idempotencyKey, digest, id: receiptFor } = this;
-    const createdMsAgo = nowMs - this.addedAtMs;
-    const options = optionsMessage({ tenant, kind, idempotencyKey });
-    return { state: "key", options, digest, receiptFor, createdMsAgo };
+  record(nowMs: number): QueueRecord {
+    const { tenant, kind, key, digest, id: jobId } = this;
+    const $typeName = "spillway.queues.v1.KeyRecord";
+    const addedMsAgo = nowMs - this.addedAtMs;
+    return { case: "key", value: { $typeName, tenant, kind, key, digest, jobId, addedMsAgo } };
   }
 }
 
@@ -97,22 +102,30 @@ export class RetainedKeys {
   }
 
   /** Stores a key, unless it is known. When queues are merged, one key can have had two adds. */
-  add(add: KeyedAdd, restored?: RestoredRecord): void {
+  add(add: KeyedAdd, restoredSequence?: number): void {
     if (this.#byKey.get(add, add.key) !== undefined) return;
     const entry = new RetainedKey(add);
-    entry.sequence = this.#records.put(entry, restored?.sequence);
+    entry.sequence = this.#records.put(entry, restoredSequence);
     this.#byKey.set(entry, entry.key, entry);
     this.#byAge.put(entry);
     this.#shares.add(entry.tenant, entry, sizeOf(entry));
     this.#sizeBytes += sizeOf(entry);
   }
 
-  restore(restored: RestoredRecord): void {
-    const { options, digest, receiptFor: id, createdMsAgo } = restored.record;
-    const { tenant, kind, idempotencyKey: key } = options ?? {};
-    if (key === undefined || id === "") return;
-    const addedAtMs = restored.recordedAtMs - Math.max(0, createdMsAgo);
-    this.add({ tenant: tenant || undefined, kind, key, digest, id, addedAtMs }, restored);
+  restore({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"key">>): void {
+    const { tenant, kind, key, digest, jobId: id, addedMsAgo } = record;
+    const addedAtMs = recordedAtMs - Math.max(0, addedMsAgo);
+    this.add({ tenant: tenant || undefined, kind, key, digest, id, addedAtMs }, sequence);
+  }
+
+  /** Deletes up to `most` keys of a tenant. @returns whether none is left. */
+  erase(tenant: string | undefined, most: number): boolean {
+    for (let count = 0; count < most; count++) {
+      const oldest = this.#shares.oldestOf(tenant);
+      if (oldest === undefined) return true;
+      this.#remove(oldest);
+    }
+    return false;
   }
 
   /** Evicts the keys that exceed the limits. */

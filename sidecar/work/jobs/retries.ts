@@ -30,7 +30,8 @@ export class Retries {
   /** Call this when a job was delayed, or its delay has changed. */
   review(job: Job): void {
     this.remove(job);
-    if (!waitsForRetry(job)) return;
+    // A job that has only paused its tenant has not failed.
+    if (!waitsForRetry(job) || job.failed === 0) return;
     this.#waiting.add(job);
     if (job.failed >= thresholds.inARow) this.#failedInARow.add(job);
   }

@@ -20,7 +20,14 @@
  */
 import type { Schedule } from "./demand-options.ts";
 import type { Calendar } from "../core/ports.ts";
-import type { RestoredRecord, Recorded, StateRecords } from "./state-records.ts";
+import {
+  blankRecord,
+  type QueueRecord,
+  type Recorded,
+  type RecordOf,
+  type RestoredRecord,
+  type StateRecords,
+} from "./state-records.ts";
 
 /** The wall clock may jump, so it is read at least this often. */
 const maxSleepMs = 60_000;
@@ -74,9 +81,9 @@ class Progress implements Recorded {
     this.name = name;
   }
 
-  fields(): ReturnType<Recorded["fields"]> {
-    return {
-      state: "schedule",
+  record(): QueueRecord {
+    const value = {
+      ...blankRecord("", ""),
       schedule: this.name,
       digest: this.rule,
       scheduleEpochMs: this.lastEpochMs,
@@ -85,6 +92,7 @@ class Progress implements Recorded {
       skippedTimes: this.skipped,
       receiptFor: this.jobId ?? "",
     };
+    return { case: "schedule", value };
   }
 }
 
@@ -121,7 +129,7 @@ export class Schedules {
   }
 
   /** If this queue has run the schedule too, the later time wins. */
-  restore(restored: RestoredRecord): void {
+  restore(restored: RestoredRecord<RecordOf<"schedule">>): void {
     const { schedule: name, scheduleEpochMs, skippedTimes = 0, ...record } = restored.record;
     if (name === undefined || scheduleEpochMs === undefined) return;
     const own = this.#byName.get(name);

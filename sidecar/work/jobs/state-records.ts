@@ -1,22 +1,31 @@
 /**
- * The records of a queue that are neither jobs nor receipts: holds, retained idempotency keys,
- * the last times of schedules, pauses and batches. Each has a sequence of its own and the form of
- * a job's record, so replication carries them without knowing of them.
+ * The records of a queue that are neither jobs nor receipts: retained idempotency keys, batches,
+ * pauses, tenants and the last times of schedules. Each has a sequence of its own, so the stores
+ * carry them like jobs, without knowing what they mean.
  */
-import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type {
+  Job as JobRecord,
+  Record as RecordMessage,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import type { JobIdIssuer } from "../core/job-id.ts";
 
+/** A record of any kind. queues.proto describes them. */
+export type QueueRecord = Exclude<RecordMessage["kind"], { case: undefined }>;
+
+export type RecordOf<Case extends QueueRecord["case"]> = Extract<
+  QueueRecord,
+  { case: Case }
+>["value"];
+
 /** Some state that is stored as one record. */
 export interface Recorded {
-  fields(
-    nowMs: number,
-  ): Partial<JobRecord> & { readonly state: "hold" | "key" | "schedule" | "pause" | "batch" };
+  record(nowMs: number): QueueRecord;
 }
 
-/** A record of a replica. */
-export interface RestoredRecord {
-  readonly record: JobRecord;
+/** A record that a store has given back. */
+export interface RestoredRecord<Value = QueueRecord> {
+  readonly record: Value;
   /** The time that the record's durations are relative to. */
   readonly recordedAtMs: number;
   readonly sequence: number;
@@ -24,7 +33,7 @@ export interface RestoredRecord {
 
 const noBytes = new Uint8Array(0);
 
-/** A record with only its id and state. `create`, and copies of its result, are much slower. */
+/** A job with only its id and state. `create`, and copies of its result, are much slower. */
 export function blankRecord(id: string, state: string): JobRecord {
   // biome-ignore format: one line for each field would hide that all are empty.
   return {
@@ -34,6 +43,11 @@ export function blankRecord(id: string, state: string): JobRecord {
     addNumber: 0, contractTag: 0,
     createdMsAgo: 0, readyInMs: 0, readyMsAgo: 0, startedMsAgo: 0, durationMs: 0,
   };
+}
+
+/** The job that a record describes, if it does. */
+export function jobIn(record: RecordMessage["kind"] | undefined): JobRecord | undefined {
+  return record?.case === "job" ? record.value : undefined;
 }
 
 export class StateRecords {
@@ -55,11 +69,8 @@ export class StateRecords {
     return this.#bySequence.keys();
   }
 
-  record(sequence: number, nowMs: number): JobRecord | undefined {
-    const fields = this.#bySequence.get(sequence)?.fields(nowMs);
-    if (fields === undefined) return undefined;
-    const id = this.#idIssuer.write(sequence);
-    return Object.assign(blankRecord(id, fields.state), fields, { id });
+  record(sequence: number, nowMs: number): QueueRecord | undefined {
+    return this.#bySequence.get(sequence)?.record(nowMs);
   }
 
   /** Has a new or changed record written. @returns its sequence. */

@@ -1,18 +1,19 @@
 /**
  * The tenants that a queue knows, with one timer for each. Nobody declares a tenant: it is known
- * from its first job or hold on.
+ * from its first job or record on.
  *
- * A tenant without jobs is forgotten once its hold is over and its bucket is full, since a new
- * bucket is no fuller. If `maxIdleTenants` forces one out earlier, its hold ends, and all new
- * tenants start with its bucket.
+ * A tenant without jobs is forgotten once its pause is over and its bucket is full, since a new
+ * bucket is no fuller. If `maxIdleTenants` forces one out earlier, its pause ends, and all new
+ * tenants start with its bucket. One whose record a call has made is never forgotten.
  */
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { Tenant } from "../core/fairness.ts";
 import type { Job } from "../core/job.ts";
 import type { StateRecords } from "./state-records.ts";
+import { hasRecordOfCall, TenantRecords } from "./tenant-records.ts";
 
-/** The most tenants without jobs that are remembered for their bucket or their hold. */
+/** The most tenants without jobs that are remembered for their bucket or their pause. */
 export const maxIdleTenants = 100_000;
 
 /** The memory of a tenant with one lane, besides its name. A test compares it with the heap. */
@@ -32,7 +33,7 @@ export class Tenants {
   readonly unnamed = new Tenant<Job>("");
   /** When the bucket of a tenant that is not known will be full. */
   newFullAtMs = -Infinity;
-  readonly #records: StateRecords;
+  readonly records: TenantRecords;
   readonly #named = new ChurnMap<string, Tenant<Job>>();
   /** Tenants that are blocked until some time, and tenants that will be forgotten at some time. */
   readonly #waking = new IndexedHeap(byDueTime);
@@ -40,17 +41,17 @@ export class Tenants {
   #nameLengths = 0;
 
   constructor(records: StateRecords) {
-    this.#records = records;
+    this.records = new TenantRecords(records);
   }
 
-  /** The memory of the tenants, with or without jobs. */
+  /** The memory of the tenants, with or without jobs, and of their records. */
   get sizeBytes(): number {
-    return this.#named.size * tenantOverheadBytes + 2 * this.#nameLengths;
+    return bytesOf(this.#named.size, this.#nameLengths) + this.records.sizeBytes;
   }
 
-  /** Whether some tenant is blocked until a time. */
-  get isAnyWaking(): boolean {
-    return this.#waking.size > 0;
+  /** The part of `sizeBytes` that stays however many jobs leave. */
+  get recordedBytes(): number {
+    return bytesOf(this.records.size, this.records.nameLengths) + this.records.sizeBytes;
   }
 
   get nextDeadlineMs(): number {
@@ -62,12 +63,16 @@ export class Tenants {
     return name === "" ? this.unnamed : this.#named.get(name);
   }
 
+  /** The tenant as it would be at its next job. This adds none. */
+  peek(name: string): Tenant<Job> {
+    return this.find(name) ?? this.#blank(name);
+  }
+
   /** The caller must `schedule` a tenant that may be new, or it is never forgotten. */
   findOrAdd(name = ""): Tenant<Job> {
     const known = this.find(name);
     if (known !== undefined) return known;
-    const tenant = new Tenant<Job>(name);
-    tenant.fullAtMs = this.newFullAtMs;
+    const tenant = this.#blank(name);
     this.#named.set(name, tenant);
     this.#nameLengths += name.length;
     return tenant;
@@ -92,14 +97,15 @@ export class Tenants {
 
   /**
    * Sets the timer of a tenant that has changed, or forgets the tenant.
-   * @param freeAtMs when its hold and its rate allow the next grant.
+   * @param freeAtMs when its pause and its rate allow the next grant.
    */
   schedule(tenant: Tenant<Job>, freeAtMs: number, nowMs: number): void {
-    if (tenant.openJobs > 0 || tenant.unsent > 0 || tenant === this.unnamed) {
+    const isBusy = tenant.openJobs > 0 || tenant.unsent > 0;
+    if (isBusy || tenant === this.unnamed || hasRecordOfCall(tenant)) {
       setTimer(tenant, freeAtMs > nowMs ? this.#waking : undefined, freeAtMs);
       return;
     }
-    const forgetAtMs = Math.max(tenant.heldUntilMs, tenant.fullAtMs);
+    const forgetAtMs = Math.max(tenant.pausedUntilMs, tenant.fullAtMs);
     if (forgetAtMs <= nowMs) this.#forget(tenant);
     else setTimer(tenant, this.#idle, forgetAtMs);
     const surplus = this.#idle.size > maxIdleTenants ? this.#idle.peek() : undefined;
@@ -110,16 +116,28 @@ export class Tenants {
     setTimer(tenant, this.#waking, dueMs);
   }
 
+  #blank(name: string): Tenant<Job> {
+    const tenant = new Tenant<Job>(name);
+    tenant.fullAtMs = this.newFullAtMs;
+    return tenant;
+  }
+
   #forget(tenant: Tenant<Job>): void {
     this.newFullAtMs = Math.max(this.newFullAtMs, tenant.fullAtMs);
     setTimer(tenant, undefined, Infinity);
-    this.#records.remove(tenant.holdSequence);
-    tenant.holdSequence = undefined;
+    if (tenant.pause !== undefined) {
+      tenant.pause = undefined;
+      this.records.update(tenant);
+    }
     // A scan may reach a tenant again that it has forced out, and its name may be in use by then.
     if (this.#named.get(tenant.name) !== tenant) return;
     this.#named.delete(tenant.name);
     this.#nameLengths -= tenant.name.length;
   }
+}
+
+function bytesOf(tenants: number, nameLengths: number): number {
+  return tenants * tenantOverheadBytes + 2 * nameLengths;
 }
 
 function setTimer(tenant: Tenant<Job>, timers: Tenant<Job>["timers"], dueMs: number): void {

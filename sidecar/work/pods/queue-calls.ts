@@ -13,6 +13,8 @@ import { refusal, type Result } from "../../refusals/refusal.ts";
 import type { DemandHost } from "../host/demand-host.ts";
 import type { Demands } from "../host/demands.ts";
 import { validateBatchCall } from "../queue/job-validation.ts";
+import { validateTenantChange } from "../queue/tenant-changes.ts";
+import { validateTenantQuery } from "../queue/tenant-views.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { readBulk, readQuery } from "../wire/call-messages.ts";
 import type { HostComponents } from "../host/host-components.ts";
@@ -77,6 +79,8 @@ export class QueueCalls {
   #validate({ options }: DemandHost, call: Call): Result<unknown> | undefined {
     if (call.case === "list") return readQuery(call.value);
     if (call.case === "bulk") return readBulk(call.value);
+    if (call.case === "readTenants") return refusalIf(validateTenantQuery(call.value));
+    if (call.case === "changeTenant") return refusalIf(validateTenantChange(call.value));
     if (call.case !== "batch") return undefined;
     return refusalIf(validateBatchCall(call.value, options.queue, this.#local.clocks().nowEpochMs));
   }
@@ -129,9 +133,9 @@ export class QueueCalls {
   /** @returns undefined if the pod does not respond, or is not the primary. */
   async #ask(nodeId: NodeId, demand: string, call: Call): Promise<CallResult | undefined> {
     const { clientFor, clock } = this.#components;
-    // A database may have to scan many rows for a filter.
-    const hasFilter = call.case === "list" || call.case === "bulk";
-    const isSlow = hasFilter && this.#local.hosts.get(demand)?.store.isExternal === true;
+    // A database may have to scan many rows for these.
+    const mayScan = call.case === "list" || call.case === "bulk" || call.case === "readTenants";
+    const isSlow = mayScan && this.#local.hosts.get(demand)?.store.isExternal === true;
     const queue = { demand, nodeId };
     const response = await clientFor(queue).request(call, isSlow ? maxWaitMs : call.waitMs);
     const result = response && resultOf(response, queue, clock.nowMs());

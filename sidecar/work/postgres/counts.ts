@@ -2,8 +2,20 @@
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { JobState } from "../core/job.ts";
 
-/** `free` counts the ready rows whose key was not blocked. */
-export type WaitingCounts = Readonly<Record<"ready" | "free" | "blocked" | "delayed", number>>;
+export interface WaitingCounts extends Readonly<Record<"ready" | "blocked" | "delayed", number>> {
+  /** The ready rows whose tenant was not restricted. */
+  readonly free: number;
+}
+
+export interface WaitingRows extends WaitingCounts {
+  /** The ready rows of the restricted tenants, and of those that have most. */
+  readonly tenants: readonly (readonly [name: string, rows: number])[];
+}
+
+/** Rows that wait for an earlier job of their key, or for their merge, count as ready. */
+export type TenantRows = Readonly<
+  Partial<Record<"ready" | "running" | "delayed" | "dead" | "oldestReadySeconds", number>>
+>;
 
 export interface EndedCounts
   extends Readonly<Record<"done" | "dead" | "cancelled" | "expired", number>> {

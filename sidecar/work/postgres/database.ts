@@ -9,7 +9,7 @@ import { applySchema, DatabaseError } from "./problems.ts";
 import { columnNames, type Columns, type EncodedWrite, writeArguments } from "./rows.ts";
 import { schemaVersion } from "./schema.ts";
 import { callOf, type Form, listOf, SharedCalls, unionOf } from "./shared-calls.ts";
-import type { EndedCounts, LabelCounts, WaitingCounts } from "./counts.ts";
+import type { EndedCounts, LabelCounts, WaitingRows } from "./counts.ts";
 
 const timeoutMs = 10_000;
 /** A count reads every row of its states. */
@@ -157,7 +157,7 @@ function sharedCallsOf(
     block: new SharedCalls(rows, block, 1),
     write: new SharedCalls(rows, writes),
     scan: new SharedCalls(polls, scans, Infinity),
-    countWaiting: count<WaitingCounts>("count_waiting"),
+    countWaiting: count<WaitingRows>("count_waiting"),
     countEnded: count<EndedCounts>("count_ended"),
     countLabels: count<LabelCounts>("count_labels"),
     sweep: new SharedCalls(upkeep, unionOf<{ value: number }>("sweep")),

@@ -1,5 +1,5 @@
 /** The rows of one Demand: its registration, and the statements of its window. */
-import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { recordCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
@@ -133,10 +133,10 @@ export class DemandRows {
     start: async ({ term, spareRows, outcomes }, { id }) => {
       const started = await this.#value<Started>("start", [id, term, spareRows]);
       const rows = await this.#rows("start_rows", [id, outcomes.maxJobs, outcomes.maxBytes]);
-      const states = (started?.states ?? []).map(({ record, ...state }) => ({
-        ...state,
-        record: jobCodec.decode(Buffer.from(record, "base64")),
-      }));
+      const states = (started?.states ?? []).flatMap(({ record, ...state }) => {
+        const { kind } = recordCodec.decode(Buffer.from(record, "base64"));
+        return kind.case === undefined ? [] : { ...state, record: kind };
+      });
       const read = await this.#withKeyRows(id, rows, { adds: 0, bytes: Number.MAX_SAFE_INTEGER });
       return { ...read, states, spareRows: this.#namesOf(started?.spareRows) };
     },

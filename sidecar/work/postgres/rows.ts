@@ -1,6 +1,6 @@
 /** Converts between the columns of sql/window.sql and the rows and changes of a window. */
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { jobCodec, recordCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { type AddOptions, defaultPriority, optionsMessage } from "../core/add-options.ts";
 import { blankRecord } from "../jobs/state-records.ts";
@@ -244,8 +244,9 @@ function rareChanges({ rows, states, merges }: Statement<"write">): string | und
     merges,
     states: states.map(({ sequence, record }) => ({
       sequence,
-      job: record && rowIdOf(record.receiptFor),
-      record: record && base64(jobCodec.encode(record)),
+      job: record?.case === "schedule" ? rowIdOf(record.value.receiptFor) : undefined,
+      record:
+        record && base64(recordCodec.encode({ sequence: 0n, kind: record, hasSameRequest: false })),
     })),
   });
 }

@@ -10,9 +10,17 @@ import { batchRetentionMs, stalledLimits } from "../jobs/batches.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import { kindLimits } from "../jobs/kinds.ts";
+import { tenantLimits } from "../jobs/tenant-records.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
-import type { Counted, EndedCounts, LabelCounts, RowCounts, WaitingCounts } from "./counts.ts";
+import type {
+  Counted,
+  EndedCounts,
+  LabelCounts,
+  RowCounts,
+  TenantRows,
+  WaitingCounts,
+} from "./counts.ts";
 import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -26,8 +34,8 @@ const sweptRows = { alone: 5_000, shared: 150 } as const;
 /** A count that has taken this long shares its next statement with no other Demand. */
 const slowCountMs = 100;
 
-/** A count is sent at most this many blocked keys. It takes the rows of the others for free. */
-const maxBlockedKeys = 10_000;
+/** A count is sent at most this many restricted tenants. It takes the rows of others for free. */
+const maxRestricted = 2 * tenantLimits.recordsOfCalls;
 
 /**
  * A search waits until the adds that have come before it are merged, so a program sees its own. One
@@ -40,7 +48,7 @@ const slowScan = { tookMs: 1_000, shownMs: 60_000 } as const;
 
 export interface RowFilter extends JobFilter {
   /** The states that count if there is no `state`. @default all */
-  readonly states?: readonly JobState[] | undefined;
+  readonly states?: readonly (JobState | "merged" | "dropped")[] | undefined;
   /** Any key. */
   readonly key?: string | undefined;
   /** Only rows of named tenants. */
@@ -78,7 +86,8 @@ export interface UpkeepComponents {
   readonly timers: Timers;
   readonly random: Random;
   readonly options: () => DemandOptions;
-  readonly blockedKeys: () => readonly string[];
+  /** The tenants that are blocked, or have limits of their own. */
+  readonly restricted: () => readonly string[];
   /** The kinds that the engine counts by name. */
   readonly kinds: () => readonly string[];
   /** The grants of the engine so far. Undefined while a pause or a limit holds free rows back. */
@@ -90,6 +99,8 @@ export interface UpkeepComponents {
 /** It lasts for one term. All methods that return a promise may throw a `DatabaseError`. */
 export class Upkeep {
   waiting: Counted<WaitingCounts> | undefined;
+  /** The ready rows of the restricted tenants and of those that have most, at the last count. */
+  readyByTenant = new Map<string, number>();
   ended: Counted<EndedCounts> | undefined;
   labels: Counted<LabelCounts> | undefined;
   audit: DatabaseAudit | undefined;
@@ -110,10 +121,12 @@ export class Upkeep {
     this.#components = components;
     const { shared } = demand.database;
     const countWaiting = async (share: number) => {
-      const blockedKeys = components.blockedKeys();
-      const sentKeys = blockedKeys.slice(0, maxBlockedKeys);
-      this.waiting = await this.#count(shared.countWaiting, share, sentKeys);
-      if (sentKeys.length < blockedKeys.length) this.#standstill = undefined;
+      const restricted = components.restricted();
+      const sent = restricted.slice(0, maxRestricted);
+      const counted = await this.#count(shared.countWaiting, share, sent, tenantLimits.pageSize);
+      this.readyByTenant = new Map(counted?.counts.tenants);
+      this.waiting = counted;
+      if (sent.length < restricted.length) this.#standstill = undefined;
       else this.#reviewStandstill();
       return this.waiting;
     };
@@ -235,6 +248,18 @@ export class Upkeep {
   /** Seals a batch as cancelled, so that no page follows. */
   async cancelBatch(batch: string): Promise<void> {
     await this.#value("cancel_batch", [(await this.#demand.registration()).id, batch]);
+  }
+
+  /** Counts the rows of each of these tenants now. */
+  async countTenants(names: readonly string[]): Promise<readonly TenantRows[]> {
+    const { id } = await this.#demand.registration();
+    return (await this.#value<TenantRows[]>("count_tenants", [id, names])) ?? [];
+  }
+
+  /** Deletes those of a tenant's rows that have only keys left. Its last count is void too. */
+  async eraseKeys(tenant: string, rowIds: readonly number[]): Promise<void> {
+    await this.#value("erase_keys", [rowIds]);
+    this.readyByTenant.delete(tenant);
   }
 
   /** The id of the row that this one waits for because of its ordering key. */

@@ -26,7 +26,6 @@ import {
   type DemandWorker,
   Job,
   type JobLease,
-  laneOf,
   type LeaseEnd,
 } from "../core/job.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
@@ -34,6 +33,8 @@ import { maxLeasesPerMessage, toWorker } from "../core/messages.ts";
 import { largestPayloadBytes, maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
 import { fitsReserve } from "./queue-full.ts";
+import { withoutCauses } from "./settlement.ts";
+import { extendPause } from "./tenant-changes.ts";
 import { progressOf, stepNameOf } from "../core/progress.ts";
 
 /** The channel that a message arrived on, and when. */
@@ -323,12 +324,15 @@ function failSettlement(state: DemandState, from: Arrival, fail: Fail): Settleme
       const error = errorInfoOf(fail.error, true);
       const delayMs =
         fail.delayMs === undefined ? undefined : Math.min(fail.delayMs, maxDurationMs);
-      const holdMs = Math.min(fail.holdKeyMs ?? 0, maxDurationMs);
-      if (holdMs > 0) state.store.limiter.hold(laneOf(job).tenant, nowMs + holdMs);
-      if (holdMs > 0 && error.retryable) {
-        // A delay that the hold covers is left out, so that lifting the hold starts the job.
-        const ownDelayMs = delayMs !== undefined && delayMs > holdMs ? delayMs : 0;
-        state.settler.hold(job, lease, nowMs + ownDelayMs, nowMs);
+      const pauseMs = Math.min(fail.pauseTenantMs ?? 0, maxDurationMs);
+      if (pauseMs > 0) {
+        const reason = `${error.code}: ${withoutCauses(error.message)}`;
+        extendPause(state, job.tenant ?? "", { reason, untilMs: nowMs + pauseMs }, nowMs);
+      }
+      if (pauseMs > 0 && error.retryable) {
+        // A delay that the pause covers is left out, so that `resume` starts the job.
+        const ownDelayMs = delayMs !== undefined && delayMs > pauseMs ? delayMs : 0;
+        state.settler.requeuePaused(job, lease, nowMs + ownDelayMs, nowMs);
         return SettledStatus.ACCEPTED;
       }
       const attempt = { error, reason: error.message, delayMs };

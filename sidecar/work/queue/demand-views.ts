@@ -11,6 +11,7 @@ import { formatFullRefusals } from "./queue-full.ts";
 import { isRecent } from "../core/recent-errors.ts";
 import type { ScheduleStatus } from "../jobs/schedules.ts";
 import type { DemandSnapshot } from "../core/snapshot.ts";
+import { busiestTenants } from "./tenant-views.ts";
 
 /** Status shows at most this many characters of an application's error code. */
 const maxCodeLength = 64;
@@ -40,6 +41,7 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
     deadDropped: formatDeadDropped(store, nowMs),
     ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),
     limited: store.limiter.limited(nowMs),
+    busiestTenants: busiestTenants(state),
     schedules,
     paused: state.isPaused,
     pauses: state.pauses.report(),

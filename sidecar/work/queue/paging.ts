@@ -1,11 +1,16 @@
 /** Moves jobs between PostgreSQL and the queue in memory. ../window/window.ts explains it. */
+import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { Job, type KnownJob } from "../core/job.ts";
+import type { ReadyCounts } from "../jobs/limiter.ts";
 import type { RestoredRecord } from "../jobs/state-records.ts";
 import { startAfter } from "../jobs/unique-keys.ts";
 import type { DemandState } from "./demand-state.ts";
 import { failingOf } from "./demand-views.ts";
 import { jobFromRecord } from "./job-record.ts";
-import { restoreRecord } from "./restore.ts";
+import { restoreJob, restoreRecord } from "./restore.ts";
+import { busiestTenants } from "./tenant-views.ts";
+
+type RestoredRow = RestoredRecord<JobRecord>;
 
 export interface LoadOptions {
   /** The job is not granted until `unpark`. */
@@ -17,9 +22,7 @@ export interface LoadOptions {
 }
 
 /** The row of an add with a unique key. ../window/merges.ts explains it. */
-export interface UnmergedAdd
-  extends Omit<RestoredRecord, "sequence">,
-    Pick<LoadOptions, "problem"> {
+export interface UnmergedAdd extends Omit<RestoredRow, "sequence">, Pick<LoadOptions, "problem"> {
   readonly keepsExisting: boolean;
   /** A job that has had a lease since the add was made. */
   readonly runningSequence: number | undefined;
@@ -43,7 +46,7 @@ export class Paging {
     return this.#state.store.counts().running > 0;
   }
 
-  /** Whether any ready row could be granted now, unless its key is among `blockedKeys`. */
+  /** Whether any ready row could be granted now, unless its tenant is restricted. */
   get allowsGrant(): boolean {
     const { limiter } = this.#state.store;
     return this.#state.isGranting && limiter.allowsGrant && limiter.allowsNewTenant;
@@ -61,16 +64,17 @@ export class Paging {
     return this.#state.store.get(sequence);
   }
 
-  /** Takes over a hold, a pause or a schedule. */
+  /** Takes over a tenant, a pause or a schedule. */
   loadState(restored: RestoredRecord, nowMs: number): void {
     restoreRecord(this.#state, restored, nowMs);
+    this.#state.store.unmarkChanged(restored.sequence);
   }
 
-  load(restored: RestoredRecord, { isParked, problem, isAdd }: LoadOptions, nowMs: number): void {
+  load(restored: RestoredRow, { isParked, problem, isAdd }: LoadOptions, nowMs: number): void {
     const { store } = this.#state;
     const { sequence, record } = restored;
     if (isParked) store.ready.parked.add(sequence);
-    restoreRecord(this.#state, restored, nowMs);
+    restoreJob(this.#state, restored, nowMs);
     const job = store.get(sequence);
     // A lease whose worker has restarted does not continue, and its row must say so.
     if (record.state !== "running" || job?.state === "running") store.unmarkChanged(sequence);
@@ -171,9 +175,15 @@ export class Paging {
     return (lane?.firstAttempts.size ?? 0) + (lane?.retries?.size ?? 0);
   }
 
-  /** The tenants that are held or at a limit. Scans the keys. */
-  blockedKeys(): string[] {
-    return this.#state.store.limiter.blockedTenants();
+  /** See `Limiter.restrictedTenants`. */
+  restrictedTenants(): string[] {
+    return this.#state.store.limiter.restrictedTenants();
+  }
+
+  /** The parts of the report that must count the rows which are not loaded too. */
+  tenantsReport(counts: ReadyCounts, nowMs: number) {
+    const limited = this.#state.store.limiter.limited(nowMs, counts);
+    return { limited, busiestTenants: busiestTenants(this.#state, counts.byTenant) };
   }
 
   /** See `Retries.failing`. */
@@ -208,7 +218,7 @@ export class Paging {
 }
 
 /** The row of an add has not changed since it was made, so its record has the whole delay. */
-function timesOf(add: Job, { record, recordedAtMs }: Omit<RestoredRecord, "sequence">) {
+function timesOf(add: Job, { record, recordedAtMs }: Omit<RestoredRow, "sequence">) {
   const hasRunAt = add.options?.runAtEpochMs !== undefined;
   return { addedAtMs: recordedAtMs, delayMs: Math.round(record.readyInMs), hasRunAt };
 }

@@ -4,14 +4,14 @@ import type {
   RunningLease,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
+import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { DemandState } from "./demand-state.ts";
 import { type DemandWorker, Job, type JobLease, type KnownJob, leaseEnds } from "../core/job.ts";
 import { jobFromRecord, outcomeFromRecord, readySinceOf } from "./job-record.ts";
 import type { EndState } from "../jobs/job-store.ts";
 import { maxDelayMs } from "../core/limits.ts";
 import { leaseOf } from "../core/messages.ts";
-import { isReceipt } from "../jobs/receipts.ts";
-import type { RestoredRecord } from "../jobs/state-records.ts";
+import { jobIn, type RestoredRecord } from "../jobs/state-records.ts";
 
 const endStates: readonly EndState[] = ["done", "dead", "cancelled", "expired"];
 
@@ -20,10 +20,12 @@ interface Waiting {
   heapIndex: number;
 }
 
-/** Open jobs come by position, and then the outcomes by number. */
+/** What is no job comes first, then the open jobs by position, and then the outcomes by number. */
 function isBefore({ restored: one }: Waiting, { restored: other }: Waiting): boolean {
-  const byOutcome = (one.record.outcomeNumber ?? 0) - (other.record.outcomeNumber ?? 0);
-  const byPosition = one.record.position - other.record.position;
+  const oneJob = jobIn(one.record);
+  const otherJob = jobIn(other.record);
+  const byOutcome = (oneJob?.outcomeNumber ?? 0) - (otherJob?.outcomeNumber ?? 0);
+  const byPosition = (oneJob?.position ?? 0) - (otherJob?.position ?? 0);
   return (byOutcome || byPosition || one.sequence - other.sequence) < 0;
 }
 
@@ -46,17 +48,17 @@ export function* restoreRecords(
     waiting.put({ restored, heapIndex: -1 });
     yield undefined;
   }
-  const held: Job[] = [];
+  const paused: Job[] = [];
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const { restored } = next;
     const { sequence } = restored;
     restoreRecord(state, restored, nowMs);
     const job = store.get(sequence);
-    if (job instanceof Job && job.holds > 0 && job.state === "ready") held.push(job);
+    if (job instanceof Job && job.pauses > 0 && job.state === "ready") paused.push(job);
     yield sequence;
   }
-  // A hold changes no position, because ordering keys follow those.
-  for (const job of held.sort((one, other) => one.readySinceMs - other.readySinceMs)) {
+  // A pause changes no position, because ordering keys follow those.
+  for (const job of paused.sort((one, other) => one.readySinceMs - other.readySinceMs)) {
     store.moveToBack(job);
     yield undefined;
   }
@@ -65,13 +67,29 @@ export function* restoreRecords(
 /** Takes over one record of any kind. */
 export function restoreRecord(state: DemandState, restored: RestoredRecord, nowMs: number): void {
   const { store, schedules, pauses } = state;
-  const kind = restored.record.state;
-  if (kind === "hold") store.limiter.restoreHold(restored);
-  else if (kind === "key") store.retainedKeys.restore(restored);
-  else if (kind === "schedule") schedules.restore(restored);
-  else if (kind === "pause") pauses.restore(restored);
-  else if (kind === "batch") store.batches.restore(restored);
-  else restoreJob(state, restored, nowMs);
+  const { record, recordedAtMs, sequence } = restored;
+  const from = <Value>(value: Value) => ({ record: value, recordedAtMs, sequence });
+  switch (record.case) {
+    case "job":
+      return restoreJob(state, from(record.value), nowMs);
+    case "receipt": {
+      const { jobId, producerId, addNumber: number } = record.value;
+      const slot = { sequence, isDetached: true };
+      return store.receipts.add({ producerId, number }, jobId, slot, nowMs);
+    }
+    case "key":
+      return store.retainedKeys.restore(from(record.value));
+    case "batch":
+      return store.batches.restore(from(record.value));
+    case "pause":
+      return pauses.restore(from(record.value));
+    case "tenant":
+      return store.limiter.restoreTenant(from(record.value));
+    case "schedule":
+      return schedules.restore(from(record.value));
+    default:
+      assertNever(record);
+  }
 }
 
 /** Lets each restored lease last a whole duration from now, however long the restore has taken. */
@@ -85,15 +103,18 @@ export function renewLeases({ store, options }: DemandState, nowMs: number): voi
   }
 }
 
-function restoreJob(state: DemandState, restored: RestoredRecord, nowMs: number): void {
+export function restoreJob(
+  state: DemandState,
+  restored: RestoredRecord<JobRecord>,
+  nowMs: number,
+): void {
   const { record, recordedAtMs, sequence } = restored;
   const { store } = state;
-  const isDetached = isReceipt(record);
   if (record.producerId !== "") {
     const addId = { producerId: record.producerId, number: record.addNumber };
-    store.receipts.add(addId, record.id, { sequence, isDetached }, nowMs);
+    store.receipts.add(addId, record.id, { sequence, isDetached: false }, nowMs);
   }
-  if (isDetached || store.sequenceOfForeign(record.id) !== undefined) return;
+  if (store.sequenceOfForeign(record.id) !== undefined) return;
   const job = jobFromRecord(record, sequence, recordedAtMs);
   store.add(job, recordedAtMs + Math.min(record.readyInMs, maxDelayMs), nowMs);
   // The waiting time continues from the previous primary.
@@ -125,7 +146,12 @@ export function addContinuation(record: JobRecord, job: KnownJob, nowMs: number)
  * duration from now, because renewals are not records. An ended one lets the queue recognize a
  * settlement that is sent again.
  */
-function continueJob(state: DemandState, job: Job, from: RestoredRecord, nowMs: number): void {
+function continueJob(
+  state: DemandState,
+  job: Job,
+  from: RestoredRecord<JobRecord>,
+  nowMs: number,
+): void {
   const { store, channels } = state;
   const { record, recordedAtMs } = from;
   const last = record.lease;

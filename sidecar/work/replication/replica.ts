@@ -1,9 +1,9 @@
 /** A pod's replica of the queue, and its end of the stream that backup-stream.ts sends. */
-import type { Job, Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Records } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Changes, Confirmed } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { QueueVersion, Term } from "../../terms/queue-term.ts";
 import { type Charge, chargeOf, noCharge } from "../core/memory-charge.ts";
-import type { RestoredRecord } from "../jobs/state-records.ts";
+import { jobIn, type QueueRecord, type RestoredRecord } from "../jobs/state-records.ts";
 import type { DemandQueue, QueueNumbers } from "../queue/demand-queue.ts";
 import { confirmedMessage } from "./pod-messages.ts";
 
@@ -13,11 +13,7 @@ import { confirmedMessage } from "./pod-messages.ts";
  */
 const deliveryGap = 1_000;
 
-/** A job as a replica has it. The durations in its record count from `recordedAtMs`. */
-interface TimedRecord {
-  readonly record: Job;
-  readonly recordedAtMs: number;
-}
+type TimedRecord = Omit<RestoredRecord, "sequence">;
 
 /** Which state of which queue a replica has. */
 interface ReplicaState {
@@ -261,29 +257,30 @@ function payloadOf({ heapBytes, totalBytes }: Charge): number {
 function share(sequence: number, old: Snapshot["jobs"], jobs: Snapshot["jobs"]): number {
   const before = old.get(sequence);
   const record = jobs.get(sequence)?.record;
-  if (record === undefined) return 0;
-  const { request, outcome } = record;
+  if (before !== undefined && isSameAdd(before.record, record)) jobs.set(sequence, before);
+  const job = jobIn(record);
+  if (job === undefined) return 0;
+  const { request, outcome } = job;
   const otherBytes =
     (outcome?.kind.case === "result" ? outcome.kind.value.length : 0) +
-    (record.checkpoint?.data.length ?? 0);
-  if (before === undefined || !hasSameBytes(before.record.request, request)) {
+    (job.checkpoint?.data.length ?? 0);
+  const oldRequest = jobIn(before?.record)?.request;
+  if (oldRequest === undefined || !hasSameBytes(oldRequest, request)) {
     return request.length + otherBytes;
   }
-  record.request = before.record.request;
-  const isConstant = record.state === "key" || record.state === "receipt";
-  const isSame =
-    isConstant &&
-    record.options?.idempotencyKey === before.record.options?.idempotencyKey &&
-    identifying.every((it) => record[it] === before.record[it]);
-  // The job id of a key's record is its primary's, and means nothing.
-  if (isSame && (record.state === "key" || record.id === before.record.id)) {
-    jobs.set(sequence, before);
-  }
+  job.request = oldRequest;
   return otherBytes;
 }
 
-/** The fields that tell one key or receipt from another. */
-const identifying = ["state", "receiptFor", "producerId", "addNumber"] as const;
+/** Whether both are the key or the receipt of the same add. */
+function isSameAdd(one: QueueRecord, other: QueueRecord | undefined): boolean {
+  if (one.case === "key" && other?.case === "key") {
+    return one.value.jobId === other.value.jobId && one.value.key === other.value.key;
+  }
+  if (one.case !== "receipt" || other?.case !== "receipt") return false;
+  const fields = ["jobId", "producerId", "addNumber"] as const;
+  return fields.every((it) => one.value[it] === other.value[it]);
+}
 
 function hasSameBytes(one: Uint8Array, other: Uint8Array): boolean {
   if (one.length !== other.length) return false;
@@ -292,11 +289,14 @@ function hasSameBytes(one: Uint8Array, other: Uint8Array): boolean {
 }
 
 function* recordsOf({ jobs }: Snapshot, hasLeases: boolean): Generator<RestoredRecord> {
-  for (const [sequence, { record: stored, recordedAtMs }] of jobs) {
-    const record = hasLeases
-      ? stored
-      : { ...stored, delivery: stored.delivery + deliveryGap, lease: undefined };
-    yield { record, recordedAtMs, sequence };
+  for (const [sequence, { record, recordedAtMs }] of jobs) {
+    if (hasLeases || record.case !== "job") {
+      yield { record, recordedAtMs, sequence };
+      continue;
+    }
+    const delivery = record.value.delivery + deliveryGap;
+    const value = { ...record.value, delivery, lease: undefined };
+    yield { record: { case: "job", value }, recordedAtMs, sequence };
   }
 }
 
@@ -304,9 +304,11 @@ function* recordsOf({ jobs }: Snapshot, hasLeases: boolean): Generator<RestoredR
 function storeRecords(jobs: Snapshot["jobs"], records: Records["records"], nowMs: number): void {
   for (const sent of records) {
     const sequence = Number(sent.sequence);
-    const request = sent.hasSameRequest ? jobs.get(sequence)?.record.request : undefined;
-    const record = sent.job && request ? { ...sent.job, request } : sent.job;
-    if (record === undefined) jobs.delete(sequence);
+    const { kind } = sent;
+    const request = sent.hasSameRequest ? jobIn(jobs.get(sequence)?.record)?.request : undefined;
+    const record =
+      kind.case === "job" && request ? { ...kind, value: { ...kind.value, request } } : kind;
+    if (record.case === undefined) jobs.delete(sequence);
     else jobs.set(sequence, { record, recordedAtMs: nowMs });
   }
 }

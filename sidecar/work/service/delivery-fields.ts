@@ -4,7 +4,7 @@ import type { PulledJob } from "./work-service.ts";
 
 /** The fields of a pull in JSON. Those that are undefined are left out of it. */
 export function deliveryFields(job: PulledJob) {
-  const { id, lease, attempt, isLastAttempt, holds, deadlineMs, traceparent } = job;
+  const { id, lease, attempt, isLastAttempt, pauses, deadlineMs, traceparent } = job;
   const { kind, tenant, batch, generation } = job;
   const deadline = deadlineMs === undefined ? undefined : formatDurationMs(deadlineMs);
   return {
@@ -12,7 +12,7 @@ export function deliveryFields(job: PulledJob) {
     lease,
     attempt,
     isLastAttempt,
-    holds,
+    pauses,
     deadline,
     createdAt: dateOf(job.createdEpochMs),
     scheduledAt: dateOf(job.scheduledEpochMs),
@@ -30,14 +30,14 @@ export function deliveryFields(job: PulledJob) {
  */
 export function deliveryHeaders(job: PulledJob): Record<string, string> {
   const { deadline, createdAt, scheduledAt } = deliveryFields(job);
-  const { id, lease, attempt, isLastAttempt, holds, traceparent } = job;
+  const { id, lease, attempt, isLastAttempt, pauses, traceparent } = job;
   const { kind, tenant, batch, generation, checkpoint } = job;
   return {
     "spillway-job-id": id,
     "spillway-lease": lease,
     "spillway-attempt": String(attempt),
     ...(isLastAttempt && { "spillway-is-last-attempt": "true" }),
-    ...(holds !== undefined && { "spillway-holds": String(holds) }),
+    ...(pauses !== undefined && { "spillway-pauses": String(pauses) }),
     ...(deadline !== undefined && { "spillway-deadline": deadline }),
     ...(createdAt !== undefined && { "spillway-created-at": createdAt }),
     ...(scheduledAt !== undefined && { "spillway-scheduled-at": scheduledAt }),

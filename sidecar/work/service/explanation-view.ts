@@ -3,12 +3,13 @@ import type { ExplanationView } from "./work-service.ts";
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { Explanation, Reason } from "../queue/explanation.ts";
+import { limitNameOf } from "../jobs/limiter.ts";
 import { oneLine } from "../core/one-line.ts";
 
 /** An application's text is truncated to this length in the message. The facts have all of it. */
 const maxDetailLength = 300;
 
-const scopeNames = { demand: "the Demand", perTenant: "its tenant" } as const;
+const scopeNames = { demand: "the Demand", perTenant: "its tenant", tenant: "its tenant" } as const;
 
 type ReasonView = ExplanationView["reasons"][number];
 
@@ -20,12 +21,15 @@ export function explanationViewOf(
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 
-/** An explanation without the ids of other jobs, and without the text of an error. */
+/** An explanation without the ids of other jobs, the text of an error, and the reason of a pause. */
 export function redactedExplanation(view: ExplanationView): ExplanationView {
   const redacted = ({ code, message, facts }: ReasonView): ReasonView => {
     const { jobId, ...others } = facts;
     if (code === "ENDED") {
       return { code, message: message.split(": ", 2).join(": "), facts: { ...facts, detail: "" } };
+    }
+    if (code === "TENANT_PAUSED") {
+      return { code, message: message.split(": ", 1).join(), facts: { ...facts, reason: "" } };
     }
     const text = typeof jobId === "string" ? message.replace(jobId, "another job") : message;
     return { code, message: text, facts: others };
@@ -59,14 +63,11 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       const message = `worker ${worker} has it, but is not connected. Its lease ends at ${until}`;
       return { code, message, facts: { worker, until } };
     }
-    case "KEY_HELD": {
-      const until = dateAfter(reason.remainingMs, nowEpochMs);
-      const message = `a worker has put its tenant on hold until ${until}`;
-      return { code: reason.code, message, facts: { until } };
-    }
+    case "TENANT_PAUSED":
+      return pausedView(reason, nowEpochMs);
     case "RATE_LIMITED": {
       const { code, scope, remainingMs } = reason;
-      const allows = `rateLimit.${scope} allows the next job of ${scopeNames[scope]}`;
+      const allows = `${limitNameOf(reason)} allows the next job of ${scopeNames[scope]}`;
       if (remainingMs === Infinity) {
         const message = `${allows} after the backup has confirmed the last ones`;
         return { code, message, facts: { scope } };
@@ -81,6 +82,16 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       return { code, message: messageOf(reason), facts };
     }
   }
+}
+
+function pausedView(
+  { code, reason, remainingMs }: Extract<Reason, { readonly code: "TENANT_PAUSED" }>,
+  nowEpochMs: number,
+): ReasonView {
+  const until = remainingMs === Infinity ? undefined : dateAfter(remainingMs, nowEpochMs);
+  const why = reason === "" ? "" : `: ${oneLine(reason, maxDetailLength)}`;
+  const message = `its tenant is paused until ${until ?? "it is resumed"}${why}`;
+  return { code, message, facts: { reason, ...(until !== undefined && { until }) } };
 }
 
 function runningView(reason: Extract<Reason, { readonly code: "RUNNING" }>): ReasonView {
@@ -110,7 +121,7 @@ function messageOf(
         | "DEMAND_REMOVED"
         | "WORKER_LOST"
         | "RUNNING"
-        | "KEY_HELD"
+        | "TENANT_PAUSED"
         | "RATE_LIMITED";
     }
   >,
@@ -123,7 +134,7 @@ function messageOf(
     case "MAX_RUNNING": {
       const { scope, limit, percentage } = reason;
       const origin = percentage === undefined ? "" : ` (${percentage} of the workers' slots)`;
-      return `maxRunning.${scope} is reached: ${scopeNames[scope]} may run ${formatCount(limit, "job")} at once${origin}`;
+      return `${limitNameOf(reason)} is reached: ${scopeNames[scope]} may run ${formatCount(limit, "job")} at once${origin}`;
     }
     case "LOWER_PRIORITY":
       return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that its tenant starts`;

@@ -13,8 +13,8 @@ export const reasonCodes = [
   "ORDERING_KEY_BLOCKED",
   /** An earlier job with the same unique key has not ended yet. */
   "UNIQUE_KEY_BLOCKED",
-  /** A worker has failed a job with `holdKey`, so no job of that tenant starts. */
-  "KEY_HELD",
+  /** A call or a worker has paused the job's tenant. `reason` says why. */
+  "TENANT_PAUSED",
   /** As many jobs run as `maxRunning` allows, for the Demand or for the job's tenant. */
   "MAX_RUNNING",
   /** `rateLimit` allows no job yet, for the Demand or for the job's tenant. */

@@ -6,6 +6,7 @@ import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/que
 import type { Term } from "../../terms/queue-term.ts";
 import type { JobState } from "../core/job.ts";
 import { parseJobId } from "../core/job-id.ts";
+import type { QueueRecord } from "../jobs/state-records.ts";
 
 /** A term that is not renewed may be taken after this time, by the database's clock. */
 export const termMs = 5_000;
@@ -51,8 +52,8 @@ export interface Cursor {
 }
 
 /** A record, whose durations count from `ageMs` ago. */
-export interface AgedRecord {
-  readonly record: JobRecord;
+export interface AgedRecord<Value = JobRecord> {
+  readonly record: Value;
   readonly ageMs: number;
   /** The sequence that it had at its last write. 0 if it has had none. */
   readonly sequence: number;
@@ -102,13 +103,13 @@ export interface Merge {
 export interface RowChange {
   readonly rowId: number;
   readonly sequence: number;
-  /** Undefined: the row is deleted. */
+  /** Undefined: the row is deleted, and only its receipt stays. */
   readonly record: JobRecord | undefined;
   /** A schedule has added the job, so the row is inserted. */
   readonly isNew: boolean;
   /** It was redriven, and goes behind the others of its lane and of its ordering key. */
   readonly isRedriven: boolean;
-  /** It has held its tenant, or sleeps, and goes behind the others of its lane when due. */
+  /** It has paused its tenant, or sleeps, and goes behind the others of its lane when due. */
   readonly goesBack: boolean;
   /** It is delayed, and no worker has its kind. */
   readonly isUnserved: boolean;
@@ -118,10 +119,10 @@ export interface RowChange {
   readonly failure: { readonly code: string; readonly pattern?: string | undefined } | undefined;
 }
 
-/** The change of a hold, a pause or a schedule. Without a record, it is deleted. */
+/** The change of a tenant, a pause or a schedule. Without a record, it is deleted. */
 export interface StateChange {
   readonly sequence: number;
-  readonly record: JobRecord | undefined;
+  readonly record: QueueRecord | undefined;
 }
 
 /** Those that have a `term` fail unless it is still the Demand's term, on the same server. */
@@ -194,7 +195,7 @@ interface Results {
   poll: object;
   /** `rows` has the running ones, those of schedules, and the last outcomes, the oldest first. */
   start: ReadRows & {
-    readonly states: readonly AgedRecord[];
+    readonly states: readonly AgedRecord<QueueRecord>[];
     readonly spareRows: readonly RowName[];
   };
   load: ReadRows;

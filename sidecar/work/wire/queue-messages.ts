@@ -117,8 +117,6 @@ export function resultOf(
       const isOwn = plain.case === "job" || plain.case === "page" || plain.case === "refusal";
       return isOwn || plain.case === undefined ? undefined : { ok: true, ...plain };
     }
-    default:
-      return { ok: true, ...kind };
   }
 }
 

@@ -1,14 +1,16 @@
-/** Validates the records of jobs. */
+/** Validates the records of a queue. */
 import {
   type Debounce,
   type Job,
   type JobInfo,
   type Record as QueueRecord,
   type RunningLease,
+  type TenantRecord,
 } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { maxKeyLength } from "../../../runtime/pure/job-key.ts";
 import { batchLimits } from "../core/batch-id.ts";
 import { countErrorChars } from "../jobs/job-attempts.ts";
+import { validateSettings } from "../jobs/tenant-records.ts";
 import { largestPayloadBytes, maxErrorChars } from "../core/limits.ts";
 import { isJobId } from "../core/job-id.ts";
 import { workMessageLimits } from "./work-messages.ts";
@@ -48,8 +50,36 @@ function isValidOption(value: unknown): boolean {
   return typeof value !== "number" || isTime(value);
 }
 
-export function isValidRecord({ sequence, job }: QueueRecord): boolean {
-  return isCounter(Number(sequence)) && (job === undefined || isValidJob(job));
+export function isValidRecord({ sequence, kind }: QueueRecord): boolean {
+  return isCounter(Number(sequence)) && isValidKind(kind);
+}
+
+function isValidKind({ case: kind, value }: QueueRecord["kind"]): boolean {
+  switch (kind) {
+    case "job":
+      return isJobId(value.id) && isValidJob(value);
+    case "schedule":
+      return isValidJob(value);
+    case "receipt":
+      return isJobId(value.jobId) && isValidOption(value.producerId) && isCounter(value.addNumber);
+    case "key":
+      return isJobId(value.jobId) && Object.values(value).every(isValidOption);
+    case "batch": {
+      const cursorLength = value.state?.cursor?.length ?? 0;
+      return cursorLength <= batchLimits.cursorLength && Object.values(value).every(isValidOption);
+    }
+    case "pause":
+      return Object.values(value).every(isValidOption);
+    case "tenant":
+      return isValidTenant(value);
+    case undefined:
+      return true;
+  }
+}
+
+function isValidTenant({ name, settings, pause }: TenantRecord): boolean {
+  const areSettingsValid = settings === undefined || validateSettings(settings) === undefined;
+  return areSettingsValid && [name, ...Object.values(pause ?? {})].every(isValidOption);
 }
 
 /**
@@ -57,18 +87,16 @@ export function isValidRecord({ sequence, job }: QueueRecord): boolean {
  * close the connection, and an invalid job id the channel.
  */
 function canBeForwarded(job: Job): boolean {
-  const { id, state, digest, producerId, worker, schedule, batch, options } = job;
+  const { state, digest, producerId, worker, schedule, batch, options } = job;
   const strings = [state, digest, producerId, worker, schedule];
   const { kind } = job.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
-    isJobId(id) &&
     (job.receiptFor === "" || isJobId(job.receiptFor)) &&
     strings.every((text = "") => text.length <= maxTextLength) &&
     isValidOption(batch) &&
     (options === undefined || Object.values(options).every(isValidOption)) &&
     countErrorChars(job) <= maxErrorChars &&
-    (job.batchState?.cursor?.length ?? 0) <= batchLimits.cursorLength &&
     Math.max(job.request.length + (job.checkpoint?.data.length ?? 0), resultBytes) <=
       largestPayloadBytes
   );
@@ -84,7 +112,7 @@ function isValidJob(job: Job): boolean {
     hasValidTimes(job) &&
     job.errors.every(hasValidTimes) &&
     counts.every((it) => it < maxCount) &&
-    (job.holds ?? 0) < maxCount &&
+    (job.pauses ?? 0) < maxCount &&
     isTime(job.createdEpochMs ?? 0) &&
     isTime(job.scheduleEpochMs ?? 0) &&
     isTime(job.rewoundFromEpochMs ?? 0) &&

@@ -12,7 +12,7 @@ import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { CapabilityInput, Settlement } from "./capability-events.ts";
 import { closeIfIdle } from "./capability-channels.ts";
-import { releaseForHold } from "./capability-intake.ts";
+import { releaseForPause } from "./capability-intake.ts";
 import type { CapabilityState } from "./capability-state.ts";
 import { type HeldLease, leaseKey, type PoolChannel } from "./held-lease.ts";
 import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
@@ -82,7 +82,7 @@ export function handleLeaseAction(
       if (action.kind === "complete") state.runTimes.add(nowMs - (lease.startedAtMs ?? nowMs));
       else state.runTimes.forget();
       settle(state, lease, { settlement: action, calls: [call] }, nowMs);
-      if (action.kind === "fail" && (action.holdKeyMs ?? 0) > 0) releaseForHold(state, lease);
+      if (action.kind === "fail" && (action.pauseTenantMs ?? 0) > 0) releaseForPause(state, lease);
       return;
     case "settling":
       joinSettlement(state, lease, call, action);
@@ -106,8 +106,8 @@ export function settle(
   nowMs: number,
 ): void {
   const { settlement } = request;
-  // A hold uses no attempt anyway, and must reach the queue.
-  const isExcused = state.isRestarting && settlement.kind === "fail" && !settlement.holdKeyMs;
+  // A pause uses no attempt anyway, and must reach the queue.
+  const isExcused = state.isRestarting && settlement.kind === "fail" && !settlement.pauseTenantMs;
   const message = settlementMessage(lease, isExcused ? restartRelease : settlement);
   if (lease.save !== undefined) state.endSave(lease, { kind: "refused", refusal: settledFirst });
   lease.settlement = { name: settlement.kind, message, calls: request.calls };
@@ -317,12 +317,12 @@ function settlementMessage(lease: HeldLease, settlement: FinalSettlement): ToDem
     case "fail": {
       const error = errorMessage(settlement.error);
       const value = { $typeName: "spillway.work.v1.Fail", lease: wire, error } as const;
-      const { delayMs, holdKeyMs } = settlement;
+      const { delayMs, pauseTenantMs } = settlement;
       const delay = delayMs !== undefined && { delayMs: Math.max(0, Math.round(delayMs)) };
       // NaN and Infinity could not be encoded.
-      const holdMs = Math.min(Math.round(holdKeyMs ?? 0), maxDurationMs);
-      const hold = holdMs > 0 && { holdKeyMs: holdMs };
-      return toDemand({ case: "fail", value: { ...value, ...delay, ...hold } });
+      const pauseMs = Math.min(Math.round(pauseTenantMs ?? 0), maxDurationMs);
+      const pause = pauseMs > 0 && { pauseTenantMs: pauseMs };
+      return toDemand({ case: "fail", value: { ...value, ...delay, ...pause } });
     }
     case "reject": {
       const error = errorMessage(settlement.error);

@@ -87,8 +87,8 @@ export interface PoolChannel {
   backlog: number;
   /** As the last Admit said. */
   mayLeaseAhead: boolean;
-  /** The lease that has held a tenant. Deliveries go back until its Fail is confirmed. */
-  holdToken?: string | undefined;
+  /** The lease that has paused a tenant. Deliveries go back until its Fail is confirmed. */
+  pauseToken?: string | undefined;
   /**
    * When the demand last went from no credit to some, had credit withdrawn, or delivered a job.
    */

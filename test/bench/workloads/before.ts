@@ -1,6 +1,6 @@
 /**
- * The part `before` compares the rates of plain jobs on both stores, and the memory of one that
- * waits, with the checkout `BEFORE`. Without that variable it measures nothing.
+ * The part `before` compares the rates of plain jobs and of those of tenants on both stores, and
+ * the memory of a job that waits, with the checkout `BEFORE`. Without that it measures nothing.
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -10,6 +10,11 @@ import type { Part } from "../sessions/part.ts";
 import { startSpillways } from "./queue-system.ts";
 import { inRounds, type Plan } from "./rounds.ts";
 
+const backlogs = [
+  { jobs: "plain jobs", tenants: undefined, goal: ">= 0.95" },
+  { jobs: "the jobs of 1,000 tenants", tenants: 1_000, goal: ">= 0.85" },
+] as const;
+
 export const before: Part<Plan> = async (plan, figures) => {
   const earlier = process.env["BEFORE"];
   if (!earlier) return [];
@@ -18,13 +23,16 @@ export const before: Part<Plan> = async (plan, figures) => {
   const ratios: BenchRatio[] = [];
   for (const store of ["Memory", "Postgres"] as const) {
     await using stack = new AsyncDisposableStack();
-    const [add, drain] = [`${store}: bulk add of plain jobs`, `${store}: drain of plain jobs`];
-    const count = plan.share * 20_000;
-    await inRounds(plan, figures, await startSpillways(stack, store), async (system, own) => {
-      await system.measureRate(own, add, "fill", { count, sizeBytes: 128 });
-      await system.measureRate(own, drain, "drain", { count, slots: 64 });
-    });
-    ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), ">= 0.95")));
+    const systems = await startSpillways(stack, store);
+    for (const { jobs, tenants, goal } of backlogs) {
+      const [add, drain] = [`${store}: bulk add of ${jobs}`, `${store}: drain of ${jobs}`];
+      const count = plan.share * 20_000;
+      await inRounds(plan, figures, systems, async (system, own) => {
+        await system.measureRate(own, add, "fill", { count, sizeBytes: 128, tenants });
+        await system.measureRate(own, drain, "drain", { count, slots: 64 });
+      });
+      ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), goal)));
+    }
   }
   const memory = "memory of a plain job that waits";
   const script = join(import.meta.dirname, "../work/job-heap.ts");

@@ -39,6 +39,8 @@ export interface Client {
   clear?(queue: string): Promise<unknown>;
   /** Works for all queues. @returns a function that stops the worker. */
   work(slots: number, run: (job: Job) => Promise<void>): Promise<() => Promise<unknown>>;
+  /** Only Spillway has it. */
+  tenant?(queue: string, name: string): Sdk.Tenant;
 }
 
 /**
@@ -76,6 +78,7 @@ async function spillway({ address, queues, checkout = "" }: ClientSetup): Promis
       jobs.length === 1
         ? demandOf(name).add(jobs[0], optionsOf?.(0))
         : demandOf(name).addMany(jobs, optionsOf && ((_, index) => optionsOf(index))),
+    tenant: (name, tenant) => demandOf(name).tenant(tenant),
     clear: (name) => demandOf(name).cancelMany({ all: true }),
     async work(concurrency, run) {
       const all = queues.map((name) => {

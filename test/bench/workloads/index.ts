@@ -16,6 +16,7 @@ import type { BenchRun, BenchSize } from "../report.ts";
 import { before } from "./before.ts";
 import { express } from "./express.ts";
 import { sizes, slots } from "./jobs.ts";
+import { managed } from "./managed.ts";
 import { demands, postgres } from "./postgres.ts";
 import { plans } from "./rounds.ts";
 import { tenants } from "./tenants.ts";
@@ -32,6 +33,9 @@ export const runBench: BenchRun = (size, _progress, parts) => {
 if (import.meta.main) {
   execFileSync("ip", ["link", "set", "lo", "up"]);
   const [size, ...parts] = process.argv.slice(2);
-  const run = benchOf({ postgres, demands, slots, sizes, express, tenants, before }, plans);
+  const run = benchOf(
+    { postgres, demands, slots, sizes, express, tenants, managed, before },
+    plans,
+  );
   process.send?.(await run(size as BenchSize, (line) => process.stderr.write(`${line}\n`), parts));
 }

@@ -60,6 +60,18 @@ const commands = {
     return (1_000 * (count - skipped)) / (endMs - startMs);
   },
 
+  /** Configures every other tenant. The rest are paused, and get a job each. */
+  async manage({ tenants }: { tenants: number }): Promise<void> {
+    const [queue = ""] = setup.queues;
+    const all = Array.from({ length: tenants }, (_, index) => client.tenant?.(queue, `m-${index}`));
+    const settings = { weight: 2, maxRunning: 10, rateLimit: { perSecond: 50 } };
+    await Promise.all(
+      all.map(async (it, index) => (index % 2 ? it?.configure(settings) : it?.pause())),
+    );
+    const others = Array<Job>(tenants / 2 - 1).fill(jobOf(128));
+    await client.add(queue, [jobOf(128), ...others], (index) => ({ tenant: `m-${2 * index}` }));
+  },
+
   /** Starts a worker that stays, and notes how long its jobs have waited. */
   async work({ slots }: { slots: number }): Promise<void> {
     await client.work(slots, async ({ addedAtMs = NaN }) => void waitsMs.push(nowMs() - addedAtMs));

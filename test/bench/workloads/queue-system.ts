@@ -20,7 +20,7 @@ import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 type Input<Name extends keyof Commands> = Parameters<Commands[Name]>[0];
 
-const producerCommands = ["fill", "trickle", "flood", "addSmall", "clear"];
+const producerCommands = ["fill", "trickle", "flood", "addSmall", "clear", "manage"];
 
 const quiet: Spawn = (command, args) => spawn(command, args, { stdio: "ignore" });
 

@@ -64,6 +64,17 @@ function producerMethods(demand: string, socket: string) {
     discardMany: change("discard"),
     pause: async () => (await change("pause")()).hasChanged,
     resume: async () => (await change("resume")()).hasChanged,
+    tenants: (options = {}) => get(`${demand}/tenants`, options),
+    async tenant(tenant: string, method: string, fields = {}) {
+      if (method !== "status") {
+        const response = await change(`tenants/${method}`)({ tenant }, fields);
+        return response.hasChanged ?? response;
+      }
+      const { oldestReadySeconds, pause, ...status } = await get(`${demand}/tenants/status`, {
+        tenant,
+      });
+      return { ...status, pause, oldestReadyMs: 1_000 * oldestReadySeconds };
+    },
   };
 }
 
@@ -85,7 +96,7 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
   const work = async (job: Json): Promise<Settlement> => {
     const { id, lease, attempt, request: task } = job;
     leases.set(id, lease);
-    report({ holds: 0, ...job, type: "started", name: task.name });
+    report({ pauses: 0, ...job, type: "started", name: task.name });
     const isCancelled = task.hang && (await hangOf(lease).promise) === "cancelled";
     if (!isCancelled) return settlementOf(task, attempt);
     report({ type: "cancelled", id });
@@ -119,10 +130,12 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
 type Settlement = readonly [verb: string, body: unknown];
 
 function settlementOf(task: Task, attempt: number): Settlement {
-  const { failures = 0, retryMs: delayMs, holdKeyMs, throws, reject, result = null } = task;
+  const { failures = 0, retryMs: delayMs, pauseTenantMs, throws, reject, result = null } = task;
   if (task.snoozeMs) return ["release", renamed({ sleepMs: task.snoozeMs })];
   if (attempt <= failures) return ["fail", renamed({ error: { code: "NOT_YET" }, delayMs })];
-  if (holdKeyMs) return ["fail", renamed({ holdKeyMs })];
+  if (pauseTenantMs) {
+    return ["fail", renamed({ error: { code: "TOO_FAST", message: "Wait." }, pauseTenantMs })];
+  }
   if (throws) return ["fail", { error: { code: "Error", message: throws } }];
   return reject ? ["reject", { error: reject }] : ["complete", result];
 }

@@ -81,6 +81,11 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     'spillway_schedule_times{demand="thumbnails",schedule="leap",result="skipped"} 0',
   ]);
 
+  expect(metrics.match(/^spillway_demand_largest_tenant_share\b.*/gm)).toEqual([
+    'spillway_demand_largest_tenant_share{demand="thumbnails",state="ready"} 1',
+    'spillway_demand_largest_tenant_share{demand="thumbnails",state="running"} 1',
+  ]);
+
   const moved = demandManifest(({ spec }) => (spec.store = "Postgres"));
   writeFileSync(join(folder, "demand.yaml"), stringify(moved));
   const refusal = "spec.store cannot be changed";

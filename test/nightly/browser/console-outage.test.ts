@@ -29,7 +29,7 @@ const worker = `import { Capability, CML, RetryableError } from "spillway";
 CML.Config.useSidecar(process.env.SPILLWAY_SOCKET);
 const mailer = new Capability({ name: "mails", json: "mail" }, async ({ to }) => {
   const { status } = await fetch("http://127.0.0.1:${serverPort}/" + to);
-  if (status === 429) throw new RetryableError("SLOW_DOWN", "", { holdKeyMs: 86_400_000 });
+  if (status === 429) throw new RetryableError("SLOW_DOWN", "", { pauseTenantMs: 86_400_000 });
   return {};
 });
 process.once("SIGTERM", () => void mailer.close());`;

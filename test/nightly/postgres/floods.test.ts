@@ -1,6 +1,6 @@
 /** A million rows of other tenants wait for the primary, and a small tenant's jobs pass them. */
 import { expect, onTestFinished, test } from "vitest";
-import { Capability } from "../../../clients/typescript/index.ts";
+import { Capability, Demand } from "../../../clients/typescript/index.ts";
 import { Program } from "../../../clients/typescript/program.ts";
 import { PostgresNodes } from "../../integration/postgres/postgres-nodes.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -38,7 +38,9 @@ async function start() {
   const work = (request: unknown) => void (request === "small" && smallStarts.push(Date.now()));
   const worker = program.run(() => new Capability("mails", work));
   onTestFinished(() => worker.close());
-  return { pool: server.poolOf("shop"), smallStarts };
+  const mails = program.run(() => new Demand("mails"));
+  onTestFinished(() => mails.close());
+  return { pool: server.poolOf("shop"), mails, smallStarts };
 }
 
 skipUnless(hasPostgres(), needsPostgres)("a small tenant's job starts behind a million", () => {
@@ -59,5 +61,27 @@ skipUnless(hasPostgres(), needsPostgres)("a small tenant's job starts behind a m
     );
     // Unlike a time, this holds on a busy machine. In order of time, no row would be left.
     expect(rows[0].left).toBeGreaterThan(0.8 * count);
+  });
+});
+
+skipUnless(hasPostgres(), needsPostgres)("beside a million rows of another tenant", () => {
+  test("a small tenant is read and erased", { timeout: 300_000 }, async ({ annotate }) => {
+    const { pool, mails } = await start();
+    await mails.pause();
+    await pool.query(floodSql("mails", { count, state: "ready", tenant: "'large'" }));
+    await mails.addMany(Array(10).fill("small"), { tenant: "small" });
+    const timed = async <T>(name: string, call: () => Promise<T>): Promise<T> => {
+      const startMs = performance.now();
+      const result = await call();
+      await annotate(`${name} has taken ${Math.round(performance.now() - startMs)} ms.`);
+      return result;
+    };
+    const small = mails.tenant("small");
+    for (let tries = 1; tries <= 5; tries += 1) {
+      expect((await timed("status", () => small.status())).counts.ready).toBe(10);
+    }
+    expect(await timed("erase", () => small.erase())).toEqual({ changed: 10 });
+    const large = await timed("The large one's status", () => mails.tenant("large").status());
+    expect(large.counts.ready).toBe(count);
   });
 });

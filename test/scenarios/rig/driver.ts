@@ -18,10 +18,10 @@ export interface Task {
   readonly snoozeMs?: number;
   /** The attempts up to this number fail with `NOT_YET`. @default 0 */
   readonly failures?: number;
-  /** The delay after each such failure, and after a hold. @default the Demand's backoff */
+  /** The delay after each such failure, and after a pause. @default the Demand's backoff */
   readonly retryMs?: number;
-  /** The attempt fails with `TOO_FAST`, and holds the tenant for this long. */
-  readonly holdKeyMs?: number;
+  /** The attempt fails with `TOO_FAST`, and pauses the tenant for this long. */
+  readonly pauseTenantMs?: number;
   /** The worker throws an error of its language, which has this message and no code. */
   readonly throws?: string;
   /** The worker rejects the job with this error. */
@@ -54,8 +54,8 @@ export interface FunctionStep
   extends Pick<Task, "hang" | "steps" | "failures" | "retryMs" | "reject"> {
   readonly step: string;
   readonly maxAttempts?: number;
-  /** So many of its runs hold the tenant for a moment. */
-  readonly holds?: number;
+  /** So many of its runs pause the tenant for a moment. */
+  readonly pauses?: number;
 }
 
 /** Its `catch` takes every error, and then has the result `{ caught: CODE }` unless it rethrows. */
@@ -78,7 +78,7 @@ export interface DriverEvent {
   /** The name of the task, or of the step whose function runs. */
   readonly name?: string | undefined;
   readonly attempt?: number;
-  readonly holds?: number;
+  readonly pauses?: number;
   readonly kind?: string | undefined;
   readonly tenant?: string | undefined;
   readonly batchId?: string | undefined;
@@ -98,6 +98,7 @@ export interface DriverSetup {
 export interface Driver {
   /**
    * Calls a method of the Demand, or `finish`. `add` returns only the id, and `result` an `Ending`.
+   * `tenant` takes a name, a method of that tenant, and its arguments.
    * A refusal rejects with an error that has a `code`.
    */
   call(method: string, ...args: Json[]): Promise<Json>;

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import type { Demand, JobFilter, JobOptions } from "../../../clients/typescript/index.ts";
+import type { Demand, JobFilter, JobOptions, Tenant } from "../../../clients/typescript/index.ts";
 import type { JobState } from "../../../sidecar/work/core/job.ts";
 import type { Json } from "../../support/manifests.ts";
 import type { Difference } from "../differences.ts";
@@ -48,6 +48,7 @@ export class Queue {
   readonly pause = this.#method("pause");
   readonly resume = this.#method("resume");
   readonly lookupBatch = this.#method("lookupBatch");
+  readonly tenants = this.#method("tenants");
   readonly #fixture: Fixture;
   readonly #events: readonly DriverEvent[];
   readonly #lacks: readonly Feature[];
@@ -67,6 +68,21 @@ export class Queue {
   /** @returns the job's id. */
   add(task: Task = {}, options: JobOptions = {}): Promise<string> {
     return this.#fixture.driver.call("add", task, options);
+  }
+
+  tenant(name: string): Tenant {
+    const method =
+      (own: string) =>
+      (...args: Json[]) =>
+        this.#fixture.driver.call("tenant", name, own, ...args);
+    return {
+      name,
+      configure: method("configure"),
+      pause: method("pause"),
+      resume: method("resume"),
+      status: method("status"),
+      erase: method("erase"),
+    };
   }
 
   /** Adds a job, and waits for its end. @returns its id. */

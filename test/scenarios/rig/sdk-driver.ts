@@ -43,6 +43,10 @@ export class SdkDriver implements Driver {
       return undefined;
     }
     if (method === "result") return demand.result(args[0]).then((result) => ({ result }), endingOf);
+    if (method === "tenant") {
+      const [name, own, ...rest] = args;
+      return Reflect.get(demand.tenant(name), own)(...rest);
+    }
     const response = await Reflect.get(demand, method).apply(demand, args);
     return method === "add" || method === "addInTransaction" ? response.id : response;
   };
@@ -52,8 +56,8 @@ export class SdkDriver implements Driver {
   }
 
   async #work(task: Task, job: WorkContext): Promise<unknown> {
-    const { id, attempt, holds, kind, tenant, batchId, traceparent } = job;
-    const seen = { id, name: task.name, attempt, holds, kind, tenant, batchId, traceparent };
+    const { id, attempt, pauses, kind, tenant, batchId, traceparent } = job;
+    const seen = { id, name: task.name, attempt, pauses, kind, tenant, batchId, traceparent };
     this.#report({ type: "started", ...seen, scheduledAt: job.scheduledAt?.toISOString() });
     if (task.hang) await this.#hang(job);
     const results = await this.#calls(task.steps ?? [], job);
@@ -105,7 +109,7 @@ export class SdkDriver implements Driver {
       this.#report({ type: "step", id: job.id, name });
       if (step.hang) await this.#hang(job);
       await this.#calls(step.steps ?? [], job);
-      failAsTold(runs <= (step.holds ?? 0) ? { holdKeyMs: 1 } : step, runs);
+      failAsTold(runs <= (step.pauses ?? 0) ? { pauseTenantMs: 1 } : step, runs);
       return { key, attempt: job.attempt };
     };
     return job.step(name, work, { maxAttempts });
@@ -113,9 +117,9 @@ export class SdkDriver implements Driver {
 }
 
 function failAsTold(task: Task, attempt: number): void {
-  const { failures = 0, retryMs: delayMs, holdKeyMs, throws, reject } = task;
+  const { failures = 0, retryMs: delayMs, pauseTenantMs, throws, reject } = task;
   if (attempt <= failures) throw new RetryableError("NOT_YET", "Try again.", { delayMs });
-  if (holdKeyMs) throw new RetryableError("TOO_FAST", "Wait.", { holdKeyMs, delayMs });
+  if (pauseTenantMs) throw new RetryableError("TOO_FAST", "Wait.", { pauseTenantMs, delayMs });
   if (throws) throw new Error(throws);
   if (reject) throw new RejectError(reject.code, reject.message, { details: reject.details });
 }

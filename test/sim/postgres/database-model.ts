@@ -227,7 +227,9 @@ export class DatabaseModel {
     const states = [...this.#states.values()].flatMap(({ sequence, record, atMs }) =>
       record === undefined ? [] : { sequence, record, ageMs: this.#world.nowMs - atMs },
     );
-    const scheduled = states.map(({ record }) => rowIdOf(record.receiptFor));
+    const scheduled = states.map(({ record }) =>
+      record.case === "schedule" ? rowIdOf(record.value.receiptFor) : undefined,
+    );
     const open = [...this.#open].filter(
       (it) => it.state === "running" || scheduled.includes(it.rowId),
     );

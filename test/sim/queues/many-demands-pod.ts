@@ -14,6 +14,7 @@ import { contract, type Dependencies } from "../replication/dependencies.ts";
 import { Ticker } from "../replication/ticker.ts";
 import { compareContracts, type Connection, SimSidecar, type Transfer } from "../sim-sidecar.ts";
 import { Violation } from "../work/observed.ts";
+import { jobIn } from "../../../sidecar/work/jobs/state-records.ts";
 
 export interface Cluster extends Pick<Dependencies, "world" | "random" | "network"> {
   readonly sizes: readonly number[];
@@ -92,7 +93,8 @@ export class ManyDemandsPod extends SimSidecar {
       this.#fills.set(fill, records?.stream);
     }
     let bytes = 100;
-    for (const { job } of records?.records ?? []) bytes += 100 + (job?.request.length ?? 0);
+    for (const { kind } of records?.records ?? [])
+      bytes += 100 + (jobIn(kind)?.request.length ?? 0);
     const waitMs = Math.max(0, (this.#freeAtMs.get(to) ?? 0) - nowMs) + bytes / bytesPerMs;
     this.#freeAtMs.set(to, nowMs + waitMs);
     if (waitMs * bytesPerMs > maxQueuedBytes) {

@@ -3,6 +3,7 @@ import type { QueuePodEffect } from "../../../sidecar/work/replication/index.ts"
 import { deadTaken } from "../work/demand-effects.ts";
 import type { OneOutcome } from "../work/job-checkers.ts";
 import { type DemandTurn, type ObservedDemand, Violation, type Watcher } from "../work/observed.ts";
+import { jobIn } from "../../../sidecar/work/jobs/state-records.ts";
 
 /** How long the queues have been idle when `Sleep.end` is called. */
 export const idleMs = 10_000;
@@ -54,7 +55,7 @@ export class OneId implements Watcher {
     if (effect.type === "outcome" && effect.job.state === "dead") this.#died.add(effect.job.id);
     if (effect.type !== "reply" || effect.reply.kind !== "added" || !effect.reply.created) return;
     const { id, sequence } = effect.reply;
-    const { options } = demand.queue.record(sequence, 0) ?? {};
+    const { options } = jobIn(demand.queue.record(sequence, 0)) ?? {};
     const { tenant = "no tenant", kind = "no kind", idempotencyKey } = options ?? {};
     if (idempotencyKey === undefined) return;
     const key = `${idempotencyKey} of ${tenant} and ${kind} at ${demand.id}`;
@@ -79,7 +80,7 @@ export class KeyOrder implements Watcher {
     const open = this.#open.get(demand) ?? new Map<string, string>();
     this.#open.set(demand, open);
     for (const sequence of runsBegunBy(effect)) {
-      const { id = "", options } = demand.queue.record(sequence, 0) ?? {};
+      const { id = "", options } = jobIn(demand.queue.record(sequence, 0)) ?? {};
       const { tenant = "", orderingKey } = options ?? {};
       if (orderingKey !== undefined) open.set(id, `${orderingKey} of ${tenant}`);
     }

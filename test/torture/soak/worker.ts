@@ -7,8 +7,8 @@ import { stores, fresh, record, recordActivity, type Task } from "./workload.ts"
 
 async function run({ id, act }: Task, job: WorkContext, children: Demand<Task, string>) {
   if (act === "fail" && job.attempt === 1) throw new Error(fresh());
-  if (act === "hold" && job.holds === 0) {
-    throw new RetryableError("BUSY", fresh(), { holdKeyMs: 1_000 });
+  if (act === "hold" && job.pauses === 0) {
+    throw new RetryableError("BUSY", fresh(), { pauseTenantMs: 1_000 });
   }
   if (act === "hang" && !job.signal.aborted) await once(job.signal, "abort");
   if (act === "steps") {

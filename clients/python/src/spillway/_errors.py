@@ -141,7 +141,7 @@ class RetryableError(_CodedError):
 
     Args:
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
-        hold_key_seconds: No job with this job's tenant starts for this long, and the
+        pause_tenant_seconds: No job with this job's tenant starts for this long, and the
             attempt is not counted. Use it for a 429 of another API. Jobs without a tenant
             share one.
     """
@@ -153,13 +153,13 @@ class RetryableError(_CodedError):
         *,
         details: Any = None,
         delay_seconds: float | None = None,
-        hold_key_seconds: float | None = None,
+        pause_tenant_seconds: float | None = None,
     ) -> None:
         super().__init__(code, message)
         self.details = details
         self.delay_ms = None if delay_seconds is None else to_ms("delay_seconds", delay_seconds)
-        self.hold_key_ms = (
-            None if hold_key_seconds is None else to_ms("hold_key_seconds", hold_key_seconds)
+        self.pause_tenant_ms = (
+            None if pause_tenant_seconds is None else to_ms("pause_tenant_seconds", pause_tenant_seconds)
         )
 
 
@@ -267,7 +267,7 @@ def deciding_error(error: BaseException) -> BaseException:
         return leaves[0]
     retryable = [it for it in leaves if isinstance(it, RetryableError)]
     if len(retryable) == len(leaves):
-        return max(retryable, key=lambda it: (it.hold_key_ms or 0, it.delay_ms or 0))
+        return max(retryable, key=lambda it: (it.pause_tenant_ms or 0, it.delay_ms or 0))
     return error
 
 

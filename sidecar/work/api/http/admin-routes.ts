@@ -1,9 +1,8 @@
 /**
- * The routes that administer a Demand. They count and change its jobs by a filter, pause it, lift
- * its holds and show its batches. Any pod of the Demand passes them on to the primary.
+ * The routes that administer a Demand. They count and change its jobs by a filter, pause it, and
+ * show its batches. Any pod of the Demand passes them on to the primary.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { maxKeyLength } from "../../../../runtime/pure/job-key.ts";
 import {
   jsonResponse,
   problemResponses,
@@ -35,7 +34,7 @@ interface BulkInput extends FilterInput, Omit<Bulk, "action" | "filter"> {
   readonly wait?: string;
 }
 
-const sliceFields = {
+export const sliceFields = {
   wait: {
     type: "string",
     maxLength: 64,
@@ -46,7 +45,7 @@ const sliceFields = {
   cursor: { ...pageQuerySchema.properties.cursor, description: "`next` from the call before." },
 } as const;
 
-const sliceResponse = {
+export const sliceResponse = {
   next: { type: "string", description: "Only with `wait`: repeat the call with this `cursor`." },
 } as const;
 
@@ -101,7 +100,7 @@ const changes = {
 } as const;
 
 /** Runs slices until the last one, the limit, the end of the wait, or a disconnect. */
-async function runBulk(
+export async function runBulk(
   work: WorkService,
   reply: FastifyReply,
   { demand, action }: { readonly demand: string; readonly action: Bulk["action"] },
@@ -307,41 +306,10 @@ function getBatchRoute(app: FastifyInstance, { node }: WorkContext): void {
   });
 }
 
-function liftHoldsRoute(app: FastifyInstance, { node }: WorkContext): void {
-  const description =
-    "Only this tenant. The empty string means the jobs without one. Default: all.";
-  app.route<DemandRoute & { Body: { readonly tenant?: string } }>({
-    method: "POST",
-    url: "/v1/demands/:demand/lift-holds",
-    schema: {
-      ...tag,
-      operationId: "liftHolds",
-      summary: "Ends the holds that workers have put on tenants with `holdKey`.",
-      params: demandParams,
-      body: closedObject({ tenant: { type: "string", maxLength: maxKeyLength, description } }),
-      response: {
-        200: jsonResponse("How many keys were held.", {
-          type: "object",
-          required: ["lifted"],
-          properties: { lifted: count },
-        }),
-        ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
-      },
-    },
-    handler: async ({ params: { demand }, body: { tenant } }, reply) => {
-      const value = { $typeName: "spillway.queues.v1.LiftHoldsCall", tenant } as const;
-      const result = await node.work.call({ demand, case: "liftHolds", value });
-      if (!result.ok) return sendProblem(reply, result.refusal);
-      return reply.send({ lifted: result.value });
-    },
-  });
-}
-
 /** On the operations listener, register them only where a token is required. */
 export function adminRoutes(app: FastifyInstance, context: WorkContext): void {
   countsRoute(app, context);
   for (const action of ["cancel", "redrive", "discard"] as const) changeRoute(app, context, action);
   for (const action of ["pause", "resume"] as const) pauseRoute(app, context, action);
   getBatchRoute(app, context);
-  liftHoldsRoute(app, context);
 }

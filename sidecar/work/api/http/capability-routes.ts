@@ -164,7 +164,7 @@ const pullSchema = {
     "With `Accept: application/x-protobuf` you get one job at most, and cannot use `settle`. " +
     "The body is the request " +
     "message. The headers are `Spillway-Job-Id`, `Spillway-Lease`, `Spillway-Attempt`, " +
-    "`Spillway-Is-Last-Attempt`, `Spillway-Holds`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
+    "`Spillway-Is-Last-Attempt`, `Spillway-Pauses`, `Spillway-Deadline`, `Spillway-Scheduled-At`, " +
     "`Spillway-Kind`, `Spillway-Batch`, `Spillway-Generation`, `Spillway-Checkpoint-Bytes`, " +
     "`Spillway-Tenant` (in UTF-8), `Spillway-Created-At`, `Spillway-Contract` and `traceparent`. " +
     "Status 204 means that there was no job.",
@@ -202,7 +202,10 @@ const pullSchema = {
               },
               request: { description: "The request message." },
               deadline: { ...text, description: "Time until the deadline." },
-              holds: { ...number, description: "How often it was failed with `holdKey`, if ever." },
+              pauses: {
+                ...number,
+                description: "How often it was failed with `pauseTenant`, if ever.",
+              },
               createdAt: { ...text, description: "When it was added. It never changes." },
               scheduledAt: { ...text, description: "The time of its schedule, or its `runAt`." },
               traceparent: text,

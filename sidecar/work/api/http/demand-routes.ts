@@ -171,9 +171,20 @@ const demandSchema = {
     },
     limited: {
       type: "object",
-      description: "The ready jobs that limits or held keys stop now, and which ones do.",
+      description: "The ready jobs that limits or paused tenants stop now, and which ones do.",
       required: ["jobs", "by"],
       properties: { jobs: number, by: { type: "array", items: { ...text, enum: limitNames } } },
+    },
+    busiestTenants: {
+      type: "array",
+      description:
+        "The five tenants with most ready jobs, and the five with most running ones. It is " +
+        "absent if none of them has a name.",
+      items: {
+        type: "object",
+        required: ["ready", "running"],
+        properties: { name: text, ready: number, running: number },
+      },
     },
     schedules: { type: "array", items: scheduleSchema },
     recent: {

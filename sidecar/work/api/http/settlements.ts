@@ -48,7 +48,7 @@ export const settlementSchemas = {
       description:
         "Delay before the next attempt, such as 30s. Default: `retry.backoff` of the Demand.",
     },
-    holdKey: {
+    pauseTenant: {
       type: "string",
       maxLength: 64,
       description:
@@ -91,7 +91,7 @@ export type SettlementName = keyof typeof settlementSchemas;
 export interface SettlementBody {
   readonly retryable?: boolean;
   readonly delay?: string;
-  readonly holdKey?: string;
+  readonly pauseTenant?: string;
   readonly error?: {
     readonly code?: string;
     readonly message?: string;
@@ -260,9 +260,9 @@ function parseSettlement(
   if (kind === "reject") return { ok: true, value: { kind, error: error.value } };
   const delayMs = parseDurationField(body.delay, `${at}delay`);
   if (!delayMs.ok) return delayMs;
-  const holdKeyMs = parseDurationField(body.holdKey, `${at}holdKey`);
-  if (!holdKeyMs.ok) return holdKeyMs;
-  const durations = { delayMs: delayMs.value, holdKeyMs: holdKeyMs.value };
+  const pauseTenantMs = parseDurationField(body.pauseTenant, `${at}pauseTenant`);
+  if (!pauseTenantMs.ok) return pauseTenantMs;
+  const durations = { delayMs: delayMs.value, pauseTenantMs: pauseTenantMs.value };
   return { ok: true, value: { kind, error: error.value, ...durations } };
 }
 

@@ -43,8 +43,8 @@ export type PushResponse =
       readonly contentType: string;
       /** `Retry-After` as it was sent. */
       readonly retryAfter: string | undefined;
-      /** `Spillway-Hold-Key` as it was sent. */
-      readonly holdKey?: string | undefined;
+      /** `Spillway-Pause-Tenant` as it was sent. */
+      readonly pauseTenant?: string | undefined;
       /** `Spillway-Sleep` as it was sent. */
       readonly sleep?: string | undefined;
       /** It has `Spillway-Unknown-Kind: true`. */
@@ -147,10 +147,10 @@ async function readResponse(
     const body = await readBody(response, { holder, limitBytes });
     if (body === undefined) return { kind: "tooLarge", status };
     const { "content-type": contentType = "", "retry-after": retryAfter } = response.headers;
-    const holdKey = response.headers["spillway-hold-key"]?.toString();
+    const pauseTenant = response.headers["spillway-pause-tenant"]?.toString();
     const sleep = response.headers["spillway-sleep"]?.toString();
     const isUnknownKind = response.headers["spillway-unknown-kind"] === "true" || undefined;
-    const headers = { contentType, retryAfter, holdKey, sleep, isUnknownKind };
+    const headers = { contentType, retryAfter, pauseTenant, sleep, isUnknownKind };
     return { kind: "answered", status, ...headers, body };
   } catch (error) {
     return { kind: "lost", reason: errorMessage(error) };

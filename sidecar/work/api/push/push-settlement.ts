@@ -3,7 +3,7 @@
  * - The header `Spillway-Sleep` or `Spillway-Unknown-Kind` gives the job back, with any status.
  * - 2xx completes the job.
  * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
- *   `Spillway-Hold-Key`, it also holds the job's tenant.
+ *   `Spillway-Pause-Tenant`, it also pauses the job's tenant.
  * - Every other status rejects the job.
  * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */
@@ -91,12 +91,13 @@ function settlementOfStatus(
   }
   const delayMs = parseRetryAfter(response.retryAfter, nowEpochMs);
   const error = errorOfBody(response, true);
-  const hold = response.holdKey === undefined ? undefined : parseDuration(response.holdKey);
+  const pause =
+    response.pauseTenant === undefined ? undefined : parseDuration(response.pauseTenant);
   return {
     kind: "fail",
     error,
     ...(delayMs !== undefined && { delayMs }),
-    ...(hold?.ok === true && { holdKeyMs: hold.valueMs }),
+    ...(pause?.ok === true && { pauseTenantMs: pause.valueMs }),
   };
 }
 

@@ -54,6 +54,18 @@ begin
   return case when cardinality(row_ids) < 10000 then row_ids end;
 end $$;
 
+-- The ids of a named tenant's rows in these states. Null if there are many.
+create or replace function spillway.tenant_rows(d int, states spillway.state[], name text) returns bigint[]
+language plpgsql as $$
+declare
+  row_ids bigint[];
+begin
+  if coalesce(name, '') = '' then return null; end if;
+  row_ids := array(select row_id from unnest(states) s, lateral (select row_id from spillway.jobs
+    where demand = d and tenant = name and state = s and octet_length(tenant) > 0 offset 0) i limit 10000);
+  return case when cardinality(row_ids) < 10000 then row_ids end;
+end $$;
+
 -- Tests the rows after the row id `low` and up to `high`, until `most` have matched. It reads only those
 -- in `named`, if that is given. Without `high`, it covers the rows that exist now. Returns `rowIds` and
 -- `counts`, and `last` if more may follow. If it returns `addRowIds` instead, these adds could change
@@ -86,7 +98,7 @@ begin
         = any (array(select jsonb_array_elements_text(filter -> 'ids'))));
   end if;
   named := coalesce(named, spillway.keyed_rows(d, states, filter),
-    spillway.rare_rows(d, states, filter ->> 'kind'));
+    spillway.tenant_rows(d, states, filter ->> 'tenant'), spillway.rare_rows(d, states, filter ->> 'kind'));
   if named is not null then
     source := of_named;
   elsif jsonb_exists(filter, 'batch') then

@@ -54,7 +54,7 @@ begin
     'batches_pkey', 'by_move', 'jobs_pkey', 'by_lane', 'by_due_time', 'by_due_lane', 'by_state',
     'by_unmerged_lane', 'by_order',
     'by_ended_order', 'by_unique_key', 'by_deadline', 'by_kind', 'by_demand', 'by_open_batch',
-    'by_ended_batch', 'by_key', 'by_receipt');
+    'by_ended_batch', 'by_key', 'by_receipt', 'by_tenant');
   -- New rows with lower row ids would overtake their ordering keys, and lists would miss the old rows.
   perform from spillway.jobs
     where row_id > (select last_value - (not is_called)::int from spillway.row_ids) order by row_id limit 1;

@@ -119,12 +119,16 @@ begin
   end loop;
 end $$;
 
--- Some of the unmerged adds up to the row id `high`. With a key, it returns only those that have it:
--- those of one tenant, or of all.
+-- Some of the unmerged adds up to the row id `high`. It returns only those of a named tenant, and
+-- those of a key, if they are given.
 create or replace function spillway.unmerged_rows(d int, of_tenant text, key text, high bigint) returns bigint[]
 language plpgsql stable as $$
 begin
-  if key is null then
+  if key is null and of_tenant <> '' then
+    return array(select row_id from unnest('{unmerged}'::spillway.state[]) s, lateral (
+      select row_id from spillway.jobs where demand = d and tenant = of_tenant and state = s
+        and octet_length(tenant) > 0 and row_id + 0 <= high limit 500) i);
+  elsif key is null then
     return array(select row_id from spillway.jobs
       where demand = d and state = 'unmerged' and row_id + 0 <= high order by state_at limit 500);
   elsif of_tenant is null then

@@ -69,15 +69,74 @@ return case when i.idempotency_key is not null then i.added_at + spillway.ms(key
 create or replace function spillway.receipt_until(i spillway.jobs) returns timestamptz language sql stable
 return case when i.receipt is not null then i.added_at + interval '10 minutes' end;
 
--- `free` counts the ready rows whose tenant is not among `blocked_keys`.
-create or replace function spillway.count_waiting(d int, blocked_keys text[]) returns jsonb
+-- Deletes rows. One whose receipt may still be asked for keeps that, and nothing of its job or its tenant.
+create or replace function spillway.delete_rows(row_ids bigint[]) returns void language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+begin
+  delete from spillway.jobs i where row_id = any (row_ids) and greatest(spillway.receipt_until(i), t) = t;
+  update spillway.jobs i set state = 'dropped', state_at = spillway.receipt_until(i), tenant = '',
+    request = null, record = null, digest = null, code = null, pattern = null, options = null,
+    kind = null, unserved_kind = null, batch = null, idempotency_key = null, ordering_key = null,
+    unique_key = null
+  where row_id = any (row_ids);
+end $$;
+
+-- Deletes the merged and the dropped ones among these rows. No primary changes them, so it needs no term.
+create or replace function spillway.erase_keys(row_ids bigint[]) returns void language plpgsql as $$
+begin
+  perform spillway.commit_durably();
+  perform spillway.delete_rows(array(select row_id from spillway.jobs
+    where row_id = any (row_ids) and state::text in ('merged', 'dropped')));
+end $$;
+
+-- `free` counts the ready rows whose tenant is not `restricted`. `tenants` has the ready rows of each
+-- that is, and of the `most` that have most.
+create or replace function spillway.count_waiting(d int, restricted text[], most int) returns jsonb
 language plpgsql as $$
 begin
-  return (select jsonb_build_object('ready', count(*),
-    'free', count(*) filter (where tenant not in (select unnest(blocked_keys))),
+  return (select jsonb_build_object('ready', coalesce(sum(count), 0),
+    'free', coalesce(sum(count) filter (where not is_restricted), 0),
+    'tenants', coalesce(jsonb_agg(jsonb_build_array(tenant, count))
+      filter (where is_restricted or rank <= most), '[]'),
     'blocked', (select count(*) from spillway.jobs where demand = d and state = 'blocked'),
     'delayed', (select count(*) from spillway.jobs where demand = d and state = 'delayed'))
-  from spillway.jobs where demand = d and state = 'ready');
+  from (select tenant, count(*), tenant in (select unnest(restricted)) as is_restricted,
+      row_number() over (order by count(*) desc) as rank
+    from spillway.jobs where demand = d and state = 'ready' group by tenant) counted);
+end $$;
+
+-- The rows of a tenant in one state. No index has the rows without a tenant, because they would pay for it.
+create or replace function spillway.count_of_tenant(d int, name text, wanted spillway.state) returns bigint
+language plpgsql stable as $$
+begin
+  if name <> '' then
+    return (select count(*) from spillway.jobs
+      where demand = d and tenant = name and state = wanted and octet_length(tenant) > 0);
+  elsif wanted = 'ready' then
+    return (select count(*) from spillway.jobs where demand = d and state = 'ready' and tenant = '');
+  elsif wanted = 'delayed' then
+    return (select count(*) from spillway.jobs where demand = d and state = 'delayed' and tenant = '');
+  end if;
+  return (select count(*) from spillway.jobs
+    where demand = d and state = wanted and state not in ('ready', 'delayed') and tenant = '');
+end $$;
+
+-- Returns a list with the counts of each tenant, and how long its first ready row has waited.
+create or replace function spillway.count_tenants(d int, names text[]) returns jsonb
+language plpgsql stable as $$
+begin
+  return to_jsonb(array(select jsonb_build_object(
+    'ready', (select sum(spillway.count_of_tenant(d, name, s))
+      from unnest('{unmerged, ready, blocked}'::spillway.state[]) s),
+    'running', spillway.count_of_tenant(d, name, 'running'),
+    'delayed', spillway.count_of_tenant(d, name, 'delayed'),
+    'dead', spillway.count_of_tenant(d, name, 'dead'),
+    'oldestReadySeconds', (select greatest(0, spillway.in_ms(clock_timestamp() - min(ready_at)) / 1000)
+      from generate_series(0, 9) p, lateral (select ready_at from spillway.jobs
+        where demand = d and state = 'ready' and priority = p and tenant = name
+        order by ready_at limit 1) first))
+  from unnest(names) name));
 end $$;
 
 create or replace function spillway.count_ended(d int) returns jsonb language plpgsql as $$

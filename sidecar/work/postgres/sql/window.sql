@@ -15,7 +15,7 @@ return (select coalesce(jsonb_agg(jsonb_build_array(
   nextval('spillway.row_ids'), encode(spillway.new_secret(), 'hex'))), '[]')
   from generate_series(1, count));
 
--- The holds, pauses and schedules, and spare row ids.
+-- The records of tenants, pauses and schedules, and spare row ids.
 create or replace function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
 begin
   perform spillway.fence(d, held, false);
@@ -267,6 +267,7 @@ declare
   olds spillway.state[];
   news spillway.state[];
   changed bigint;
+  deleted bigint[] := array(select jsonb_array_elements_text(rare -> 'deleted')::bigint);
 begin
   insert into spillway.jobs
     (row_id, demand, secret, state, priority, tenant, ready_at, recorded_at, run_at, deadline_at,
@@ -278,15 +279,11 @@ begin
     "runAtEpochMs" float8, "deadlineMs" float8, kind text, request text);
   perform spillway.write_merges(rare -> 'merges');
   -- A discarded job counts as dead, also if it is discarded before its death was written.
-  with discarded as (
-    delete from spillway.jobs i
-    where i.row_id = any (array(select jsonb_array_elements_text(rare -> 'deleted')::bigint))
-    returning i.batch, i.state, i.tenant, i.ordering_key
-  )
-  select array_agg(batch), array_agg(state), array_agg('dead'::spillway.state),
-    (select array_agg(tenant) from discarded where state < 'done'),
-    (select array_agg(ordering_key) from discarded where state < 'done')
-    into batches, olds, news, tenants, keys from discarded where batch is not null and state < 'done';
+  select array_agg(batch) filter (where batch is not null), array_agg(state) filter (where batch is not null),
+    array_agg('dead'::spillway.state) filter (where batch is not null), array_agg(tenant), array_agg(ordering_key)
+    into batches, olds, news, tenants, keys from spillway.jobs
+    where row_id = any (deleted) and state::text::spillway.state < 'done';
+  if cardinality(deleted) > 0 then perform spillway.delete_rows(deleted); end if;
   if keys is not null then perform spillway.free_keys(d, tenants, keys); end if;
   if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
   for changed in select * from jsonb_to_recordset(rare -> 'states') as s (sequence bigint) loop

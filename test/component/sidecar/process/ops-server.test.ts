@@ -113,7 +113,7 @@ describe("the ops listener", () => {
     });
   });
 
-  test("on a port, names job ids in the list of demands only with a token", async () => {
+  test("on a port, names job ids and tenants in the list of demands only with a token", async () => {
     const { node, server, call, withToken } = opsServer();
     const id = "s3cret";
     const ageSeconds = 1;
@@ -123,11 +123,12 @@ describe("the ops listener", () => {
       lastDead: { jobId: id, code: "BAD", ageSeconds },
       progress: { jobId: id, text: "half", runningSeconds: 1, ageSeconds },
       schedules: [{ ...schedule, jobId: id }],
+      busiestTenants: [{ name: id, ready: 1, running: 0 }],
       stalledBatches: [{ id: `1.${id}.0.send`, open: 1, idleSeconds: 600 }],
     }));
     vi.spyOn(node.work, "demands").mockReturnValue(reports);
     await server.listen({ host: "127.0.0.1", port: 0 });
-    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(4);
+    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(5);
     const { body } = await call("/v1/demands");
     expect([body.includes("BAD"), body.includes(id)]).toEqual([true, false]);
   });
@@ -196,7 +197,7 @@ describe("the ops listener", () => {
   test("administers a Demand only with a token", async () => {
     const { node, call, withToken } = opsServer();
     const routes = opsRoutes.filter(({ path }) => /^\/v1\/demands\/.*\/(?!jobs)/.test(path));
-    expect(routes).toHaveLength(8);
+    expect(routes).toHaveLength(13);
     for (const { method, path } of routes) {
       const url = path.replace("{demand}", "pictures").replace("{id}", "1.t1.0.a");
       expect((await call(url, {}, method)).statusCode).toBe(401);

@@ -42,7 +42,7 @@ def test_a_429_holds_the_tenant(spillway_environment):
         spillway_environment.run()
         server.shutdown()
     [job] = spillway_environment.added(webhooks.webhooks)
-    assert raised.value.hold_key_ms == 60_000
+    assert raised.value.pause_tenant_ms == 60_000
     assert job.options == {"tenant": "ann"}
     assert job.outcome.result() is None
 

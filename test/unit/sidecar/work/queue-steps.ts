@@ -1,6 +1,6 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
 import fc from "fast-check";
-import { jobCodec } from "../../../../proto/gen/codecs/queues-queues.ts";
+import { recordCodec } from "../../../../proto/gen/codecs/queues-queues.ts";
 import type { Delivery, Lease } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { nextCronEpochMs } from "../../../../runtime/calendar.ts";
 import type { DemandQueue, QueueNumbers } from "../../../../sidecar/work/queue/demand-queue.ts";
@@ -9,6 +9,7 @@ import type { JobState } from "../../../../sidecar/work/core/job.ts";
 import { DemandRig, rigLease, type RigWorker } from "../../../support/demand-rig.ts";
 import type { PartialDemandOptions } from "../../../support/engine-options.ts";
 import type { AddOptions } from "../../../../sidecar/work/core/add-options.ts";
+import { jobIn } from "../../../../sidecar/work/jobs/state-records.ts";
 
 const queueId = 5;
 const actions = ["complete", "complete", "fail", "release", "reject", "cancel", "redrive"] as const;
@@ -113,7 +114,7 @@ export class QueuePlayer {
 
   leaseOf(job: SeenJob): Lease {
     const sequence = BigInt(this.sequenceOf(job));
-    const { delivery = 0 } = this.rig.queue.record(Number(sequence), 0) ?? {};
+    const { delivery = 0 } = this.rig.record(Number(sequence)) ?? {};
     return { $typeName: "spillway.work.v1.Lease", sequence, delivery };
   }
 
@@ -210,13 +211,11 @@ export class FailingOver {
   /** The next primary gets the records as bytes. */
   failOver(): void {
     const { queue, nowMs } = this.rig;
-    const records = recordsOf(queue, nowMs).map((it) => ({
-      ...it,
-      record: jobCodec.decode(jobCodec.encode(it.record)),
-    }));
-    const held = records.flatMap(({ sequence, record: { state, delivery } }) =>
-      state === "running" ? rigLease(sequence, delivery) : [],
-    );
+    const records = encodedRecordsOf(queue, nowMs);
+    const held = records.flatMap(({ sequence, record }) => {
+      const job = jobIn(record);
+      return job?.state === "running" ? rigLease(sequence, job.delivery) : [];
+    });
     this.#incarnation += 1;
     this.rig = this.#newRig();
     this.rig.nowMs = nowMs;
@@ -230,4 +229,13 @@ export class FailingOver {
     const calendar = { nowEpochMs: () => this.rig.nowMs, nextEpochMs: nextCronEpochMs };
     return new DemandRig(this.#options, { self, queueId, calendar });
   }
+}
+
+/** The records of a queue, after their way through bytes. */
+export function encodedRecordsOf(queue: DemandQueue, nowMs: number) {
+  return recordsOf(queue, nowMs).flatMap((it) => {
+    const bytes = recordCodec.encode({ sequence: 0n, kind: it.record, hasSameRequest: false });
+    const { kind } = recordCodec.decode(bytes);
+    return kind.case === undefined ? [] : { ...it, record: kind };
+  });
 }

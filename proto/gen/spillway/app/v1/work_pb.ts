@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyL2AwoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhMKBnRlbmFudBgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCCQoHX3RlbmFudEINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciIwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJIucBCgRDYWxsEg4KBm51bWJlchgBIAEoBBIQCgZsb29rdXAYAiABKAlIABIQCgZjYW5jZWwYAyABKAlIABIpCgRsaXN0GAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkxpc3RKb2JzSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAEg4KBHdha2UYCCABKAlIAEIGCgRraW5kIo8CCgZDYWxsZWQSDgoGbnVtYmVyGAEgASgEEikKA2pvYhgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXNIABIrCgdyZWZ1c2FsGAMgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIoCgRwYWdlGAQgASgLMhguc3BpbGx3YXkuYXBwLnYxLkpvYlBhZ2VIABIrCgVzbGljZRgFIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5CdWxrU2xpY2VIABIVCgtoYXNfY2hhbmdlZBgGIAEoCEgAEicKBWJhdGNoGAcgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkJhdGNoSABCBgoEa2luZCKNAwoJSm9iU3RhdHVzEg0KBXN0YXRlGAEgASgJEhAKCGF0dGVtcHRzGAIgASgNEhcKD2ZhaWxlZF9hdHRlbXB0cxgDIAEoDRIVCghwcm9ncmVzcxgEIAEoCUgAiAEBEikKB291dGNvbWUYBSABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZRIKCgJpZBgGIAEoCRIRCgRraW5kGAcgASgJSAGIAQESEgoFYmF0Y2gYCCABKAlIAogBARIYChBjcmVhdGVkX2Vwb2NoX21zGAkgASgBEhQKB3JlcXVlc3QYCiABKAxIA4gBARIpCgdmYWlsdXJlGAsgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWwSEwoGdGVuYW50GAwgASgJSASIAQESKgoHYmF0Y2hlcxgNIAMoCzIZLnNwaWxsd2F5LmFwcC52MS5Kb2JCYXRjaEILCglfcHJvZ3Jlc3NCBwoFX2tpbmRCCAoGX2JhdGNoQgoKCF9yZXF1ZXN0QgkKB190ZW5hbnQiNAoISm9iQmF0Y2gSDAoEbmFtZRgBIAEoCRIOCgZkZW1hbmQYAiABKAkSCgoCaWQYAyABKAki4AIKCUpvYkZpbHRlchISCgVzdGF0ZRgBIAEoCUgAiAEBEhEKBGtpbmQYAiABKAlIAYgBARISCgViYXRjaBgDIAEoCUgCiAEBEhMKBnRlbmFudBgEIAEoCUgDiAEBEhEKBGNvZGUYBSABKAlIBIgBARIaCg1vbGRlcl90aGFuX21zGAYgASgBSAWIAQESCwoDaWRzGAcgAygJEhwKD2lkZW1wb3RlbmN5X2tleRgIIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCSABKAlIB4gBARIZCgxvcmRlcmluZ19rZXkYCiABKAlICIgBAUIICgZfc3RhdGVCBwoFX2tpbmRCCAoGX2JhdGNoQgkKB190ZW5hbnRCBwoFX2NvZGVCEAoOX29sZGVyX3RoYW5fbXNCEgoQX2lkZW1wb3RlbmN5X2tleUINCgtfdW5pcXVlX2tleUIPCg1fb3JkZXJpbmdfa2V5ImUKCExpc3RKb2JzEioKBmZpbHRlchgBIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JGaWx0ZXISDQoFbGltaXQYAiABKA0SEwoGY3Vyc29yGAMgASgJSACIAQFCCQoHX2N1cnNvciJPCgdKb2JQYWdlEigKBGpvYnMYASADKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iU3RhdHVzEhEKBG5leHQYAiABKAlIAIgBAUIHCgVfbmV4dCKeAQoEQnVsaxIOCgZhY3Rpb24YASABKAkSKgoGZmlsdGVyGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkZpbHRlchILCgNhbGwYAyABKAgSEgoFbGltaXQYBCABKA1IAIgBARITCgZjdXJzb3IYBSABKAlIAYgBARIPCgdyZXN0YXJ0GAYgASgIQggKBl9saW1pdEIJCgdfY3Vyc29yInUKCUJ1bGtTbGljZRIqCgZjb3VudHMYASABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iQ291bnRzEg8KB3NraXBwZWQYAiABKA0SDwoHaXNfZnVsbBgDIAEoCBIRCgRuZXh0GAQgASgJSACIAQFCBwoFX25leHQifAoJSm9iQ291bnRzEg0KBXJlYWR5GAEgASgNEg8KB3J1bm5pbmcYAiABKA0SDwoHZGVsYXllZBgDIAEoDRIMCgRkb25lGAQgASgNEgwKBGRlYWQYBSABKA0SEQoJY2FuY2VsbGVkGAYgASgNEg8KB2V4cGlyZWQYByABKA0icwoJQmF0Y2hDYWxsEgoKAmlkGAEgASgJEigKBHBhZ2UYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hQYWdlEhAKCGlzX3NhdmVkGAMgASgIEhMKBnVucGlucxgEIAEoCEgAiAEBQgkKB191bnBpbnMieQoJQmF0Y2hQYWdlEg4KBm51bWJlchgBIAEoDRIiCgRqb2JzGAIgAygLMhQuc3BpbGx3YXkuYXBwLnYxLkFkZBIRCgRuZXh0GAMgASgJSACIAQESEgoFZmVuY2UYBCABKAFIAYgBAUIHCgVfbmV4dEIICgZfZmVuY2UipQIKBUJhdGNoEhAKCGlzX2tub3duGAEgASgIEg0KBXBhZ2VzGAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBEhEKCWlzX3NlYWxlZBgEIAEoCBIVCg13YXNfY2FuY2VsbGVkGAUgASgIEg0KBWFkZGVkGAYgASgNEgwKBG9wZW4YByABKA0SDAoEZG9uZRgIIAEoDRIMCgRkZWFkGAkgASgNEhEKCWNhbmNlbGxlZBgKIAEoDRIPCgdleHBpcmVkGAsgASgNEhAKCGlzX3NhdmVkGAwgASgIEhIKBWZlbmNlGA0gASgBSAGIAQESFgoJaXNfcGlubmVkGA4gASgISAKIAQFCCQoHX2N1cnNvckIICgZfZmVuY2VCDAoKX2lzX3Bpbm5lZCJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL6AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASKQoGY2FsbGVkGAUgASgLMhcuc3BpbGx3YXkuYXBwLnYxLkNhbGxlZEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSIjCgVBZGRlZBIOCgZudW1iZXIYASABKAQSCgoCaWQYAiABKAkiRwoKQWRkUmVmdXNlZBIOCgZudW1iZXIYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIrwBCgdPdXRjb21lEg4KBm51bWJlchgBIAEoBBIKCgJpZBgCIAEoCRILCgNydW4YAyABKA0SDgoGd29ya2VyGAQgASgJEhAKBnJlc3VsdBgFIAEoDEgAEjIKBWVycm9yGAYgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIqCgZzeXN0ZW0YByABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQiPQoLV29ya1JlcXVlc3QSLgoIY29tbWFuZHMYASADKAsyHC5zcGlsbHdheS5hcHAudjEuV29ya0NvbW1hbmQigAIKC1dvcmtDb21tYW5kEisKBG9wZW4YASABKAsyGy5zcGlsbHdheS5hcHAudjEuT3BlbldvcmtlckgAEhAKBmNyZWRpdBgCIAEoDUgAEikKBnNldHRsZRgDIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVIABIvCgloZWFydGJlYXQYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuSGVhcnRiZWF0SAASJwoFZHJhaW4YBSABKAsyFi5zcGlsbHdheS5hcHAudjEuRHJhaW5IABIlCgRzYXZlGAYgASgLMhUuc3BpbGx3YXkuYXBwLnYxLlNhdmVIAEIGCgRraW5kIk0KCk9wZW5Xb3JrZXISEgoKY2FwYWJpbGl0eRgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdCLmAQoGU2V0dGxlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCGNvbXBsZXRlGAIgASgMSAASJQoEZmFpbBgDIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5GYWlsSAASMwoGcmVqZWN0GAQgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIRCgdyZWxlYXNlGAUgASgJSAASJwoFc2xlZXAYBiABKAsyFi5zcGlsbHdheS5hcHAudjEuU2xlZXBIABIWCgx1bmtub3duX2tpbmQYByABKAhIAEIGCgRraW5kIjIKBVNsZWVwEhAKCGRlbGF5X21zGAEgASgNEhcKD2hhc19vbmx5X2xvb2tlZBgCIAEoCCIsCgRTYXZlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCmNoZWNrcG9pbnQYAiABKAwiRAoFU2F2ZWQSEAoIZGVsaXZlcnkYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIoYBCgRGYWlsEjAKBWVycm9yGAEgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3ISFQoIZGVsYXlfbXMYAiABKA1IAIgBARIYCgtob2xkX2tleV9tcxgDIAEoDUgBiAEBQgsKCV9kZWxheV9tc0IOCgxfaG9sZF9rZXlfbXMiXQoJSGVhcnRiZWF0EhAKCGRlbGl2ZXJ5GAEgASgEEhUKCHByb2dyZXNzGAIgASgJSACIAQESEQoEc3RlcBgDIAEoCUgBiAEBQgsKCV9wcm9ncmVzc0IHCgVfc3RlcCIHCgVEcmFpbiI6CgxXb3JrUmVzcG9uc2USKgoGZXZlbnRzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLldvcmtFdmVudCLvAgoJV29ya0V2ZW50Ei8KBm9wZW5lZBgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xb3JrZXJPcGVuZWRIABIjCgNqb2IYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuSm9iSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIq0ECgNKb2ISEAoIZGVsaXZlcnkYASABKAQSCgoCaWQYAiABKAkSDwoHYXR0ZW1wdBgDIAEoDRIPCgdyZXF1ZXN0GAQgASgMEhgKC2RlYWRsaW5lX21zGAUgASgNSACIAQESGAoLdHJhY2VwYXJlbnQYBiABKAlIAYgBARINCgVob2xkcxgHIAEoDRIfChJzY2hlZHVsZWRfZXBvY2hfbXMYCCABKARIAogBARIXCg9pc19sYXN0X2F0dGVtcHQYCSABKAgSEQoEa2luZBgKIAEoCUgDiAEBEhIKBWJhdGNoGAsgASgJSASIAQESFwoKY2hlY2twb2ludBgMIAEoDEgFiAEBEhIKCmdlbmVyYXRpb24YDSABKA0SEAoDcnVuGA4gASgNSAaIAQESHQoQY3JlYXRlZF9lcG9jaF9tcxgPIAEoAUgHiAEBEhUKCGZhaWx1cmVzGBAgASgNSAiIAQESGQoMbWF4X2F0dGVtcHRzGBEgASgNSAmIAQESEwoGdGVuYW50GBIgASgJSAqIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zQgsKCV9mYWlsdXJlc0IPCg1fbWF4X2F0dGVtcHRzQgkKB190ZW5hbnQiXAoMQ2FuY2VsbGF0aW9uEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnJlYXNvbhgCIAEoCRIZCgxpc193aXRoZHJhd24YAyABKAhIAIgBAUIPCg1faXNfd2l0aGRyYXduIkYKDVNldHRsZVJlZnVzZWQSCgoCaWQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyL2AwoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhMKBnRlbmFudBgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCCQoHX3RlbmFudEINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmciIwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJItUCCgRDYWxsEg4KBm51bWJlchgBIAEoBBIQCgZsb29rdXAYAiABKAlIABIQCgZjYW5jZWwYAyABKAlIABIpCgRsaXN0GAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkxpc3RKb2JzSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAEg4KBHdha2UYCCABKAlIABI0CgxyZWFkX3RlbmFudHMYCSABKAsyHC5zcGlsbHdheS5hcHAudjEuUmVhZFRlbmFudHNIABI2Cg1jaGFuZ2VfdGVuYW50GAogASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNoYW5nZVRlbmFudEgAQgYKBGtpbmQivwIKBkNhbGxlZBIOCgZudW1iZXIYASABKAQSKQoDam9iGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYlN0YXR1c0gAEisKB3JlZnVzYWwYAyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAEigKBHBhZ2UYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuSm9iUGFnZUgAEisKBXNsaWNlGAUgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJ1bGtTbGljZUgAEhUKC2hhc19jaGFuZ2VkGAYgASgISAASJwoFYmF0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuQmF0Y2hIABIuCgd0ZW5hbnRzGAggASgLMhsuc3BpbGx3YXkuYXBwLnYxLlRlbmFudFBhZ2VIAEIGCgRraW5kIo0DCglKb2JTdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lEgoKAmlkGAYgASgJEhEKBGtpbmQYByABKAlIAYgBARISCgViYXRjaBgIIAEoCUgCiAEBEhgKEGNyZWF0ZWRfZXBvY2hfbXMYCSABKAESFAoHcmVxdWVzdBgKIAEoDEgDiAEBEikKB2ZhaWx1cmUYCyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbBITCgZ0ZW5hbnQYDCABKAlIBIgBARIqCgdiYXRjaGVzGA0gAygLMhkuc3BpbGx3YXkuYXBwLnYxLkpvYkJhdGNoQgsKCV9wcm9ncmVzc0IHCgVfa2luZEIICgZfYmF0Y2hCCgoIX3JlcXVlc3RCCQoHX3RlbmFudCI0CghKb2JCYXRjaBIMCgRuYW1lGAEgASgJEg4KBmRlbWFuZBgCIAEoCRIKCgJpZBgDIAEoCSLgAgoJSm9iRmlsdGVyEhIKBXN0YXRlGAEgASgJSACIAQESEQoEa2luZBgCIAEoCUgBiAEBEhIKBWJhdGNoGAMgASgJSAKIAQESEwoGdGVuYW50GAQgASgJSAOIAQESEQoEY29kZRgFIAEoCUgEiAEBEhoKDW9sZGVyX3RoYW5fbXMYBiABKAFIBYgBARILCgNpZHMYByADKAkSHAoPaWRlbXBvdGVuY3lfa2V5GAggASgJSAaIAQESFwoKdW5pcXVlX2tleRgJIAEoCUgHiAEBEhkKDG9yZGVyaW5nX2tleRgKIAEoCUgIiAEBQggKBl9zdGF0ZUIHCgVfa2luZEIICgZfYmF0Y2hCCQoHX3RlbmFudEIHCgVfY29kZUIQCg5fb2xkZXJfdGhhbl9tc0ISChBfaWRlbXBvdGVuY3lfa2V5Qg0KC191bmlxdWVfa2V5Qg8KDV9vcmRlcmluZ19rZXkiZQoITGlzdEpvYnMSKgoGZmlsdGVyGAEgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIk8KB0pvYlBhZ2USKAoEam9icxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip4BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIqCgZmaWx0ZXIYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iRmlsdGVyEgsKA2FsbBgDIAEoCBISCgVsaW1pdBgEIAEoDUgAiAEBEhMKBmN1cnNvchgFIAEoCUgBiAEBEg8KB3Jlc3RhcnQYBiABKAhCCAoGX2xpbWl0QgkKB19jdXJzb3IidQoJQnVsa1NsaWNlEioKBmNvdW50cxgBIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CglKb2JDb3VudHMSDQoFcmVhZHkYASABKA0SDwoHcnVubmluZxgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJ4CgtSZWFkVGVuYW50cxIRCgRuYW1lGAEgASgJSACIAQESDwoHbWFuYWdlZBgCIAEoCBISCgVsaW1pdBgDIAEoDUgBiAEBEhMKBmN1cnNvchgEIAEoCUgCiAEBQgcKBV9uYW1lQggKBl9saW1pdEIJCgdfY3Vyc29yIlgKClRlbmFudFBhZ2USLgoHdGVuYW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5UZW5hbnRTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0It8BCgxUZW5hbnRTdGF0dXMSDAoEbmFtZRgBIAEoCRItCgZjb3VudHMYAiABKAsyHS5zcGlsbHdheS5hcHAudjEuVGVuYW50Q291bnRzEhwKFG9sZGVzdF9yZWFkeV9zZWNvbmRzGAMgASgBEjEKCHNldHRpbmdzGAQgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlRlbmFudFNldHRpbmdzEisKBXBhdXNlGAUgASgLMhwuc3BpbGx3YXkuYXBwLnYxLlRlbmFudFBhdXNlEhQKDGhlbGRfYmFja19ieRgGIAMoCSJNCgxUZW5hbnRDb3VudHMSDQoFcmVhZHkYASABKA0SDwoHcnVubmluZxgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRlYWQYBCABKA0iigEKDlRlbmFudFNldHRpbmdzEhMKBndlaWdodBgBIAEoAUgAiAEBEhgKC21heF9ydW5uaW5nGAIgASgNSAGIAQESLgoKcmF0ZV9saW1pdBgDIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5SYXRlTGltaXRCCQoHX3dlaWdodEIOCgxfbWF4X3J1bm5pbmciPQoJUmF0ZUxpbWl0EhIKCnBlcl9zZWNvbmQYASABKAESEgoFYnVyc3QYAiABKA1IAIgBAUIICgZfYnVyc3QiZQoLVGVuYW50UGF1c2USDgoGcmVhc29uGAEgASgJEhYKDnNpbmNlX2Vwb2NoX21zGAIgASgBEhsKDnVudGlsX2Vwb2NoX21zGAMgASgBSACIAQFCEQoPX3VudGlsX2Vwb2NoX21zIpsBCgxDaGFuZ2VUZW5hbnQSDAoEbmFtZRgBIAEoCRI0Cgljb25maWd1cmUYAiABKAsyHy5zcGlsbHdheS5hcHAudjEuVGVuYW50U2V0dGluZ3NIABItCgVwYXVzZRgDIAEoCzIcLnNwaWxsd2F5LmFwcC52MS5QYXVzZVRlbmFudEgAEhAKBnJlc3VtZRgEIAEoCEgAQgYKBGtpbmQiRwoLUGF1c2VUZW5hbnQSDgoGcmVhc29uGAEgASgJEhgKC2R1cmF0aW9uX21zGAIgASgBSACIAQFCDgoMX2R1cmF0aW9uX21zInMKCUJhdGNoQ2FsbBIKCgJpZBgBIAEoCRIoCgRwYWdlGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoUGFnZRIQCghpc19zYXZlZBgDIAEoCBITCgZ1bnBpbnMYBCABKAhIAIgBAUIJCgdfdW5waW5zInkKCUJhdGNoUGFnZRIOCgZudW1iZXIYASABKA0SIgoEam9icxgCIAMoCzIULnNwaWxsd2F5LmFwcC52MS5BZGQSEQoEbmV4dBgDIAEoCUgAiAEBEhIKBWZlbmNlGAQgASgBSAGIAQFCBwoFX25leHRCCAoGX2ZlbmNlIqUCCgVCYXRjaBIQCghpc19rbm93bhgBIAEoCBINCgVwYWdlcxgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBARIRCglpc19zZWFsZWQYBCABKAgSFQoNd2FzX2NhbmNlbGxlZBgFIAEoCBINCgVhZGRlZBgGIAEoDRIMCgRvcGVuGAcgASgNEgwKBGRvbmUYCCABKA0SDAoEZGVhZBgJIAEoDRIRCgljYW5jZWxsZWQYCiABKA0SDwoHZXhwaXJlZBgLIAEoDRIQCghpc19zYXZlZBgMIAEoCBISCgVmZW5jZRgNIAEoAUgBiAEBEhYKCWlzX3Bpbm5lZBgOIAEoCEgCiAEBQgkKB19jdXJzb3JCCAoGX2ZlbmNlQgwKCl9pc19waW5uZWQiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi+gEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEikKBmNhbGxlZBgFIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5DYWxsZWRIAEIGCgRraW5kIj8KDlByb2R1Y2VyT3BlbmVkEhcKD3dpbmRvd19jb21tYW5kcxgBIAEoDRIUCgx3aW5kb3dfYnl0ZXMYAiABKA0iIwoFQWRkZWQSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCK8AQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSCgoCaWQYAiABKAkSCwoDcnVuGAMgASgNEg4KBndvcmtlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kIoACCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSAASJQoEc2F2ZRgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5TYXZlSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3Qi5gEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAEicKBXNsZWVwGAYgASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNsZWVwSAASFgoMdW5rbm93bl9raW5kGAcgASgISABCBgoEa2luZCIyCgVTbGVlcBIQCghkZWxheV9tcxgBIAEoDRIXCg9oYXNfb25seV9sb29rZWQYAiABKAgiLAoEU2F2ZRIQCghkZWxpdmVyeRgBIAEoBBISCgpjaGVja3BvaW50GAIgASgMIkQKBVNhdmVkEhAKCGRlbGl2ZXJ5GAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCKOAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESHAoPcGF1c2VfdGVuYW50X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQhIKEF9wYXVzZV90ZW5hbnRfbXMiXQoJSGVhcnRiZWF0EhAKCGRlbGl2ZXJ5GAEgASgEEhUKCHByb2dyZXNzGAIgASgJSACIAQESEQoEc3RlcBgDIAEoCUgBiAEBQgsKCV9wcm9ncmVzc0IHCgVfc3RlcCIHCgVEcmFpbiI6CgxXb3JrUmVzcG9uc2USKgoGZXZlbnRzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLldvcmtFdmVudCLvAgoJV29ya0V2ZW50Ei8KBm9wZW5lZBgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xb3JrZXJPcGVuZWRIABIjCgNqb2IYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuSm9iSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIq4ECgNKb2ISEAoIZGVsaXZlcnkYASABKAQSCgoCaWQYAiABKAkSDwoHYXR0ZW1wdBgDIAEoDRIPCgdyZXF1ZXN0GAQgASgMEhgKC2RlYWRsaW5lX21zGAUgASgNSACIAQESGAoLdHJhY2VwYXJlbnQYBiABKAlIAYgBARIOCgZwYXVzZXMYByABKA0SHwoSc2NoZWR1bGVkX2Vwb2NoX21zGAggASgESAKIAQESFwoPaXNfbGFzdF9hdHRlbXB0GAkgASgIEhEKBGtpbmQYCiABKAlIA4gBARISCgViYXRjaBgLIAEoCUgEiAEBEhcKCmNoZWNrcG9pbnQYDCABKAxIBYgBARISCgpnZW5lcmF0aW9uGA0gASgNEhAKA3J1bhgOIAEoDUgGiAEBEh0KEGNyZWF0ZWRfZXBvY2hfbXMYDyABKAFIB4gBARIVCghmYWlsdXJlcxgQIAEoDUgIiAEBEhkKDG1heF9hdHRlbXB0cxgRIAEoDUgJiAEBEhMKBnRlbmFudBgSIAEoCUgKiAEBQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCFQoTX3NjaGVkdWxlZF9lcG9jaF9tc0IHCgVfa2luZEIICgZfYmF0Y2hCDQoLX2NoZWNrcG9pbnRCBgoEX3J1bkITChFfY3JlYXRlZF9lcG9jaF9tc0ILCglfZmFpbHVyZXNCDwoNX21heF9hdHRlbXB0c0IJCgdfdGVuYW50IlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJGCg1TZXR0bGVSZWZ1c2VkEgoKAmlkGAEgASgJEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCIJCgdEcmFpbmVkMqgBCgtXb3JrU2VydmljZRJQCgdQcm9kdWNlEh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXF1ZXN0GiAuc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXNwb25zZSgBMAESRwoEV29yaxIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVxdWVzdBodLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVzcG9uc2UoATABYgZwcm90bzM", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -534,6 +534,22 @@ export type Call = Message<"spillway.app.v1.Call"> & {
      */
     value: string;
     case: "wake";
+  } | {
+    /**
+     * Reads one tenant, or lists some.
+     *
+     * @generated from field: spillway.app.v1.ReadTenants read_tenants = 9;
+     */
+    value: ReadTenants;
+    case: "readTenants";
+  } | {
+    /**
+     * Configures, pauses or resumes a tenant. `bulk` erases one.
+     *
+     * @generated from field: spillway.app.v1.ChangeTenant change_tenant = 10;
+     */
+    value: ChangeTenant;
+    case: "changeTenant";
   } | { case: undefined; value?: undefined };
 };
 
@@ -596,7 +612,7 @@ export type Called = Message<"spillway.app.v1.Called"> & {
     case: "slice";
   } | {
     /**
-     * For `set_paused`: whether that has changed anything.
+     * For `set_paused` and `change_tenant`: whether that has changed anything.
      *
      * @generated from field: bool has_changed = 6;
      */
@@ -610,6 +626,14 @@ export type Called = Message<"spillway.app.v1.Called"> & {
      */
     value: Batch;
     case: "batch";
+  } | {
+    /**
+     * For `read_tenants`.
+     *
+     * @generated from field: spillway.app.v1.TenantPage tenants = 8;
+     */
+    value: TenantPage;
+    case: "tenants";
   } | { case: undefined; value?: undefined };
 };
 
@@ -919,9 +943,12 @@ export const JobPageSchema: GenMessage<JobPage> = /*@__PURE__*/
  */
 export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   /**
-   * `count`, `cancel`, `redrive` or `discard`. `cancel` covers open jobs, and the last two dead
-   * ones. `redrive` with the state `delayed` runs the jobs that wait for a retry. `cancel` with
+   * `count`, `cancel`, `redrive`, `discard` or `erase`. `cancel` covers open jobs, and the next two
+   * dead ones. `redrive` with the state `delayed` runs the jobs that wait for a retry. `cancel` with
    * only a batch in its filter also seals that batch.
+   *
+   * `erase` needs a filter with only a tenant, and no `limit`. It cancels the tenant's open jobs, and
+   * deletes all its jobs, keys, settings and its pause. The tenant is paused until the last slice.
    *
    * @generated from field: string action = 1;
    */
@@ -1076,6 +1103,355 @@ export const JobCountsSchema: GenMessage<JobCounts> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 17);
 
 /**
+ * Without `name` and `managed`, it lists the tenants with most ready and most running jobs.
+ *
+ * @generated from message spillway.app.v1.ReadTenants
+ */
+export type ReadTenants = Message<"spillway.app.v1.ReadTenants"> & {
+  /**
+   * Reads only this tenant, even if the queue has nothing of it. Empty: the jobs without a tenant.
+   *
+   * @generated from field: optional string name = 1;
+   */
+  name?: string | undefined;
+
+  /**
+   * Lists the tenants that have settings or a pause, in pages.
+   *
+   * @generated from field: bool managed = 2;
+   */
+  managed: boolean;
+
+  /**
+   * The most tenants, from 1 to 100. Absent: 100.
+   *
+   * @generated from field: optional uint32 limit = 3;
+   */
+  limit?: number | undefined;
+
+  /**
+   * With `managed`: `next` of the page before.
+   *
+   * @generated from field: optional string cursor = 4;
+   */
+  cursor?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.ReadTenants.
+ * Use `create(ReadTenantsSchema)` to create a new message.
+ */
+export const ReadTenantsSchema: GenMessage<ReadTenants> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 18);
+
+/**
+ * The response to `read_tenants`.
+ *
+ * @generated from message spillway.app.v1.TenantPage
+ */
+export type TenantPage = Message<"spillway.app.v1.TenantPage"> & {
+  /**
+   * With `managed` they are sorted by name. Otherwise the one with most ready jobs is first.
+   *
+   * @generated from field: repeated spillway.app.v1.TenantStatus tenants = 1;
+   */
+  tenants: TenantStatus[];
+
+  /**
+   * Absent: this is the last page.
+   *
+   * @generated from field: optional string next = 2;
+   */
+  next?: string | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.TenantPage.
+ * Use `create(TenantPageSchema)` to create a new message.
+ */
+export const TenantPageSchema: GenMessage<TenantPage> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 19);
+
+/**
+ * A tenant at the moment of its call.
+ *
+ * @generated from message spillway.app.v1.TenantStatus
+ */
+export type TenantStatus = Message<"spillway.app.v1.TenantStatus"> & {
+  /**
+   * Empty for the jobs without a tenant.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * `bulk` counts the other states.
+   *
+   * @generated from field: spillway.app.v1.TenantCounts counts = 2;
+   */
+  counts?: TenantCounts | undefined;
+
+  /**
+   * How long the oldest of its jobs has waited for a worker. 0: none waits.
+   *
+   * @generated from field: double oldest_ready_seconds = 3;
+   */
+  oldestReadySeconds: number;
+
+  /**
+   * As in the last `configure`.
+   *
+   * @generated from field: spillway.app.v1.TenantSettings settings = 4;
+   */
+  settings?: TenantSettings | undefined;
+
+  /**
+   * Absent: it is not paused.
+   *
+   * @generated from field: spillway.app.v1.TenantPause pause = 5;
+   */
+  pause?: TenantPause | undefined;
+
+  /**
+   * What would keep its next job from starting now. Its own causes are `tenant.pause`,
+   * `tenant.maxRunning` and `tenant.rateLimit`. Those of the Demand are `demand.pause`,
+   * `maxRunning.perTenant`, `rateLimit.perTenant`, `maxRunning.demand` and `rateLimit.demand`.
+   *
+   * @generated from field: repeated string held_back_by = 6;
+   */
+  heldBackBy: string[];
+};
+
+/**
+ * Describes the message spillway.app.v1.TenantStatus.
+ * Use `create(TenantStatusSchema)` to create a new message.
+ */
+export const TenantStatusSchema: GenMessage<TenantStatus> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 20);
+
+/**
+ * The unfinished and the dead jobs of a tenant.
+ *
+ * @generated from message spillway.app.v1.TenantCounts
+ */
+export type TenantCounts = Message<"spillway.app.v1.TenantCounts"> & {
+  /**
+   * They wait for a worker.
+   *
+   * @generated from field: uint32 ready = 1;
+   */
+  ready: number;
+
+  /**
+   * A worker has them.
+   *
+   * @generated from field: uint32 running = 2;
+   */
+  running: number;
+
+  /**
+   * They wait for a time.
+   *
+   * @generated from field: uint32 delayed = 3;
+   */
+  delayed: number;
+
+  /**
+   * They were rejected, or have no attempt left.
+   *
+   * @generated from field: uint32 dead = 4;
+   */
+  dead: number;
+};
+
+/**
+ * Describes the message spillway.app.v1.TenantCounts.
+ * Use `create(TenantCountsSchema)` to create a new message.
+ */
+export const TenantCountsSchema: GenMessage<TenantCounts> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 21);
+
+/**
+ * What makes a tenant differ from the others.
+ *
+ * @generated from message spillway.app.v1.TenantSettings
+ */
+export type TenantSettings = Message<"spillway.app.v1.TenantSettings"> & {
+  /**
+   * With a weight of 4, it gets four times the slots of a tenant with 1. From 0.01 to 100. Absent: 1.
+   *
+   * @generated from field: optional double weight = 1;
+   */
+  weight?: number | undefined;
+
+  /**
+   * Instead of the Demand's `maxRunning.perTenant`. 1 to 1,000,000.
+   *
+   * @generated from field: optional uint32 max_running = 2;
+   */
+  maxRunning?: number | undefined;
+
+  /**
+   * Instead of the Demand's `rateLimit.perTenant`.
+   *
+   * @generated from field: spillway.app.v1.RateLimit rate_limit = 3;
+   */
+  rateLimit?: RateLimit | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.TenantSettings.
+ * Use `create(TenantSettingsSchema)` to create a new message.
+ */
+export const TenantSettingsSchema: GenMessage<TenantSettings> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 22);
+
+/**
+ * How fast jobs are given to workers. Every attempt counts.
+ *
+ * @generated from message spillway.app.v1.RateLimit
+ */
+export type RateLimit = Message<"spillway.app.v1.RateLimit"> & {
+  /**
+   * The average, from 0.001 to 1,000,000.
+   *
+   * @generated from field: double per_second = 1;
+   */
+  perSecond: number;
+
+  /**
+   * How many may be given out at once after an idle time. 1 to 1,000,000. Absent: 1.
+   *
+   * @generated from field: optional uint32 burst = 2;
+   */
+  burst?: number | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.RateLimit.
+ * Use `create(RateLimitSchema)` to create a new message.
+ */
+export const RateLimitSchema: GenMessage<RateLimit> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 23);
+
+/**
+ * While a tenant is paused, none of its jobs starts. Adds and running jobs go on.
+ *
+ * @generated from message spillway.app.v1.TenantPause
+ */
+export type TenantPause = Message<"spillway.app.v1.TenantPause"> & {
+  /**
+   * As in the call, or the error of the worker that has paused it.
+   *
+   * @generated from field: string reason = 1;
+   */
+  reason: string;
+
+  /**
+   * When it began, in ms since 1970.
+   *
+   * @generated from field: double since_epoch_ms = 2;
+   */
+  sinceEpochMs: number;
+
+  /**
+   * When it ends, in ms since 1970. Absent: only `resume` ends it.
+   *
+   * @generated from field: optional double until_epoch_ms = 3;
+   */
+  untilEpochMs?: number | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.TenantPause.
+ * Use `create(TenantPauseSchema)` to create a new message.
+ */
+export const TenantPauseSchema: GenMessage<TenantPause> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 24);
+
+/**
+ * At most 10,000 tenants of a Demand may have settings, or a pause from this call. One more is
+ * refused with `INVALID_ARGUMENT`.
+ *
+ * @generated from message spillway.app.v1.ChangeTenant
+ */
+export type ChangeTenant = Message<"spillway.app.v1.ChangeTenant"> & {
+  /**
+   * Empty: the jobs without a tenant.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The change.
+   *
+   * @generated from oneof spillway.app.v1.ChangeTenant.kind
+   */
+  kind: {
+    /**
+     * Replaces all its settings, so an empty message removes them. It acts on waiting jobs too.
+     *
+     * @generated from field: spillway.app.v1.TenantSettings configure = 2;
+     */
+    value: TenantSettings;
+    case: "configure";
+  } | {
+    /**
+     * Replaces any pause that it has.
+     *
+     * @generated from field: spillway.app.v1.PauseTenant pause = 3;
+     */
+    value: PauseTenant;
+    case: "pause";
+  } | {
+    /**
+     * Ends any pause, also that of a worker. The value is ignored.
+     *
+     * @generated from field: bool resume = 4;
+     */
+    value: boolean;
+    case: "resume";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message spillway.app.v1.ChangeTenant.
+ * Use `create(ChangeTenantSchema)` to create a new message.
+ */
+export const ChangeTenantSchema: GenMessage<ChangeTenant> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 25);
+
+/**
+ * See ChangeTenant.pause.
+ *
+ * @generated from message spillway.app.v1.PauseTenant
+ */
+export type PauseTenant = Message<"spillway.app.v1.PauseTenant"> & {
+  /**
+   * One line of at most 256 characters, or empty.
+   *
+   * @generated from field: string reason = 1;
+   */
+  reason: string;
+
+  /**
+   * A whole number from 1 to 366 days. Absent: only `resume` ends the pause.
+   *
+   * @generated from field: optional double duration_ms = 2;
+   */
+  durationMs?: number | undefined;
+};
+
+/**
+ * Describes the message spillway.app.v1.PauseTenant.
+ * Use `create(PauseTenantSchema)` to create a new message.
+ */
+export const PauseTenantSchema: GenMessage<PauseTenant> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 26);
+
+/**
  * A batch is a group of jobs that another job, its parent, adds in pages and then waits for.
  * docs/jobs/steps.md describes what a parent does.
  *
@@ -1119,7 +1495,7 @@ export type BatchCall = Message<"spillway.app.v1.BatchCall"> & {
  * Use `create(BatchCallSchema)` to create a new message.
  */
 export const BatchCallSchema: GenMessage<BatchCall> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 18);
+  messageDesc(file_spillway_app_v1_work, 27);
 
 /**
  * See BatchCall.page.
@@ -1165,7 +1541,7 @@ export type BatchPage = Message<"spillway.app.v1.BatchPage"> & {
  * Use `create(BatchPageSchema)` to create a new message.
  */
 export const BatchPageSchema: GenMessage<BatchPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 19);
+  messageDesc(file_spillway_app_v1_work, 28);
 
 /**
  * One committed state of a batch. It has ended when it is sealed and no job is open.
@@ -1277,7 +1653,7 @@ export type Batch = Message<"spillway.app.v1.Batch"> & {
  * Use `create(BatchSchema)` to create a new message.
  */
 export const BatchSchema: GenMessage<Batch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 20);
+  messageDesc(file_spillway_app_v1_work, 29);
 
 /**
  * A batch of events for a producer.
@@ -1298,7 +1674,7 @@ export type ProduceResponse = Message<"spillway.app.v1.ProduceResponse"> & {
  * Use `create(ProduceResponseSchema)` to create a new message.
  */
 export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 21);
+  messageDesc(file_spillway_app_v1_work, 30);
 
 /**
  * One event for a producer.
@@ -1359,7 +1735,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
  * Use `create(ProduceEventSchema)` to create a new message.
  */
 export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 22);
+  messageDesc(file_spillway_app_v1_work, 31);
 
 /**
  * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
@@ -1387,7 +1763,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
  * Use `create(ProducerOpenedSchema)` to create a new message.
  */
 export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 23);
+  messageDesc(file_spillway_app_v1_work, 32);
 
 /**
  * The response to an `add` or a `watch`.
@@ -1415,7 +1791,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
  * Use `create(AddedSchema)` to create a new message.
  */
 export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 24);
+  messageDesc(file_spillway_app_v1_work, 33);
 
 /**
  * The response to an `add` that was refused.
@@ -1443,7 +1819,7 @@ export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
  * Use `create(AddRefusedSchema)` to create a new message.
  */
 export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 25);
+  messageDesc(file_spillway_app_v1_work, 34);
 
 /**
  * How a job finished.
@@ -1516,7 +1892,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 26);
+  messageDesc(file_spillway_app_v1_work, 35);
 
 /**
  * A batch of a worker's commands.
@@ -1537,7 +1913,7 @@ export type WorkRequest = Message<"spillway.app.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 27);
+  messageDesc(file_spillway_app_v1_work, 36);
 
 /**
  * One command of a worker.
@@ -1607,7 +1983,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
  * Use `create(WorkCommandSchema)` to create a new message.
  */
 export const WorkCommandSchema: GenMessage<WorkCommand> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 28);
+  messageDesc(file_spillway_app_v1_work, 37);
 
 /**
  * Names the Capability.
@@ -1635,7 +2011,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
  * Use `create(OpenWorkerSchema)` to create a new message.
  */
 export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 29);
+  messageDesc(file_spillway_app_v1_work, 38);
 
 /**
  * The settlement of an attempt.
@@ -1712,7 +2088,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
  * Use `create(SettleSchema)` to create a new message.
  */
 export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 30);
+  messageDesc(file_spillway_app_v1_work, 39);
 
 /**
  * See Settle.sleep. The job keeps its ordering key.
@@ -1740,7 +2116,7 @@ export type Sleep = Message<"spillway.app.v1.Sleep"> & {
  * Use `create(SleepSchema)` to create a new message.
  */
 export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 31);
+  messageDesc(file_spillway_app_v1_work, 40);
 
 /**
  * Replaces the checkpoint of a job, which each later delivery has. Each `save` gets one `saved`.
@@ -1772,7 +2148,7 @@ export type Save = Message<"spillway.app.v1.Save"> & {
  * Use `create(SaveSchema)` to create a new message.
  */
 export const SaveSchema: GenMessage<Save> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 32);
+  messageDesc(file_spillway_app_v1_work, 41);
 
 /**
  * The response to a `save`.
@@ -1802,7 +2178,7 @@ export type Saved = Message<"spillway.app.v1.Saved"> & {
  * Use `create(SavedSchema)` to create a new message.
  */
 export const SavedSchema: GenMessage<Saved> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 33);
+  messageDesc(file_spillway_app_v1_work, 42);
 
 /**
  * A failed attempt.
@@ -1825,12 +2201,12 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
   delayMs?: number | undefined;
 
   /**
-   * No job with this job's tenant starts for this long, and a retryable attempt is not
-   * counted. Jobs without a tenant share one. At most 7 days.
+   * Pauses the job's tenant for this long, with the error as the reason, unless it has a longer
+   * pause. A retryable attempt is then not counted. Jobs without a tenant share one. At most 7 days.
    *
-   * @generated from field: optional uint32 hold_key_ms = 3;
+   * @generated from field: optional uint32 pause_tenant_ms = 3;
    */
-  holdKeyMs?: number | undefined;
+  pauseTenantMs?: number | undefined;
 };
 
 /**
@@ -1838,7 +2214,7 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
  * Use `create(FailSchema)` to create a new message.
  */
 export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 34);
+  messageDesc(file_spillway_app_v1_work, 43);
 
 /**
  * Reports the progress of an attempt.
@@ -1874,7 +2250,7 @@ export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 35);
+  messageDesc(file_spillway_app_v1_work, 44);
 
 /**
  * Stops the delivery of jobs.
@@ -1889,7 +2265,7 @@ export type Drain = Message<"spillway.app.v1.Drain"> & {
  * Use `create(DrainSchema)` to create a new message.
  */
 export const DrainSchema: GenMessage<Drain> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 36);
+  messageDesc(file_spillway_app_v1_work, 45);
 
 /**
  * A batch of events for a worker.
@@ -1910,7 +2286,7 @@ export type WorkResponse = Message<"spillway.app.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 37);
+  messageDesc(file_spillway_app_v1_work, 46);
 
 /**
  * One event for a worker.
@@ -1995,7 +2371,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
  * Use `create(WorkEventSchema)` to create a new message.
  */
 export const WorkEventSchema: GenMessage<WorkEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 38);
+  messageDesc(file_spillway_app_v1_work, 47);
 
 /**
  * The stream is open.
@@ -2016,7 +2392,7 @@ export type WorkerOpened = Message<"spillway.app.v1.WorkerOpened"> & {
  * Use `create(WorkerOpenedSchema)` to create a new message.
  */
 export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 39);
+  messageDesc(file_spillway_app_v1_work, 48);
 
 /**
  * An attempt at a job.
@@ -2067,11 +2443,11 @@ export type Job = Message<"spillway.app.v1.Job"> & {
   traceparent?: string | undefined;
 
   /**
-   * How often the job was failed with `hold_key_ms`. `attempt` does not count those.
+   * How often the job was failed with `pause_tenant_ms`. `attempt` does not count those.
    *
-   * @generated from field: uint32 holds = 7;
+   * @generated from field: uint32 pauses = 7;
    */
-  holds: number;
+  pauses: number;
 
   /**
    * The time of its schedule, or its `run_at_epoch_ms`, in ms since 1970. Absent: it has neither.
@@ -2157,7 +2533,7 @@ export type Job = Message<"spillway.app.v1.Job"> & {
  * Use `create(JobSchema)` to create a new message.
  */
 export const JobSchema: GenMessage<Job> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 40);
+  messageDesc(file_spillway_app_v1_work, 49);
 
 /**
  * The producer has cancelled the job, or its lease was lost.
@@ -2192,7 +2568,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
  * Use `create(CancellationSchema)` to create a new message.
  */
 export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 41);
+  messageDesc(file_spillway_app_v1_work, 50);
 
 /**
  * Why a `settle` did not take effect.
@@ -2220,7 +2596,7 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
  * Use `create(SettleRefusedSchema)` to create a new message.
  */
 export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 42);
+  messageDesc(file_spillway_app_v1_work, 51);
 
 /**
  * No job follows.
@@ -2235,7 +2611,7 @@ export type Drained = Message<"spillway.app.v1.Drained"> & {
  * Use `create(DrainedSchema)` to create a new message.
  */
 export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 43);
+  messageDesc(file_spillway_app_v1_work, 52);
 
 /**
  * Pull work. Open one stream for each Demand and each Capability that the program uses.

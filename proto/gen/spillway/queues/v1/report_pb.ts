@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/queues/v1/report.proto.
  */
 export const file_spillway_queues_v1_report: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEijAkKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKgoGY291bnRzGAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIcChRvbGRlc3RfcmVhZHlfc2Vjb25kcxgFIAEoARIZChFkZXNpcmVkX3Byb3ZpZGVycxgGIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAcgASgNEg8KB2RlZmljaXQYCCABKA0SMQoHd29ya2VycxgJIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Xb3JrZXJSZXBvcnQSNAoIcHJvZ3Jlc3MYCiABKAsyIi5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3NSZXBvcnQSGgoNZnVsbF9yZWZ1c2FscxgLIAEoCUgAiAEBEi8KCWxhc3RfZGVhZBgMIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5MYXN0RGVhZBIZCgxkZWFkX2Ryb3BwZWQYDSABKAlIAYgBARIfChJkcm9wcGVkX2luX3NlY29uZHMYDiABKAFIAogBARI6CgtyZXBsaWNhdGlvbhgPIAEoCzIlLnNwaWxsd2F5LnF1ZXVlcy52MS5SZXBsaWNhdGlvblJlcG9ydBIYCgtpc19zdG9wcGluZxgQIAEoCEgDiAEBEjAKB2xpbWl0ZWQYESABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuTGltaXRlZEpvYnMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydBIvCgZwYXVzZXMYGCADKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuUGF1c2VSZXBvcnQSLQoFa2luZHMYGSADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuS2luZFJlcG9ydBIVCg11bmtub3duX2tpbmRzGBogAygJEjkKD3N0YWxsZWRfYmF0Y2hlcxgbIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5TdGFsbGVkQmF0Y2gSHQoQcnVubmFibGVfc2Vjb25kcxgcIAEoAUgEiAEBEjEKCmxvc3RfcXVldWUYHSABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuTG9zdFF1ZXVlQhAKDl9mdWxsX3JlZnVzYWxzQg8KDV9kZWFkX2Ryb3BwZWRCFQoTX2Ryb3BwZWRfaW5fc2Vjb25kc0IOCgxfaXNfc3RvcHBpbmdCEwoRX3J1bm5hYmxlX3NlY29uZHMiagoJTG9zdFF1ZXVlEgwKBGpvYnMYASABKA0SEQoJZGVhZF9qb2JzGAIgASgNEgwKBHRpbWUYAyABKAkSGwoOaXNfaW5fZGF0YWJhc2UYBCABKAhIAIgBAUIRCg9faXNfaW5fZGF0YWJhc2UiKAoLUGF1c2VSZXBvcnQSCgoCYnkYASABKAkSDQoFc2luY2UYAiABKAkicgoKS2luZFJlcG9ydBIMCgRuYW1lGAEgASgJEioKBmNvdW50cxgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSEQoJZG9uZV9qb2JzGAMgASgBEhcKD2ZhaWxlZF9hdHRlbXB0cxgEIAEoASI+CgxTdGFsbGVkQmF0Y2gSCgoCaWQYASABKAkSDAoEb3BlbhgCIAEoDRIUCgxpZGxlX3NlY29uZHMYAyABKAEi5AEKDkRhdGFiYXNlUmVwb3J0EhQKB3Byb2JsZW0YASABKAlIAIgBARIVCghzbG93bmVzcxgCIAEoCUgBiAEBEh8KEmNvdW50c19hZ2Vfc2Vjb25kcxgDIAEoAUgCiAEBEhUKCHF1ZXVlX2lkGAQgASgBSAOIAQESMAoFYXVkaXQYBSABKAsyIS5zcGlsbHdheS5xdWV1ZXMudjEuRGF0YWJhc2VBdWRpdEIKCghfcHJvYmxlbUILCglfc2xvd25lc3NCFQoTX2NvdW50c19hZ2Vfc2Vjb25kc0ILCglfcXVldWVfaWQifAoNRGF0YWJhc2VBdWRpdBIXCg9wdWJsaWNfcm91dGluZXMYASABKA0SPAoQdW5zZXJ2ZWRfZGVtYW5kcxgCIAMoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5VbnNlcnZlZERlbWFuZBIUCgx3cml0ZXJfcm9sZXMYAyADKAkiQgoOVW5zZXJ2ZWREZW1hbmQSDAoEbmFtZRgBIAEoCRIMCgRqb2JzGAIgASgNEhQKDGlkbGVfc2Vjb25kcxgDIAEoASJLCgtGYWlsaW5nV29yaxIMCgRjb2RlGAEgASgJEhAKCHJldHJ5aW5nGAIgASgNEg4KBmZhaWxlZBgDIAEoDRIMCgRkb25lGAQgASgNIlsKDFdvcmtlclJlcG9ydBIKCgJpZBgBIAEoCRIPCgdydW5uaW5nGAIgASgNEg4KBmNyZWRpdBgDIAEoARITCgZydHRfbXMYBCABKAFIAIgBAUIJCgdfcnR0X21zIlwKDlByb2dyZXNzUmVwb3J0EgwKBHRleHQYASABKAkSEwoLYWdlX3NlY29uZHMYAiABKAESDgoGam9iX2lkGAMgASgJEhcKD3J1bm5pbmdfc2Vjb25kcxgEIAEoASI9CghMYXN0RGVhZBIOCgZqb2JfaWQYASABKAkSDAoEY29kZRgCIAEoCRITCgthZ2Vfc2Vjb25kcxgDIAEoASK5AgoRUmVwbGljYXRpb25SZXBvcnQSDAoEcm9sZRgBIAEoCRIRCgR0ZXJtGAIgASgBSACIAQESFAoHcHJpbWFyeRgDIAEoCUgBiAEBEhMKBmJhY2t1cBgEIAEoCUgCiAEBEhkKDGlzX3JlZHVuZGFudBgFIAEoCEgDiAEBEhcKCmlzX3N0YWxsZWQYBiABKAhIBIgBARIYCgtjb3VudHNfZnJvbRgHIAEoCUgFiAEBEiEKFGRpc2Nvbm5lY3RlZF9zZWNvbmRzGAggASgBSAaIAQFCBwoFX3Rlcm1CCgoIX3ByaW1hcnlCCQoHX2JhY2t1cEIPCg1faXNfcmVkdW5kYW50Qg0KC19pc19zdGFsbGVkQg4KDF9jb3VudHNfZnJvbUIXChVfZGlzY29ubmVjdGVkX3NlY29uZHMiJwoLTGltaXRlZEpvYnMSDAoEam9icxgBIAEoDRIKCgJieRgCIAMoCSK3AQoOU2NoZWR1bGVSZXBvcnQSDAoEbmFtZRgBIAEoCRIMCgRjcm9uGAIgASgJEhEKCXRpbWVfem9uZRgDIAEoCRINCgVhZGRlZBgEIAEoARIPCgdza2lwcGVkGAUgASgBEhMKBmpvYl9pZBgGIAEoCUgAiAEBEhEKBGxhc3QYByABKAlIAYgBARIRCgRuZXh0GAggASgJSAKIAQFCCQoHX2pvYl9pZEIHCgVfbGFzdEIHCgVfbmV4dCJsCg5SZWNlbnRBY3Rpdml0eRIXCg9kb25lX3Blcl9zZWNvbmQYASABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYAiABKAESDQoFdHJlbmQYAyADKA0SFwoPbGFzdF9zdGVwX2F0X21zGAQgASgBIs8CChBDYXBhYmlsaXR5UmVwb3J0EgwKBG5hbWUYASABKAkSDwoHcmVxdWVzdBgCIAEoCRIQCghyZXNwb25zZRgDIAEoCRIPCgdydW5uaW5nGAQgASgNEg0KBXNsb3RzGAUgASgNEhkKDGZyZWVfc2Vjb25kcxgGIAEoAUgAiAEBEjIKB2RlbWFuZHMYByADKAsyIS5zcGlsbHdheS5xdWV1ZXMudjEuQ2hhbm5lbFJlcG9ydBIbCg5ub3RfZGVsaXZlcmluZxgIIAEoCUgBiAEBEhgKC2xvc3RfbGVhc2VzGAkgASgJSAKIAQESHAoPcmVmdXNlZF9yZXN1bHRzGAogASgJSAOIAQFCDwoNX2ZyZWVfc2Vjb25kc0IRCg9fbm90X2RlbGl2ZXJpbmdCDgoMX2xvc3RfbGVhc2VzQhIKEF9yZWZ1c2VkX3Jlc3VsdHMizgEKDUNoYW5uZWxSZXBvcnQSDgoGZGVtYW5kGAEgASgJEgwKBG5vZGUYAiABKAkSDQoFc3RhdGUYAyABKAkSEgoFc2NvcmUYBCABKAFIAIgBARITCgZydHRfbXMYBSABKAFIAYgBARIdChBsYXN0X2pvYl9zZWNvbmRzGAYgASgBSAKIAQESEwoGcmVhc29uGAcgASgJSAOIAQFCCAoGX3Njb3JlQgkKB19ydHRfbXNCEwoRX2xhc3Rfam9iX3NlY29uZHNCCQoHX3JlYXNvbmIGcHJvdG8z", [file_spillway_app_v1_work]);
+  fileDesc("Ch9zcGlsbHdheS9xdWV1ZXMvdjEvcmVwb3J0LnByb3RvEhJzcGlsbHdheS5xdWV1ZXMudjEixQkKDERlbWFuZFJlcG9ydBIMCgRuYW1lGAEgASgJEg8KB3JlcXVlc3QYAiABKAkSEAoIcmVzcG9uc2UYAyABKAkSKgoGY291bnRzGAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIcChRvbGRlc3RfcmVhZHlfc2Vjb25kcxgFIAEoARIZChFkZXNpcmVkX3Byb3ZpZGVycxgGIAEoDRIVCg1tYXhfcHJvdmlkZXJzGAcgASgNEg8KB2RlZmljaXQYCCABKA0SMQoHd29ya2VycxgJIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5Xb3JrZXJSZXBvcnQSNAoIcHJvZ3Jlc3MYCiABKAsyIi5zcGlsbHdheS5xdWV1ZXMudjEuUHJvZ3Jlc3NSZXBvcnQSGgoNZnVsbF9yZWZ1c2FscxgLIAEoCUgAiAEBEi8KCWxhc3RfZGVhZBgMIAEoCzIcLnNwaWxsd2F5LnF1ZXVlcy52MS5MYXN0RGVhZBIZCgxkZWFkX2Ryb3BwZWQYDSABKAlIAYgBARIfChJkcm9wcGVkX2luX3NlY29uZHMYDiABKAFIAogBARI6CgtyZXBsaWNhdGlvbhgPIAEoCzIlLnNwaWxsd2F5LnF1ZXVlcy52MS5SZXBsaWNhdGlvblJlcG9ydBIYCgtpc19zdG9wcGluZxgQIAEoCEgDiAEBEjAKB2xpbWl0ZWQYESABKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuTGltaXRlZEpvYnMSNQoJc2NoZWR1bGVzGBIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlNjaGVkdWxlUmVwb3J0EjIKBnJlY2VudBgUIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5SZWNlbnRBY3Rpdml0eRIOCgZwYXVzZWQYFSABKAgSMAoHZmFpbGluZxgWIAEoCzIfLnNwaWxsd2F5LnF1ZXVlcy52MS5GYWlsaW5nV29yaxI0CghkYXRhYmFzZRgXIAEoCzIiLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZVJlcG9ydBIvCgZwYXVzZXMYGCADKAsyHy5zcGlsbHdheS5xdWV1ZXMudjEuUGF1c2VSZXBvcnQSLQoFa2luZHMYGSADKAsyHi5zcGlsbHdheS5xdWV1ZXMudjEuS2luZFJlcG9ydBIVCg11bmtub3duX2tpbmRzGBogAygJEjkKD3N0YWxsZWRfYmF0Y2hlcxgbIAMoCzIgLnNwaWxsd2F5LnF1ZXVlcy52MS5TdGFsbGVkQmF0Y2gSHQoQcnVubmFibGVfc2Vjb25kcxgcIAEoAUgEiAEBEjEKCmxvc3RfcXVldWUYHSABKAsyHS5zcGlsbHdheS5xdWV1ZXMudjEuTG9zdFF1ZXVlEjcKD2J1c2llc3RfdGVuYW50cxgeIAMoCzIeLnNwaWxsd2F5LnF1ZXVlcy52MS5CdXN5VGVuYW50QhAKDl9mdWxsX3JlZnVzYWxzQg8KDV9kZWFkX2Ryb3BwZWRCFQoTX2Ryb3BwZWRfaW5fc2Vjb25kc0IOCgxfaXNfc3RvcHBpbmdCEwoRX3J1bm5hYmxlX3NlY29uZHMiSAoKQnVzeVRlbmFudBIRCgRuYW1lGAEgASgJSACIAQESDQoFcmVhZHkYAiABKA0SDwoHcnVubmluZxgDIAEoDUIHCgVfbmFtZSJqCglMb3N0UXVldWUSDAoEam9icxgBIAEoDRIRCglkZWFkX2pvYnMYAiABKA0SDAoEdGltZRgDIAEoCRIbCg5pc19pbl9kYXRhYmFzZRgEIAEoCEgAiAEBQhEKD19pc19pbl9kYXRhYmFzZSIoCgtQYXVzZVJlcG9ydBIKCgJieRgBIAEoCRINCgVzaW5jZRgCIAEoCSJyCgpLaW5kUmVwb3J0EgwKBG5hbWUYASABKAkSKgoGY291bnRzGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIRCglkb25lX2pvYnMYAyABKAESFwoPZmFpbGVkX2F0dGVtcHRzGAQgASgBIj4KDFN0YWxsZWRCYXRjaBIKCgJpZBgBIAEoCRIMCgRvcGVuGAIgASgNEhQKDGlkbGVfc2Vjb25kcxgDIAEoASLkAQoORGF0YWJhc2VSZXBvcnQSFAoHcHJvYmxlbRgBIAEoCUgAiAEBEhUKCHNsb3duZXNzGAIgASgJSAGIAQESHwoSY291bnRzX2FnZV9zZWNvbmRzGAMgASgBSAKIAQESFQoIcXVldWVfaWQYBCABKAFIA4gBARIwCgVhdWRpdBgFIAEoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5EYXRhYmFzZUF1ZGl0QgoKCF9wcm9ibGVtQgsKCV9zbG93bmVzc0IVChNfY291bnRzX2FnZV9zZWNvbmRzQgsKCV9xdWV1ZV9pZCJ8Cg1EYXRhYmFzZUF1ZGl0EhcKD3B1YmxpY19yb3V0aW5lcxgBIAEoDRI8ChB1bnNlcnZlZF9kZW1hbmRzGAIgAygLMiIuc3BpbGx3YXkucXVldWVzLnYxLlVuc2VydmVkRGVtYW5kEhQKDHdyaXRlcl9yb2xlcxgDIAMoCSJCCg5VbnNlcnZlZERlbWFuZBIMCgRuYW1lGAEgASgJEgwKBGpvYnMYAiABKA0SFAoMaWRsZV9zZWNvbmRzGAMgASgBIksKC0ZhaWxpbmdXb3JrEgwKBGNvZGUYASABKAkSEAoIcmV0cnlpbmcYAiABKA0SDgoGZmFpbGVkGAMgASgNEgwKBGRvbmUYBCABKA0iWwoMV29ya2VyUmVwb3J0EgoKAmlkGAEgASgJEg8KB3J1bm5pbmcYAiABKA0SDgoGY3JlZGl0GAMgASgBEhMKBnJ0dF9tcxgEIAEoAUgAiAEBQgkKB19ydHRfbXMiXAoOUHJvZ3Jlc3NSZXBvcnQSDAoEdGV4dBgBIAEoCRITCgthZ2Vfc2Vjb25kcxgCIAEoARIOCgZqb2JfaWQYAyABKAkSFwoPcnVubmluZ19zZWNvbmRzGAQgASgBIj0KCExhc3REZWFkEg4KBmpvYl9pZBgBIAEoCRIMCgRjb2RlGAIgASgJEhMKC2FnZV9zZWNvbmRzGAMgASgBIrkCChFSZXBsaWNhdGlvblJlcG9ydBIMCgRyb2xlGAEgASgJEhEKBHRlcm0YAiABKAFIAIgBARIUCgdwcmltYXJ5GAMgASgJSAGIAQESEwoGYmFja3VwGAQgASgJSAKIAQESGQoMaXNfcmVkdW5kYW50GAUgASgISAOIAQESFwoKaXNfc3RhbGxlZBgGIAEoCEgEiAEBEhgKC2NvdW50c19mcm9tGAcgASgJSAWIAQESIQoUZGlzY29ubmVjdGVkX3NlY29uZHMYCCABKAFIBogBAUIHCgVfdGVybUIKCghfcHJpbWFyeUIJCgdfYmFja3VwQg8KDV9pc19yZWR1bmRhbnRCDQoLX2lzX3N0YWxsZWRCDgoMX2NvdW50c19mcm9tQhcKFV9kaXNjb25uZWN0ZWRfc2Vjb25kcyInCgtMaW1pdGVkSm9icxIMCgRqb2JzGAEgASgNEgoKAmJ5GAIgAygJIrcBCg5TY2hlZHVsZVJlcG9ydBIMCgRuYW1lGAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEg0KBWFkZGVkGAQgASgBEg8KB3NraXBwZWQYBSABKAESEwoGam9iX2lkGAYgASgJSACIAQESEQoEbGFzdBgHIAEoCUgBiAEBEhEKBG5leHQYCCABKAlIAogBAUIJCgdfam9iX2lkQgcKBV9sYXN0QgcKBV9uZXh0ImwKDlJlY2VudEFjdGl2aXR5EhcKD2RvbmVfcGVyX3NlY29uZBgBIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgCIAEoARINCgV0cmVuZBgDIAMoDRIXCg9sYXN0X3N0ZXBfYXRfbXMYBCABKAEizwIKEENhcGFiaWxpdHlSZXBvcnQSDAoEbmFtZRgBIAEoCRIPCgdyZXF1ZXN0GAIgASgJEhAKCHJlc3BvbnNlGAMgASgJEg8KB3J1bm5pbmcYBCABKA0SDQoFc2xvdHMYBSABKA0SGQoMZnJlZV9zZWNvbmRzGAYgASgBSACIAQESMgoHZGVtYW5kcxgHIAMoCzIhLnNwaWxsd2F5LnF1ZXVlcy52MS5DaGFubmVsUmVwb3J0EhsKDm5vdF9kZWxpdmVyaW5nGAggASgJSAGIAQESGAoLbG9zdF9sZWFzZXMYCSABKAlIAogBARIcCg9yZWZ1c2VkX3Jlc3VsdHMYCiABKAlIA4gBAUIPCg1fZnJlZV9zZWNvbmRzQhEKD19ub3RfZGVsaXZlcmluZ0IOCgxfbG9zdF9sZWFzZXNCEgoQX3JlZnVzZWRfcmVzdWx0cyLOAQoNQ2hhbm5lbFJlcG9ydBIOCgZkZW1hbmQYASABKAkSDAoEbm9kZRgCIAEoCRINCgVzdGF0ZRgDIAEoCRISCgVzY29yZRgEIAEoAUgAiAEBEhMKBnJ0dF9tcxgFIAEoAUgBiAEBEh0KEGxhc3Rfam9iX3NlY29uZHMYBiABKAFIAogBARITCgZyZWFzb24YByABKAlIA4gBAUIICgZfc2NvcmVCCQoHX3J0dF9tc0ITChFfbGFzdF9qb2Jfc2Vjb25kc0IJCgdfcmVhc29uYgZwcm90bzM", [file_spillway_app_v1_work]);
 
 /**
  * A Demand at one pod. Only the primary has its numbers.
@@ -128,7 +128,7 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
   isStopping?: boolean | undefined;
 
   /**
-   * Absent if no limit and no held key stops a ready job.
+   * Absent if no limit and no tenant's pause stops a ready job.
    *
    * @generated from field: spillway.queues.v1.LimitedJobs limited = 17;
    */
@@ -207,6 +207,14 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
    * @generated from field: spillway.queues.v1.LostQueue lost_queue = 29;
    */
   lostQueue?: LostQueue | undefined;
+
+  /**
+   * The five tenants with most ready jobs, and the five with most running ones, the most ready
+   * first. It is empty unless one of them has a name.
+   *
+   * @generated from field: repeated spillway.queues.v1.BusyTenant busiest_tenants = 30;
+   */
+  busiestTenants: BusyTenant[];
 };
 
 /**
@@ -215,6 +223,37 @@ export type DemandReport = Message<"spillway.queues.v1.DemandReport"> & {
  */
 export const DemandReportSchema: GenMessage<DemandReport> = /*@__PURE__*/
   messageDesc(file_spillway_queues_v1_report, 0);
+
+/**
+ * See DemandReport.busiest_tenants.
+ *
+ * @generated from message spillway.queues.v1.BusyTenant
+ */
+export type BusyTenant = Message<"spillway.queues.v1.BusyTenant"> & {
+  /**
+   * Empty for the jobs without a tenant. Absent: the caller has no token.
+   *
+   * @generated from field: optional string name = 1;
+   */
+  name?: string | undefined;
+
+  /**
+   * @generated from field: uint32 ready = 2;
+   */
+  ready: number;
+
+  /**
+   * @generated from field: uint32 running = 3;
+   */
+  running: number;
+};
+
+/**
+ * Describes the message spillway.queues.v1.BusyTenant.
+ * Use `create(BusyTenantSchema)` to create a new message.
+ */
+export const BusyTenantSchema: GenMessage<BusyTenant> = /*@__PURE__*/
+  messageDesc(file_spillway_queues_v1_report, 1);
 
 /**
  * The queue of a Demand that was deleted, and created again with another store or contract.
@@ -254,7 +293,7 @@ export type LostQueue = Message<"spillway.queues.v1.LostQueue"> & {
  * Use `create(LostQueueSchema)` to create a new message.
  */
 export const LostQueueSchema: GenMessage<LostQueue> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 1);
+  messageDesc(file_spillway_queues_v1_report, 2);
 
 /**
  * One cause of a pause.
@@ -282,7 +321,7 @@ export type PauseReport = Message<"spillway.queues.v1.PauseReport"> & {
  * Use `create(PauseReportSchema)` to create a new message.
  */
 export const PauseReportSchema: GenMessage<PauseReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 2);
+  messageDesc(file_spillway_queues_v1_report, 3);
 
 /**
  * The jobs of one kind.
@@ -318,7 +357,7 @@ export type KindReport = Message<"spillway.queues.v1.KindReport"> & {
  * Use `create(KindReportSchema)` to create a new message.
  */
 export const KindReportSchema: GenMessage<KindReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 3);
+  messageDesc(file_spillway_queues_v1_report, 4);
 
 /**
  * A batch to which no page was added, and of which no job has ended, for a long time.
@@ -351,7 +390,7 @@ export type StalledBatch = Message<"spillway.queues.v1.StalledBatch"> & {
  * Use `create(StalledBatchSchema)` to create a new message.
  */
 export const StalledBatchSchema: GenMessage<StalledBatch> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 4);
+  messageDesc(file_spillway_queues_v1_report, 5);
 
 /**
  * The database of a Demand, as one pod finds it.
@@ -400,7 +439,7 @@ export type DatabaseReport = Message<"spillway.queues.v1.DatabaseReport"> & {
  * Use `create(DatabaseReportSchema)` to create a new message.
  */
 export const DatabaseReportSchema: GenMessage<DatabaseReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 5);
+  messageDesc(file_spillway_queues_v1_report, 6);
 
 /**
  * Faults of a database that stop none of this pod's Demands.
@@ -435,7 +474,7 @@ export type DatabaseAudit = Message<"spillway.queues.v1.DatabaseAudit"> & {
  * Use `create(DatabaseAuditSchema)` to create a new message.
  */
 export const DatabaseAuditSchema: GenMessage<DatabaseAudit> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 6);
+  messageDesc(file_spillway_queues_v1_report, 7);
 
 /**
  * A Demand whose rows no sidecar serves.
@@ -468,7 +507,7 @@ export type UnservedDemand = Message<"spillway.queues.v1.UnservedDemand"> & {
  * Use `create(UnservedDemandSchema)` to create a new message.
  */
 export const UnservedDemandSchema: GenMessage<UnservedDemand> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 7);
+  messageDesc(file_spillway_queues_v1_report, 8);
 
 /**
  * Attempts that fail and are retried: sidecar/work/jobs/retries.ts.
@@ -510,7 +549,7 @@ export type FailingWork = Message<"spillway.queues.v1.FailingWork"> & {
  * Use `create(FailingWorkSchema)` to create a new message.
  */
 export const FailingWorkSchema: GenMessage<FailingWork> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 8);
+  messageDesc(file_spillway_queues_v1_report, 9);
 
 /**
  * A connected worker.
@@ -548,7 +587,7 @@ export type WorkerReport = Message<"spillway.queues.v1.WorkerReport"> & {
  * Use `create(WorkerReportSchema)` to create a new message.
  */
 export const WorkerReportSchema: GenMessage<WorkerReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 9);
+  messageDesc(file_spillway_queues_v1_report, 10);
 
 /**
  * The progress that an application has reported for a job.
@@ -586,7 +625,7 @@ export type ProgressReport = Message<"spillway.queues.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 10);
+  messageDesc(file_spillway_queues_v1_report, 11);
 
 /**
  * The most recent dead job.
@@ -619,7 +658,7 @@ export type LastDead = Message<"spillway.queues.v1.LastDead"> & {
  * Use `create(LastDeadSchema)` to create a new message.
  */
 export const LastDeadSchema: GenMessage<LastDead> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 11);
+  messageDesc(file_spillway_queues_v1_report, 12);
 
 /**
  * A pod's part in a replicated queue, as far as that pod knows.
@@ -687,10 +726,10 @@ export type ReplicationReport = Message<"spillway.queues.v1.ReplicationReport"> 
  * Use `create(ReplicationReportSchema)` to create a new message.
  */
 export const ReplicationReportSchema: GenMessage<ReplicationReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 12);
+  messageDesc(file_spillway_queues_v1_report, 13);
 
 /**
- * The ready jobs that limits or held keys stop now.
+ * The ready jobs that limits or the pauses of tenants stop now.
  *
  * @generated from message spillway.queues.v1.LimitedJobs
  */
@@ -701,7 +740,7 @@ export type LimitedJobs = Message<"spillway.queues.v1.LimitedJobs"> & {
   jobs: number;
 
   /**
-   * The names of those limits.
+   * Their names, as in spillway.app.v1.TenantStatus.held_back_by.
    *
    * @generated from field: repeated string by = 2;
    */
@@ -713,7 +752,7 @@ export type LimitedJobs = Message<"spillway.queues.v1.LimitedJobs"> & {
  * Use `create(LimitedJobsSchema)` to create a new message.
  */
 export const LimitedJobsSchema: GenMessage<LimitedJobs> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 13);
+  messageDesc(file_spillway_queues_v1_report, 14);
 
 /**
  * A schedule. Its counts survive a change of the primary.
@@ -777,7 +816,7 @@ export type ScheduleReport = Message<"spillway.queues.v1.ScheduleReport"> & {
  * Use `create(ScheduleReportSchema)` to create a new message.
  */
 export const ScheduleReportSchema: GenMessage<ScheduleReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 14);
+  messageDesc(file_spillway_queues_v1_report, 15);
 
 /**
  * The part of a queue's history that an overview of many queues needs.
@@ -817,7 +856,7 @@ export type RecentActivity = Message<"spillway.queues.v1.RecentActivity"> & {
  * Use `create(RecentActivitySchema)` to create a new message.
  */
 export const RecentActivitySchema: GenMessage<RecentActivity> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 15);
+  messageDesc(file_spillway_queues_v1_report, 16);
 
 /**
  * A Capability at one pod.
@@ -891,7 +930,7 @@ export type CapabilityReport = Message<"spillway.queues.v1.CapabilityReport"> & 
  * Use `create(CapabilityReportSchema)` to create a new message.
  */
 export const CapabilityReportSchema: GenMessage<CapabilityReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 16);
+  messageDesc(file_spillway_queues_v1_report, 17);
 
 /**
  * The channel between a Capability and one Demand.
@@ -948,5 +987,5 @@ export type ChannelReport = Message<"spillway.queues.v1.ChannelReport"> & {
  * Use `create(ChannelReportSchema)` to create a new message.
  */
 export const ChannelReportSchema: GenMessage<ChannelReport> = /*@__PURE__*/
-  messageDesc(file_spillway_queues_v1_report, 17);
+  messageDesc(file_spillway_queues_v1_report, 18);
 

@@ -11,7 +11,7 @@ function restoredWith(counters: object): DemandRig {
   const to = new DemandRig();
   from.add();
   const records = recordsOf(from.queue, from.nowMs);
-  for (const { record } of records) Object.assign(record, counters);
+  for (const { record } of records) Object.assign(record.value, counters);
   restoreAtOnce(to, records, from.queue.numbers);
   return to;
 }
@@ -25,7 +25,7 @@ test("a job that is released without end gets new leases, and its counters stay 
   }
   expect(worker.deliveries().map(({ lease }) => lease?.delivery)).toEqual([most, 1, 2]);
   worker.complete();
-  expect(rig.queue.record(1, rig.nowMs)).toMatchObject({ state: "done", acquired: most });
+  expect(rig.record(1)).toMatchObject({ state: "done", acquired: most });
 });
 
 test("the gap by which a new primary avoids lost leases survives the wrap", () => {

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../queue-steps.ts";
+import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const tenantsOf = (rig: DemandRig) => rig.list().map(({ tenant }) => tenant);
 const flood = (count: number) => Array<string>(count).fill("flood");
@@ -42,8 +43,7 @@ describe("the tenant that has most loses its oldest, if it has over a tenth of t
         kept.push({ tenant: name, key });
         if (kept.length > maxJobs) evictOne(kept, maxJobs);
       }
-      const recorded = rig.queue.sequences().map((it) => rig.queue.record(it, 0)?.options);
-      const found = recorded.map((it) => ({ tenant: it?.tenant ?? "", key: it?.idempotencyKey }));
+      const found = keysIn(rig);
       expect(new Set(found)).toEqual(new Set(kept));
     });
     fc.assert(property, { numRuns: 20 });
@@ -79,9 +79,18 @@ test.for([
   }
   const rig = restoreQueue(first, new DemandRig(options));
   rig.handle({ type: "memory", isShort: true, dropBytes: rig.queue.bytes.ended / 2 });
-  const left = rig.queue.sequences().map((it) => rig.queue.record(it, 0));
-  const state = "retention" in options ? "key" : "cancelled";
-  const tenants = left.filter((it) => it?.state === state).map((it) => it?.options?.tenant);
+  const hasKeys = "retention" in options;
+  const tenants = (hasKeys ? keysIn(rig) : rig.list()).map(({ tenant }) => tenant);
   expect(tenants).toContain("small");
   expect(tenants.length).toBeLessThan(12);
 });
+
+/** The tenant and the idempotency key of each job and each retained key. */
+function keysIn({ queue }: DemandRig) {
+  return queue.sequences().map((sequence) => {
+    const record = queue.record(sequence, 0);
+    if (record?.case === "key") return { tenant: record.value.tenant ?? "", key: record.value.key };
+    const { tenant = "", idempotencyKey: key } = jobIn(record)?.options ?? {};
+    return { tenant, key };
+  });
+}

@@ -5,6 +5,7 @@ import { type PartialDemandOptions, queueOptions } from "../../../../support/eng
 import { FakeTime } from "../../../../support/fake-time.ts";
 
 const hourly = { perSecond: 1 / 3_600, burst: 1 };
+const limitOfOne = { case: "configure", value: { maxRunning: 1 } } as const;
 const fast = { perSecond: 100, burst: 1 };
 
 /** Whether a primary reports a stall, if its window never loads a ready row of the key `a`. */
@@ -12,8 +13,8 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
   const options = { ...limits, lease: { durationMs: 600_000 } };
   const time = new FakeTime();
   const rig = new DemandRig(options);
-  const call = ([, blockedKeys]: [number, string[]]) =>
-    Promise.resolve([{ counts: { free: blockedKeys.includes("a") ? 0 : 1 }, tookMs: 0 }]);
+  const call = ([, restricted]: [number, string[]]) =>
+    Promise.resolve([{ counts: { free: restricted.includes("a") ? 0 : 1 }, tookMs: 0 }]);
   const components = {
     database: () => ({
       register: () => Promise.resolve({ id: 1 }),
@@ -47,9 +48,9 @@ const running = (tenant: string) => (rig: DemandRig) => {
   return worker;
 };
 
-const held = (tenant: string) => (rig: DemandRig) => {
+const paused = (tenant: string) => (rig: DemandRig) => {
   const worker = running(tenant)(rig);
-  worker.fail(worker.lease(), { holdKeyMs: 600_000 });
+  worker.fail(worker.lease(), { pauseTenantMs: 600_000 });
 };
 
 function useHourlyToken(rig: DemandRig): void {
@@ -69,7 +70,7 @@ describe("a row that the window does not load", () => {
     ["maxRunning is not reached", { maxRunning: { demand: 2, perTenant: 2 } }, running("a")],
     ["rateLimit is not reached", { rateLimit: { demand: fast, perTenant: fast } }],
     ["another key is at its limit", { maxRunning: { perTenant: 1 } }, running("b")],
-    ["another key is held", {}, held("b")],
+    ["another tenant is paused", {}, paused("b")],
     [
       "its key has tokens again",
       { rateLimit: { perTenant: { perSecond: 1, burst: 999 } } },
@@ -86,15 +87,16 @@ describe("a row that the window does not load", () => {
     ["its key is at maxRunning", { maxRunning: { perTenant: 1 } }, running("a")],
     ["its key has used its token", { rateLimit: { perTenant: hourly } }, useHourlyToken],
     ["no key has a token yet", { rateLimit: { perTenant: hourly } }],
-    ["its key is held", {}, held("a")],
+    ["its tenant is paused", {}, paused("a")],
+    ["its tenant has a limit of its own", {}, (rig) => rig.changeTenant("a", limitOfOne)],
   ])("is no stall if %s", async ([, limits, prepare]) => {
     expect(await reportsStall(limits, prepare)).toBe(false);
   });
 
   test("is no stall if its key is blocked, but a count cannot be sent so many keys", async () => {
-    const keys = [...Array.from({ length: 10_000 }, (_, index) => `key-${index}`), "a"];
+    const keys = [...Array.from({ length: 20_000 }, (_, index) => `key-${index}`), "a"];
     const block = ({ queue }: DemandRig) =>
-      vi.spyOn(queue.paging, "blockedKeys").mockReturnValue(keys);
+      vi.spyOn(queue.paging, "restrictedTenants").mockReturnValue(keys);
     expect(await reportsStall({}, block)).toBe(false);
   });
 });

@@ -139,8 +139,8 @@ describe("the counts", () => {
     const { queue: engine } = queue.rig;
     engine.trackChanges(true);
     queue.worker.complete();
-    const states = [...engine.takeChanges()].map((it) => engine.record(it, 0)?.state);
-    expect(states.sort()).toEqual(["batch", "done"]);
+    const states = [...engine.takeChanges()].map((it) => engine.record(it, 0)?.case);
+    expect(states.sort()).toEqual(["batch", "job"]);
   });
 
   test("of a hostile record stay in their range, and its double is dropped", () => {
@@ -149,7 +149,8 @@ describe("the counts", () => {
     addPage(from, id, 0, { next: "a" });
     const records = recordsOf(from.queue, 0).flatMap((it) => [it, { ...it, sequence: 9 }]);
     for (const { record } of records)
-      Object.assign(record.batchState ?? {}, { added: 2 ** 32 - 1, open: 5 });
+      if (record.case === "batch")
+        Object.assign(record.value.state ?? {}, { added: 2 ** 32 - 1, open: 5 });
     restoreAtOnce(to, records, from.queue.numbers);
     expect(look(to)).toMatchObject({ added: 4e9, open: 0 });
     expect(addPage(to, id, 1, { number: 1 })).toMatchObject({

@@ -1,11 +1,8 @@
-import { fromBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { JobSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { searchJobs } from "../../../../../sidecar/work/queue/job-search.ts";
-import { jobCodec } from "../../../../../proto/gen/codecs/queues-queues.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreAtOnce, recordsOf } from "../queue-steps.ts";
+import { restoreAtOnce, encodedRecordsOf } from "../queue-steps.ts";
 
 const options = {
   retry: { maxAttempts: 1 },
@@ -39,9 +36,7 @@ class Failing {
     const self = { nodeId: "web-0", incarnation: ++this.#incarnation };
     this.rig = new DemandRig(options, { self });
     this.rig.nowMs = nowMs + 500;
-    const records = recordsOf(queue, nowMs).map((it) => {
-      return { ...it, record: fromBinary(JobSchema, jobCodec.encode(it.record)) };
-    });
+    const records = encodedRecordsOf(queue, nowMs);
     restoreAtOnce(this.rig, records, queue.numbers);
     this.#worker = this.rig.worker("worker");
   }

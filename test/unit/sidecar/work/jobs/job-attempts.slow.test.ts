@@ -18,7 +18,7 @@ function rig() {
     }
     return sequence;
   };
-  const errorsOf = (sequence: number) => demand.queue.record(sequence, demand.nowMs)?.errors ?? [];
+  const errorsOf = (sequence: number) => demand.record(sequence)?.errors ?? [];
   return { demand, failOne, errorsOf };
 }
 
@@ -148,7 +148,7 @@ test("a failed step is in the record, and shares the limit and the charge of the
     const sequence = demand.add();
     const worker = demand.worker("worker", 1);
     worker.send({ case: "fail", value: { lease: worker.lease(), error: { ...error, step } } });
-    return { record: demand.queue.record(sequence, demand.nowMs), bytes: demand.queue.bytes.open };
+    return { record: demand.record(sequence), bytes: demand.queue.bytes.open };
   });
   expect(named?.record?.errors[0]?.step).toHaveLength(256);
   expect(named?.bytes).toBe(unnamed?.bytes);

@@ -56,7 +56,7 @@ describe("a job whose kind the worker lacks", () => {
   function giveBack(queue: FailingOver): number {
     expect(queue.take()).toMatchObject({ attempt: 1 });
     queue.worker.sleep(0, ReleaseCause.UNKNOWN_KIND);
-    const delayMs = queue.rig.queue.record(1, queue.rig.nowMs)?.readyInMs ?? 0;
+    const delayMs = queue.rig.record(1)?.readyInMs ?? 0;
     queue.rig.elapse(delayMs);
     return delayMs;
   }

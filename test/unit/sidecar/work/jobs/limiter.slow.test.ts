@@ -186,23 +186,25 @@ test("a window may load a key without jobs at its first token, before its bucket
   expect(paging.isBlocked("a")).toBe(false);
 });
 
-describe("fail with holdKey", () => {
-  function held(fields: { readonly retryable?: boolean } = {}) {
+describe("fail with pauseTenant", () => {
+  function paused(fields: { readonly retryable?: boolean } = {}) {
     const rig = new DemandRig({ retry: { maxAttempts: 1 } });
     const worker = rig.worker("worker-0", 1);
     for (const tenant of ["a", "a", "b"]) rig.add({ tenant });
     worker.started();
-    worker.fail(worker.lease(), { holdKeyMs: 10_000, ...fields });
+    worker.fail(worker.lease(), { pauseTenantMs: 10_000, ...fields });
     return { rig, worker };
   }
 
   test("blocks only its key, counts no attempt, and sends the job to the back of its key", () => {
-    const { rig, worker } = held();
-    expect(worker.fail(worker.lease(), { holdKeyMs: 10_000 }).status).toBe(SettledStatus.ACCEPTED);
+    const { rig, worker } = paused();
+    expect(worker.fail(worker.lease(), { pauseTenantMs: 10_000 }).status).toBe(
+      SettledStatus.ACCEPTED,
+    );
     worker.credit(9);
     rig.elapse(9_999);
     expect(rig.queue.explain(2, rig.nowMs)?.reasons).toEqual([
-      { code: "KEY_HELD", remainingMs: 1 },
+      { code: "TENANT_PAUSED", reason: expect.any(String), remainingMs: 1 },
     ]);
     rig.elapse(1);
     const granted = worker
@@ -212,36 +214,39 @@ describe("fail with holdKey", () => {
     expect(rig.queue.sequences().length).toBe(3);
   });
 
-  /** The first job is always held, and the others are done. @returns sequence/holds by grant. */
+  /** The first job is always paused, and the others are done. @returns sequence/pauses by grant. */
   function grantsOf(adds: readonly AddOptions[], failsOver: boolean): string[] {
     const player = new QueuePlayer({ maxRunning: { perTenant: 1 } });
     for (const options of adds) player.play({ is: "add", options });
     return Array.from({ length: 5 }, () => {
       player.play({ is: "pull" });
-      const { lease, holds = 0 } = player.worker.deliveries()[0] ?? {};
-      if (lease?.sequence === 1n) player.worker.fail(lease, { holdKeyMs: 100 });
+      const { lease, pauses = 0 } = player.worker.deliveries()[0] ?? {};
+      if (lease?.sequence === 1n) player.worker.fail(lease, { pauseTenantMs: 100 });
       else player.worker.complete(lease);
       if (failsOver) player.play({ is: "failover" });
       player.rig.elapse(100);
-      return `${lease?.sequence}/${holds}`;
+      return `${lease?.sequence}/${pauses}`;
     });
   }
 
-  test.each([false, true])("lets the others run, and counts holds (failovers: %s)", (failsOver) => {
-    expect(grantsOf([{}, {}, {}], failsOver)).toEqual(["1/0", "2/0", "3/0", "1/1", "1/2"]);
-  });
+  test.each([false, true])(
+    "lets the others run, and counts pauses (failovers: %s)",
+    (failsOver) => {
+      expect(grantsOf([{}, {}, {}], failsOver)).toEqual(["1/0", "2/0", "3/0", "1/1", "1/2"]);
+    },
+  );
 
   test.each([false, true])("retains the order of an ordering key (failovers: %s)", (failsOver) => {
     const adds = [{ orderingKey: "o" }, { orderingKey: "o" }, {}];
     expect(grantsOf(adds, failsOver)).toEqual(["1/0", "3/0", "1/1", "1/2", "1/3"]);
   });
 
-  test("gives the key's lower priorities a turn after each hold", () => {
+  test("gives the tenant's lower priorities a turn after each pause", () => {
     expect(grantsOf([{ priority: 9 }, {}, {}], false)).toEqual(["1/0", "2/0", "1/1", "3/0", "1/2"]);
   });
 
   test("does not retry a job whose error is not retryable", () => {
-    const { rig, worker } = held({ retryable: false });
+    const { rig, worker } = paused({ retryable: false });
     worker.credit(9);
     expect([1, 2, 3].map((it) => rig.job(it).state)).toEqual(["dead", "ready", "running"]);
   });
@@ -252,14 +257,14 @@ describe("fail with holdKey", () => {
     rig.add();
     rig.add();
     const [first, second] = worker.deliveries();
-    worker.fail(first?.lease, { holdKeyMs: 5_000 });
-    worker.fail(second?.lease, { holdKeyMs: 1_000 });
+    worker.fail(first?.lease, { pauseTenantMs: 5_000 });
+    worker.fail(second?.lease, { pauseTenantMs: 1_000 });
     rig.elapse(4_999);
     expect(worker.deliveries()).toHaveLength(2);
   });
 
   test("survives a failover, even without jobs of its key", () => {
-    const { rig } = held();
+    const { rig } = paused();
     for (const sequence of [1, 2, 3]) rig.cancel(sequence);
     rig.elapse(4_000);
     const next = restoreQueue(rig, new DemandRig());

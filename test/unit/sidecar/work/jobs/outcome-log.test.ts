@@ -40,7 +40,7 @@ test("excerpts displace no outcome: the oldest go first, from the replicas too",
   expect(rig.queue.bytes.ended).toBeLessThanOrEqual(8_000);
   expect(sequences.filter(hasExcerpt(rig))).toEqual([9, 10]);
   expect([...rig.queue.takeChanges()].sort()).toEqual([10, 8]);
-  expect(rig.queue.record(8, 0)).toMatchObject({
+  expect(rig.record(8)).toMatchObject({
     options: { tenant: keys.tenant, uniqueKey: undefined },
     request: { length: 0 },
   });

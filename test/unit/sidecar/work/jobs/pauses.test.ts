@@ -23,12 +23,12 @@ test("a pause stops grants, changes no job, and says whether it has changed anyt
   expect(rig.job(waiting).state).toBe("running");
 });
 
-test("a pause and its time survive lift-holds and a failover, and so does its end", () => {
+test("a pause and its time survive a tenant's resume and a failover, and so does its end", () => {
   const queue = new FailingOver();
   queue.rig.add();
   setPaused(queue, true);
   const pauses = [{ by: "call", since: new Date(queue.rig.nowMs).toISOString() }];
-  queue.rig.liftHolds();
+  queue.rig.resumeTenant();
   queue.rig.elapse(5_000);
   queue.failOver();
   expect(reportOf(queue)).toMatchObject({ paused: true, pauses });

@@ -82,7 +82,7 @@ describe("jobs that wait for a retry", () => {
     ].map(([code, count]) => ({ code, count }));
     const restarted = new DemandRig();
     const records = recordsOf(rig.queue, rig.nowMs);
-    for (const { record } of records) record.lease = undefined;
+    for (const { record } of records) if (record.case === "job") record.value.lease = undefined;
     restoreAtOnce(restarted, records, rig.queue.numbers);
     for (const { queue: it } of [rig, restoreQueue(rig, new DemandRig()), restarted]) {
       expect(it.retryGroups()).toMatchObject(groups);
@@ -108,36 +108,32 @@ test("a redrive by id ends any delay, and the job keeps its run and its attempts
   const failed = fail("A");
   for (const sequence of [planned, failed]) rig.redrive(sequence);
   expect(rig.job(planned).state).toBe("ready");
-  expect(rig.queue.record(failed, rig.nowMs)).toMatchObject({ state: "ready", run: 1, failed: 1 });
+  expect(rig.record(failed)).toMatchObject({ state: "ready", run: 1, failed: 1 });
 });
 
 test.each([
   [hourMs, 0],
   [2 * hourMs, 1],
-])("a held job with a delay of %i ms can be made to run now", (delayMs, retries) => {
-  const { rig, worker, take, run } = queue();
-  const lease = take();
-  worker.fail(lease, { holdKeyMs: hourMs, delayMs });
-  rig.liftHolds();
-  expect(run()).toHaveLength(retries);
-  expect(take().sequence).toBe(lease.sequence);
-});
+])(
+  "a job that has paused its tenant, with a delay of %i ms, can be made to run now",
+  (delayMs, retries) => {
+    const { rig, worker, take, run } = queue();
+    const lease = take();
+    worker.fail(lease, { pauseTenantMs: hourMs, delayMs });
+    rig.resumeTenant();
+    expect(run()).toHaveLength(retries);
+    expect(take().sequence).toBe(lease.sequence);
+  },
+);
 
-test("the hold of one key can be lifted, or all holds", () => {
+test("attempts that only pause their tenants are failures in no count", () => {
   const { rig, worker, take } = queue();
-  for (const options of [{ tenant: "a" }, { tenant: "b" }, { tenant: "c" }, {}]) {
-    rig.add(options);
-    worker.fail(take(), { holdKeyMs: hourMs });
+  for (const tenant of "abcdef") {
+    rig.add({ tenant });
+    worker.fail(take(), { pauseTenantMs: hourMs, delayMs: 2 * hourMs });
   }
-  const steps = ["unknown", "a", "", undefined].map((tenant) => {
-    const reply = rig.liftHolds(tenant);
-    return [reply, rig.queue.report(rig.nowMs).limited?.jobs ?? 0];
-  });
-  const expected = [
-    [0, 4],
-    [1, 3],
-    [1, 2],
-    [2, 0],
-  ];
-  expect(steps).toMatchObject(expected.map(([value, held]) => [{ response: { value } }, held]));
+  expect(rig.queue.report(rig.nowMs).failing).toBeUndefined();
+  expect(rig.queue.retryGroups()).toEqual([]);
+  expect(rig.queue.workerCounts()).toEqual([]);
+  expect(rig.queue.tally().failed).toBe(0);
 });

@@ -5,6 +5,7 @@ import type { Calendar } from "../../../../../sidecar/work/core/ports.ts";
 import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
 import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
 import { restoreQueue } from "../queue-steps.ts";
+import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const minuteMs = 60_000;
 const schedule = { name: "tick", cron: "1", timeZone: "UTC", request: Uint8Array.of(5) };
@@ -74,8 +75,8 @@ test("the last run time is updated in the tick that adds the job, even to a full
   rig.queue.advance(++rig.nowMs);
   const records = [...rig.queue.takeChanges()].map((it) => rig.queue.record(it, rig.nowMs));
   expect(records).toMatchObject([
-    { state: "ready", request: schedule.request },
-    { state: "schedule", scheduleEpochMs: minuteMs, receiptFor: records[0]?.id },
+    { case: "job", value: { state: "ready", request: schedule.request } },
+    { case: "schedule", value: { scheduleEpochMs: minuteMs, receiptFor: jobIn(records[0])?.id } },
   ]);
   rig.elapse(minuteMs);
   expect(rig.queue.explain(3, rig.nowMs)?.reasons.slice(-1)).toEqual([

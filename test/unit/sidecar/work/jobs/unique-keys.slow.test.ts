@@ -113,7 +113,7 @@ test("a replacement is recorded, with its deadline, and can end a delay", () => 
   rig.queue.trackChanges(true);
   rig.add({ uniqueKey: "x", deadlineMs: 5_000 }, Uint8Array.of(7, 7));
   expect([...rig.queue.takeChanges()]).toEqual([1]);
-  expect(rig.queue.record(1, rig.nowMs)).toMatchObject({ state: "ready", deadlineInMs: 5_000 });
+  expect(rig.record(1)).toMatchObject({ state: "ready", deadlineInMs: 5_000 });
   expect(rig.queue.snapshot(rig.nowMs).pendingBytes).toBe(2);
 });
 
@@ -158,7 +158,7 @@ test("an add replaces all options of a job but its priority and its keys", () =>
   const fixed = { uniqueKey: "x", priority: 7, tenant: "a", idempotencyKey: "first" };
   const sequence = rig.add({ ...fixed, maxAttempts: 2, traceparent: "old" });
   rig.add({ uniqueKey: "x", priority: 1, tenant: "a", idempotencyKey: "b", maxAttempts: 3 });
-  const { options } = rig.queue.record(sequence, rig.nowMs) ?? {};
+  const { options } = rig.record(sequence) ?? {};
   expect(options).toMatchObject({ ...fixed, maxAttempts: 3 });
   expect(options?.traceparent).toBeUndefined();
 });
@@ -201,7 +201,7 @@ test("an add replaces a job that waits for its retry, with its attempts and erro
   expect(rig.add({ ...x, delayMs: 100 }, Uint8Array.of(2))).toBe(1);
   expect(rig.queue.details(1, rig.nowMs)).toMatchObject({ attempts: [], failure: undefined });
   rig.elapse(99);
-  expect(rig.queue.record(1, rig.nowMs)).toMatchObject({ readyInMs: 1, isRetryDelay: undefined });
+  expect(rig.record(1)).toMatchObject({ readyInMs: 1, isRetryDelay: undefined });
   rig.elapse(1);
   expect(worker.deliveries()[1]).toMatchObject({ attempt: 1, request: Uint8Array.of(2) });
 });

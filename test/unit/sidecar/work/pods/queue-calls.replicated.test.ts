@@ -55,19 +55,23 @@ describe.each(["primary", "backup", "forwarder"] as const)("at the %s", (role) =
     expect(await pods.value(all)).toMatchObject({ counts: { dead: 1 }, skipped: 1 });
   });
 
-  test("retries run now and holds are lifted, and a failover takes neither back", async () => {
+  test("retries run now and tenants are resumed, and a failover takes neither back", async () => {
     const pods = await ReplicatedPods.start();
     const pod = pods.role(role);
     const failure = { kind: "fail", error: { ...error, retryable: true } } as const;
     const ids = [];
-    for (const how of [{ delayMs: 3_600_000 }, { delayMs: 3_600_000 }, { holdKeyMs: 3_600_000 }]) {
+    for (const how of [
+      { delayMs: 3_600_000 },
+      { delayMs: 3_600_000 },
+      { pauseTenantMs: 3_600_000 },
+    ]) {
       ids.push(await pods.add(pod));
       await pods.work({ ...failure, ...how });
     }
     expect(await pods.value(pod.work.redrive(ids[0] ?? ""))).toMatchObject({ state: "ready" });
     const all = pod.work.bulk("echo", { action: "redrive", filter: { state: "delayed" } });
     expect(await pods.value(all)).toMatchObject({ counts: { delayed: 1 } });
-    expect(await pods.value(pod.work.liftHolds("echo", ""))).toBe(1);
+    expect(await pods.value(pod.work.resumeTenant("echo", ""))).toBe(true);
     await pods.kill(pods.role("primary"));
     const done = [await pods.work(), await pods.work(), await pods.work()];
     expect(done.sort()).toEqual(ids.sort());

@@ -11,7 +11,7 @@ function newUpkeep(time: FakeTime, shared: object, grantCount: () => number | un
     timers: time,
     random: { next: () => 0.25 },
     options: queueOptions,
-    blockedKeys: () => [],
+    restricted: () => [],
     kinds: () => [],
     merge: () => Promise.resolve(),
     grantCount,

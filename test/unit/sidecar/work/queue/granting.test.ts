@@ -194,7 +194,7 @@ test("only the attempt whose failure makes the job dead is marked as the last", 
     expect(isLast()).toBe(isExpected);
     worker.release();
     expect(isLast()).toBe(isExpected);
-    worker.fail(undefined, { holdKeyMs: 1 });
+    worker.fail(undefined, { pauseTenantMs: 1 });
     rig.elapse(1);
     expect(isLast()).toBe(isExpected);
     expect(worker.fail(undefined, { delayMs: 0 }).state === "dead").toBe(isExpected);

@@ -8,7 +8,7 @@ const failOver = (from: DemandRig): DemandRig => restoreQueue(from, new DemandRi
 /** The leases end with the process. */
 function restart({ queue, nowMs }: DemandRig, to = new DemandRig()): DemandRig {
   const records = recordsOf(queue, nowMs);
-  for (const { record } of records) record.lease = undefined;
+  for (const { record } of records) if (record.case === "job") record.value.lease = undefined;
   restoreAtOnce(to, records, queue.numbers);
   return to;
 }

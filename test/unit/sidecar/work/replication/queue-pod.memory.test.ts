@@ -8,6 +8,7 @@ import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_p
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { PodsRig } from "./pods-rig.ts";
+import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const mib = 1_048_576;
 
@@ -22,9 +23,15 @@ test("a job without options holds no message for them, open or ended", () => {
   const rig = encodedRig();
   rig.add("b", { kind: undefined });
   const [sequence = 0] = rig.queue.sequences();
-  expect(rig.queue.record(sequence, 0)).toMatchObject({ state: "ready", options: undefined });
+  expect(jobIn(rig.queue.record(sequence, 0))).toMatchObject({
+    state: "ready",
+    options: undefined,
+  });
   rig.give("a", { type: "cancel", call: 99, sequence });
-  expect(rig.queue.record(sequence, 0)).toMatchObject({ state: "cancelled", options: undefined });
+  expect(jobIn(rig.queue.record(sequence, 0))).toMatchObject({
+    state: "cancelled",
+    options: undefined,
+  });
 });
 
 test("the charge returns to nothing when the jobs and their outcomes are gone", () => {

@@ -4,6 +4,7 @@ import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb
 import type { DemandReply } from "../../../../../sidecar/work/queue/demand-events.ts";
 import { parseJobId } from "../../../../../sidecar/work/core/job-id.ts";
 import { PodsRig } from "./pods-rig.ts";
+import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 function toWorker(rig: PodsRig) {
   return rig.all("send").map(({ message }) => message.kind);
@@ -44,10 +45,12 @@ describe("the next primary", () => {
       say({ case: "fail", value: { lease: failed, error, delayMs: 30_000 } });
       say({ case: "complete", value: { lease: done, result: Uint8Array.of(9) } });
       const view = () => ({
-        outcomes: leases.map((it) => rig.queue.record(Number(it.sequence), 0)?.outcomeNumber),
+        outcomes: leases.map(
+          (it) => jobIn(rig.queue.record(Number(it.sequence), 0))?.outcomeNumber,
+        ),
         jobs: rig.queue.list({}, { limit: 10, after: 0 }, 0).jobs,
         leases: leases.slice(3).map(({ sequence }) => {
-          const { delivery, lease } = rig.queue.record(Number(sequence), rig.nowMs) ?? {};
+          const { delivery, lease } = jobIn(rig.queue.record(Number(sequence), rig.nowMs)) ?? {};
           return [delivery, lease?.nodeId];
         }),
         attempts: leases.slice(0, 3).map((it) => rig.queue.details(Number(it.sequence), rig.nowMs)),
@@ -193,7 +196,7 @@ describe("backups", () => {
     say({ case: "release", value: { lease: leases[0] } });
     const records = changesOf(rig).flatMap((it) => it.records?.records ?? []);
     const jobs = records.filter((it) => it.sequence === leases[0]?.sequence);
-    expect(jobs.map(({ job }) => job?.request.length)).toEqual([5_000, 6_000, 0, 0]);
+    expect(jobs.map(({ kind }) => jobIn(kind)?.request.length)).toEqual([5_000, 6_000, 0, 0]);
     rig.set("ended", "a");
     expect(rig.queue.details(Number(leases[0]?.sequence), 0)?.request).toHaveLength(6_000);
   });

@@ -16,6 +16,7 @@ const fields = [...CallSchema.fields, ...ToQueueSchema.fields].filter(
 const values: Record<string, (id: string) => Record<string, unknown>> = {
   list: () => ({ limit: 1 }),
   bulk: () => ({ action: "count" }),
+  changeTenant: () => ({ kind: { case: "resume", value: true } }),
   batch: (id) => ({ id: `1.${id}.0.name` }),
 };
 

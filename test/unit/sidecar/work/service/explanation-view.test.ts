@@ -272,10 +272,11 @@ describe("the explanation of a finished job", () => {
   });
 });
 
-it("a redacted explanation has neither the id of another job nor an error's text", () => {
+it("a redacted explanation has no id of another job, no error's text and no reason of a pause", () => {
   const reasons = [
     { code: "ORDERING_KEY_BLOCKED", jobId: "s3cret", state: "ready" },
     { code: "UNIQUE_KEY_BLOCKED", jobId: "s3cret" },
+    { code: "TENANT_PAUSED", reason: "s3cret: s3cret", remainingMs: 1 },
     { code: "ENDED", state: "dead", word: "BAD", attempts: 2, detail: "s3cret: s3cret" },
   ] as const;
   const view = { ...explanationViewOf({ state: "dead", reasons }, 0), nodeId: "web-0" };

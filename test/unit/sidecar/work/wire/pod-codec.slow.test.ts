@@ -6,6 +6,7 @@ import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/rep
 import { isJobId } from "../../../../../sidecar/work/core/job-id.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { PodsRig } from "../replication/pods-rig.ts";
+import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const numbers = [
   0,
@@ -124,7 +125,7 @@ test("pods accept all messages of healthy pods", () => {
   const jobs = messages.flatMap(({ kind }) =>
     kind.case === "changes" ? (kind.value.records?.records ?? []) : [],
   );
-  expect([...new Set(jobs.map(({ job }) => job?.state))]).toEqual(
+  expect([...new Set(jobs.map(({ kind }) => jobIn(kind)?.state ?? kind.case))]).toEqual(
     expect.arrayContaining([
       "ready",
       "running",

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type {
   JobInfoSchema,
   JobSchema,
+  RecordSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
@@ -10,16 +11,19 @@ import { largestPayloadBytes } from "../../../../../sidecar/work/core/limits.ts"
 import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { decodeResponse, encodeResponse } from "../../../../../sidecar/work/wire/queue-messages.ts";
+import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const id = new JobIdIssuer({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
 
-function bytesOfRecord(job: MessageInitShape<typeof JobSchema>) {
-  const value = { version: {}, records: { records: [{ sequence: 1n, job }] } };
+type RecordInit = MessageInitShape<typeof RecordSchema>["kind"];
+
+function bytesOfRecord(kind: RecordInit) {
+  const value = { version: {}, records: { records: [{ sequence: 1n, kind }] } };
   return encodePodMessage(create(PodMessageSchema, { kind: { case: "changes", value } }));
 }
 
 function told(job: MessageInitShape<typeof JobSchema>) {
-  return decodePodMessage(bytesOfRecord({ id, ...job }));
+  return decodePodMessage(bytesOfRecord({ case: "job", value: { id, ...job } }));
 }
 
 function shown(job: MessageInitShape<typeof JobInfoSchema>) {
@@ -41,7 +45,6 @@ test.each<MessageInitShape<typeof JobSchema>>([
   { worker: "x".repeat(257) },
   { options: { runAtEpochMs: NaN } },
   { batch: "x".repeat(513) },
-  { batchState: { cursor: "x".repeat(4_097) } },
   { checkpoint: { savedMsAgo: NaN } },
   { durationMs: Infinity },
   { lease: { incarnation: 2n ** 53n - 1n } },
@@ -51,6 +54,20 @@ test.each<MessageInitShape<typeof JobSchema>>([
 ])("a job of another pod with %o is refused", (wrong) => {
   expect(told(wrong)).toBeUndefined();
   expect(told({ deadlineInMs: -5, delivery: 3 })).toBeDefined();
+});
+
+test.each<RecordInit>([
+  { case: "receipt", value: { jobId: "no job id" } },
+  { case: "key", value: { jobId: id, tenant: "x".repeat(513) } },
+  { case: "key", value: { jobId: id, addedMsAgo: NaN } },
+  { case: "batch", value: { state: { cursor: "x".repeat(4_097) } } },
+  { case: "pause", value: { sinceEpochMs: Infinity } },
+  { case: "tenant", value: { settings: { weight: 0 } } },
+  { case: "tenant", value: { pause: { remainingMs: NaN } } },
+  { case: "tenant", value: { pause: { reason: "x".repeat(513) } } },
+])("the record %o of another pod is refused", (wrong) => {
+  expect(decodePodMessage(bytesOfRecord(wrong))).toBeUndefined();
+  expect(decodePodMessage(bytesOfRecord({ case: "tenant", value: { pause: {} } }))).toBeDefined();
 });
 
 test.each<MessageInitShape<typeof JobInfoSchema>>([
@@ -85,7 +102,9 @@ test("the largest job with the longest errors still fits into a valid message", 
     })),
     outcome: { kind: { case: "error", value: error } },
   } as const;
-  expect(bytesOfRecord(job).length).toBeLessThan(wireLimits.maxMessageBytes);
+  expect(bytesOfRecord({ case: "job", value: job }).length).toBeLessThan(
+    wireLimits.maxMessageBytes,
+  );
   expect(told(job)).toBeDefined();
   expect(told({ request: new Uint8Array(largestPayloadBytes + 1) })).toBeUndefined();
   expect(told({ ...job, checkpoint: { data: Uint8Array.of(1) } })).toBeUndefined();
@@ -97,9 +116,12 @@ test("a small job does not pin the large message that carried it", () => {
     Buffer.from([0x7a, 0x80, 0x80, 0x40]),
     Buffer.alloc(2 ** 20),
   ]);
-  const record = bytesOfRecord({ id, request: new Uint8Array([1]), outcome });
+  const record = bytesOfRecord({
+    case: "job",
+    value: { id, request: new Uint8Array([1]), outcome },
+  });
   const { kind } = decodePodMessage(new Uint8Array(Buffer.concat([record, unknownField]))) ?? {};
-  const job = kind?.case === "changes" ? kind.value.records?.records[0]?.job : undefined;
+  const job = kind?.case === "changes" ? jobIn(kind.value.records?.records[0]?.kind) : undefined;
   const payloads = [job?.request, job?.outcome?.kind.value] as Uint8Array[];
   expect(payloads.map((it) => [...it])).toEqual([[1], [2]]);
   for (const { buffer } of payloads) expect(buffer.byteLength).toBeLessThan(65_536);

@@ -32,7 +32,7 @@ describe("a capability whose application is restarted", () => {
 
   test.for([
     ["a failure", "release", { kind: "fail", error }],
-    ["a hold", "fail", { kind: "fail", error, holdKeyMs: 1_000 }],
+    ["a hold", "fail", { kind: "fail", error, pauseTenantMs: 1_000 }],
     ["a rejection", "reject", { kind: "reject", error }],
     ["a result", "complete", { kind: "complete", result: new Uint8Array() }],
   ] as const)("sends %s as %s", ([, sent, settlement]) => {

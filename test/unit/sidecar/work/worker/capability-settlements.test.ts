@@ -40,10 +40,10 @@ describe("a settlement", () => {
     [30_000.4, 30_000],
     [Infinity, 604_800_000],
     [NaN, undefined],
-  ])("sends a hold of %d ms as %s", (holdKeyMs, sent) => {
+  ])("sends a hold of %d ms as %s", (pauseTenantMs, sent) => {
     const { rig, demand, lease } = working();
-    rig.leaseAction(lease, { kind: "fail", error, holdKeyMs });
-    expect(demand.received("fail")[0]?.holdKeyMs).toBe(sent);
+    rig.leaseAction(lease, { kind: "fail", error, pauseTenantMs });
+    expect(demand.received("fail")[0]?.pauseTenantMs).toBe(sent);
   });
 
   test("frees the slot at once", () => {

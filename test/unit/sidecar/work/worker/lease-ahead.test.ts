@@ -5,7 +5,7 @@ import { NodeCluster } from "../../../../support/node-cluster.ts";
 const complete = { kind: "complete", result: new Uint8Array() } as const;
 const tenant = { tenant: "ann" };
 const error = { code: "TOO_MANY_REQUESTS", message: "", retryable: true, details: "" };
-const hold = { kind: "fail", error, holdKeyMs: 60_000 } as const;
+const hold = { kind: "fail", error, pauseTenantMs: 60_000 } as const;
 
 async function rig(count: number, more: object = {}) {
   const cluster = new NodeCluster();

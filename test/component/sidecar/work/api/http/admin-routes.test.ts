@@ -120,15 +120,21 @@ test("counts and lists take the filter as a query", async () => {
   expect((await get("jobs?kind=b")).jobs).toMatchObject([{ id }]);
 });
 
-test.each(["cancel", "redrive", "discard", "pause", "resume", "lift-holds", "jobs"])(
-  "POST %s refuses a query, which it would ignore",
-  async (route) => {
-    const fixture = await withDeadJobs();
-    const problem = (await post(fixture, `${route}?kind=digest`, { all: true })).json();
-    expect(problem).toMatchObject({ code: "INVALID_ARGUMENT", fieldPath: "query.kind" });
-    expect(fixture.node.counts).toMatchObject({ dead: 3, ready: 0 });
-  },
-);
+test.each([
+  "cancel",
+  "redrive",
+  "discard",
+  "pause",
+  "resume",
+  "tenants/pause",
+  "tenants/erase",
+  "jobs",
+])("POST %s refuses a query, which it would ignore", async (route) => {
+  const fixture = await withDeadJobs();
+  const problem = (await post(fixture, `${route}?kind=digest`, { all: true })).json();
+  expect(problem).toMatchObject({ code: "INVALID_ARGUMENT", fieldPath: "query.kind" });
+  expect(fixture.node.counts).toMatchObject({ dead: 3, ready: 0 });
+});
 
 test("a pause says whether it has changed anything, and takes no filter", async () => {
   const fixture = await apiFixture();

@@ -138,7 +138,7 @@ describe("without a token", () => {
     await expect(changeJobs([ops], retry)).rejects.toThrow("token");
     const trusted = endpointOf(cluster, web);
     expect(await changeJobs([trusted], retry)).toMatchObject({ changed: 1 });
-    await settle({ ...failure, holdKeyMs: 600_000 });
+    await settle({ ...failure, pauseTenantMs: 600_000 });
     await expect(liftHolds([ops], { demand: "echo" })).rejects.toThrow("token");
     expect(await liftHolds([trusted], { demand: "echo" })).toEqual({ lifted: 1 });
   });

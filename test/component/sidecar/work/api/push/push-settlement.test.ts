@@ -13,14 +13,14 @@ interface Answered {
   readonly status: number;
   readonly contentType?: string;
   readonly retryAfter?: string;
-  readonly holdKey?: string;
+  readonly pauseTenant?: string;
   readonly body?: string | Uint8Array;
 }
 
-function verbOf({ status, contentType = "", retryAfter, holdKey, body = "" }: Answered) {
+function verbOf({ status, contentType = "", retryAfter, pauseTenant, body = "" }: Answered) {
   const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
   return settlementOfResponse(
-    { kind: "answered", status, contentType, retryAfter, holdKey, body: bytes },
+    { kind: "answered", status, contentType, retryAfter, pauseTenant, body: bytes },
     codec,
     nowEpochMs,
   );
@@ -163,9 +163,11 @@ test("error details nested thousands deep are omitted from the error", () => {
   });
 });
 
-test("only a duration in Spillway-Hold-Key holds the key, and Retry-After does not", () => {
-  expect(verbOf({ status: 429, holdKey: "30s" })).toMatchObject({ holdKeyMs: 30_000 });
-  expect(verbOf({ status: 429, holdKey: "soon", retryAfter: "5" })).not.toHaveProperty("holdKeyMs");
+test("only a duration in Spillway-Pause-Tenant holds the key, and Retry-After does not", () => {
+  expect(verbOf({ status: 429, pauseTenant: "30s" })).toMatchObject({ pauseTenantMs: 30_000 });
+  expect(verbOf({ status: 429, pauseTenant: "soon", retryAfter: "5" })).not.toHaveProperty(
+    "pauseTenantMs",
+  );
 });
 
 test("the stack trace in an error response travels with the failure", () => {

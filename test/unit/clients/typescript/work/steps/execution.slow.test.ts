@@ -173,7 +173,7 @@ describe("a suspension", () => {
 
 describe("a save that finds no room", () => {
   const full = { code: "QUEUE_FULL", retryAfterMs: hourMs };
-  const hold = () => Promise.reject(new RetryableError("BUSY", "", { holdKeyMs: 7 }));
+  const hold = () => Promise.reject(new RetryableError("BUSY", "", { pauseTenantMs: 7 }));
   const pay: Job = ({ step }) => step("pay", () => 1);
 
   test.each<[string, Job]>([
@@ -310,12 +310,12 @@ describe("a failure that will be retried", () => {
   });
 
   test("does not hide a hold beside it", async () => {
-    const hold = new RetryableError("BUSY", "", { holdKeyMs: 7 });
+    const hold = new RetryableError("BUSY", "", { pauseTenantMs: 7 });
     const { link, confirm } = await deliver(({ step }) =>
       Promise.all([step("a", fail), step("b", () => turns(1).then(() => Promise.reject(hold)))]),
     );
     await confirm();
-    expect(link.settled).toMatchObject([{ value: { holdKeyMs: 7, error: { step: "b" } } }]);
+    expect(link.settled).toMatchObject([{ value: { pauseTenantMs: 7, error: { step: "b" } } }]);
   });
 
   test("gets all attempts, even if errors outside of steps have used them", async () => {
