@@ -28,8 +28,8 @@ def adjust(cls: pdoc.doc.Class) -> None:
     cls.bases = [base for base in cls.bases if not base[1].startswith("_")]
     # The class's docstring describes those of its attributes that are public.
     cls.own_members = [it for it in cls.own_members if not is_bare(it)]
-    # Programs only read the dataclasses.
-    if "__dataclass_fields__" in vars(cls.obj):
+    # Programs only read the other dataclasses.
+    if "__dataclass_fields__" in vars(cls.obj) and cls.name != "RateLimit":
         cls.own_members = [it for it in cls.own_members if it.name != "__init__"]
 
 

@@ -107,8 +107,14 @@ export const differences = {
       subject: "order",
       lacks: "scheduling",
       text:
-        "Jobs that are due run in the order of their adds. Priorities, ordering keys, " +
-        "tenants and holds have no effect on it.",
+        "Jobs that are due run in the order of their adds. Priorities, ordering keys and " +
+        "tenants have no effect on it, but the jobs of a paused tenant wait.",
+    },
+    {
+      subject: "a tenant's settings",
+      text:
+        "They are checked and recorded, so `status` and `tenants` show them. A weight or a limit " +
+        "holds no job back, and any number of tenants may have settings or a pause.",
     },
     {
       subject: "deadlines",

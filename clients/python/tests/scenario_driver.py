@@ -46,6 +46,8 @@ def options_of(given: dict[str, Any]) -> Any:
     for name, value in given.items():
         if name.endswith("Ms"):
             options[f"{snake_case(name[:-2])}_seconds"] = value / 1000
+        elif name == "rateLimit":
+            options["rate_limit"] = spillway.RateLimit(**options_of(value))
         else:
             options[snake_case(name)] = datetime.fromisoformat(value) if name == "runAt" else value
     return options
@@ -61,6 +63,9 @@ def json_of(value: Any) -> Any:
 
 
 def fields_of(fields: dict[str, Any]) -> Any:
+    if "oldest_ready_seconds" in fields:
+        fields = dict(fields)
+        fields["oldest_ready_ms"] = fields.pop("oldest_ready_seconds") * 1000
     return {
         re.sub("_(.)", lambda it: it[1].upper(), name): json_of(value)
         for name, value in fields.items()
@@ -108,9 +113,13 @@ class Driver:
             case "close":
                 self.serving.cancel()
                 return None
+        target = self.demand
+        if method == "tenant":
+            name, method, *args = args
+            target = self.demand.tenant(name)
         ids = [it for it in args if isinstance(it, str)]
         named = {k: v for it in args if isinstance(it, dict) for k, v in it.items()}
-        returned = getattr(self.demand, snake_case(method))(*ids, **options_of(named))
+        returned = getattr(target, snake_case(method))(*ids, **options_of(named))
         return json_of(await resolve(returned))
 
     async def result(self, id: str) -> Any:

@@ -121,6 +121,7 @@ def test_lists_and_bulk_calls_may_take_longer_than_other_calls() -> None:
 
     assert has_timed_out(20, lookup="id") and has_timed_out(40, bulk={})
     assert not has_timed_out(30, bulk={}) and not has_timed_out(30, list={})
+    assert has_timed_out(20, change_tenant={}) and not has_timed_out(30, read_tenants={})
 
 
 def test_the_time_of_a_call_begins_when_it_is_first_sent(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -201,7 +201,7 @@ def test_a_step_that_runs_beside_an_error_outside_of_steps_is_saved(
         (RetryableError("BUSY", "Later.", pause_tenant_seconds=1), ["ship", "ship"]),
     ],
 )
-def test_a_task_group_in_a_step_hides_no_rejection_and_no_hold(
+def test_a_task_group_in_a_step_hides_no_rejection_and_no_pause(
     story: Story, error: Exception, ran: list[str]
 ) -> None:
     async def call() -> None:
@@ -357,7 +357,7 @@ def test_a_batch_is_retried_like_a_step_and_a_redrive_goes_on_from_its_page(stor
     assert [it.request for it in story.environment.added(children)] == [1, 2]
 
 
-def test_a_hold_is_not_hidden_by_a_failure_beside_it(story: Story) -> None:
+def test_a_pause_is_not_hidden_by_a_failure_beside_it(story: Story) -> None:
     async def bad(key: str) -> None:
         await asyncio.sleep(0)
         if key.endswith("b"):

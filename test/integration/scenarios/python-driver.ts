@@ -7,6 +7,7 @@ import type { Json } from "../../support/manifests.ts";
 import { pythonPath } from "../../support/python.ts";
 
 const program = join(import.meta.dirname, "../../../clients/python/tests/scenario_driver.py");
+const dateFields = new Set(["createdAt", "since", "until"]);
 
 /** One Python process, which has the drivers of all scenarios. */
 export class PythonDrivers {
@@ -27,7 +28,7 @@ export class PythonDrivers {
       error: { message: `The Python driver has ended: ${log.slice(-4_000)}` },
     }));
     createInterface(this.#child.stdout).on("line", (line) => {
-      const sent = JSON.parse(line, (name, it) => (name === "createdAt" ? new Date(it) : it));
+      const sent = JSON.parse(line, (name, it) => (dateFields.has(name) ? new Date(it) : it));
       if (sent.event === undefined) this.#replies[sent.id]?.(sent);
       else this.#setups.get(sent.demand)?.report(sent.event);
     });

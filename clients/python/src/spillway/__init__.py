@@ -40,6 +40,16 @@ from spillway._jobs import (
     Outcome,
     RedriveResult,
 )
+from spillway._tenants import (
+    AsyncTenant,
+    RateLimit,
+    Tenant,
+    TenantCounts,
+    TenantPage,
+    TenantPause,
+    TenantSettings,
+    TenantStatus,
+)
 from spillway._worker import CapabilityDecorator, Worker
 
 __all__ = [
@@ -48,6 +58,7 @@ __all__ = [
     "AddOptions",
     "AsyncDemand",
     "AsyncJobHandle",
+    "AsyncTenant",
     "Attempt",
     "BatchResult",
     "BatchStatus",
@@ -68,11 +79,18 @@ __all__ = [
     "JsonContract",
     "Outcome",
     "ProtobufContract",
+    "RateLimit",
     "RedriveResult",
     "RejectError",
     "RetryableError",
     "SpillwayError",
     "StepError",
+    "Tenant",
+    "TenantCounts",
+    "TenantPage",
+    "TenantPause",
+    "TenantSettings",
+    "TenantStatus",
     "Worker",
     "WorkerError",
     "current_attempt",

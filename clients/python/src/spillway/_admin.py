@@ -76,7 +76,7 @@ class Admin:
         bulk = pb.Bulk(action="count", filter=_encode_filter(filter, changes=False))
         totals = dict.fromkeys(pb.JobCounts.DESCRIPTOR.fields_by_name, 0)
         while True:
-            sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
+            sent = (yield from self.ask(pb.Call(bulk=bulk))).slice
             for field, count in sent.counts.ListFields():
                 totals[field.name] += count
             if not sent.HasField("next"):
@@ -96,11 +96,11 @@ class Admin:
         query = pb.ListJobs(
             filter=_encode_filter(filter, changes=False), limit=limit, cursor=cursor
         )
-        page = (yield from self._ask(pb.Call(list=query))).page
+        page = (yield from self.ask(pb.Call(list=query))).page
         return JobPage([read_status(it, contract) for it in page.jobs], page.next or None)
 
     def set_paused(self, is_paused: bool) -> Flow[bool]:
-        return (yield from self._ask(pb.Call(set_paused=is_paused))).has_changed
+        return (yield from self.ask(pb.Call(set_paused=is_paused))).has_changed
 
     def change(
         self, action: str, filter: JobFilter, limit: int | None, on_progress: OnProgress | None
@@ -118,7 +118,7 @@ class Admin:
     def lookup_batch(self, id: str) -> Flow[BatchStatus | None]:
         with refusing_arguments():
             check_text("id", id)
-        batch = (yield from self._ask(pb.Call(batch=pb.BatchCall(id=id)))).batch
+        batch = (yield from self.ask(pb.Call(batch=pb.BatchCall(id=id)))).batch
         names = BatchStatus.__dataclass_fields__.keys() - {"id"}
         return (
             BatchStatus(id, **{it: getattr(batch, it) for it in names}) if batch.is_known else None
@@ -138,7 +138,7 @@ class Admin:
             if limit is not None:
                 bulk.limit = limit - changed
             try:
-                sent = (yield from self._ask(pb.Call(bulk=bulk))).slice
+                sent = (yield from self.ask(pb.Call(bulk=bulk))).slice
             except SpillwayError as error:
                 if changed > 0:
                     error.message += f" The call had changed {changed} jobs before."
@@ -151,7 +151,7 @@ class Admin:
                 return RedriveResult(changed, skipped, is_full)
             bulk.cursor = sent.next
 
-    def _ask(self, call: pb.Call) -> Flow[pb.Called]:
+    def ask(self, call: pb.Call) -> Flow[pb.Called]:
         if isinstance(response := (yield from self._call(call)), SpillwayError):
             raise response
         return response

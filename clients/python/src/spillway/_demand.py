@@ -30,6 +30,7 @@ from spillway._jobs import (
 from spillway._producer import Call, Entry, Producer, closed_error
 from spillway._sql import STATEMENT, parameters_of, raising_refusals
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
+from spillway._tenants import AsyncTenant, Tenant, TenantPage, list_tenants
 from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
 
@@ -539,6 +540,29 @@ class Demand(_Demand[Request, Result]):
         """Ends a `pause`, but not `spec.paused`. Returns whether that has changed anything."""
         return run(Admin(self._call).set_paused(False))
 
+    def tenant(self, name: str) -> Tenant:
+        """Returns a tenant, to configure, pause, read or erase it. This sends nothing yet.
+
+        Args:
+            name: The `tenant` of its adds. An empty string means the jobs without a tenant.
+
+        Raises:
+            SpillwayError: `INVALID_ARGUMENT`, unless it is a string of at most 256 characters.
+        """
+        return Tenant(Admin(self._call), name)
+
+    def tenants(
+        self, *, managed: bool = False, limit: int = 100, cursor: str | None = None
+    ) -> TenantPage:
+        """Lists the tenants with most ready and most running jobs. It raises like `counts`.
+
+        Args:
+            managed: Lists all tenants that have settings or a pause instead, in pages.
+            limit: From 1 to 100.
+            cursor: With `managed`: `next` of the page before.
+        """
+        return run(list_tenants(Admin(self._call), managed, limit, cursor))
+
     def cancel_many(
         self,
         *,
@@ -691,6 +715,16 @@ class AsyncDemand(_Demand[Request, Result]):
     async def resume(self) -> bool:
         """Resumes the queue like `Demand.resume`."""
         return await run_async(Admin(self._call).set_paused(False))
+
+    def tenant(self, name: str) -> AsyncTenant:
+        """Returns a tenant like `Demand.tenant`. Await its calls, but not this one."""
+        return AsyncTenant(Admin(self._call), name)
+
+    async def tenants(
+        self, *, managed: bool = False, limit: int = 100, cursor: str | None = None
+    ) -> TenantPage:
+        """Lists tenants like `Demand.tenants`."""
+        return await run_async(list_tenants(Admin(self._call), managed, limit, cursor))
 
     async def cancel_many(
         self,

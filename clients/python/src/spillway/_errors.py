@@ -141,9 +141,9 @@ class RetryableError(_CodedError):
 
     Args:
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
-        pause_tenant_seconds: No job with this job's tenant starts for this long, and the
-            attempt is not counted. Use it for a 429 of another API. Jobs without a tenant
-            share one.
+        pause_tenant_seconds: Pauses the job's tenant for this long, with this error as the reason,
+            unless it has a longer pause. The attempt is not counted. Use it for a 429 of another
+            API. Jobs without a tenant share one.
     """
 
     def __init__(
@@ -159,7 +159,9 @@ class RetryableError(_CodedError):
         self.details = details
         self.delay_ms = None if delay_seconds is None else to_ms("delay_seconds", delay_seconds)
         self.pause_tenant_ms = (
-            None if pause_tenant_seconds is None else to_ms("pause_tenant_seconds", pause_tenant_seconds)
+            None
+            if pause_tenant_seconds is None
+            else to_ms("pause_tenant_seconds", pause_tenant_seconds)
         )
 
 
@@ -222,6 +224,13 @@ def check_whole(name: str, value: object, least: int, most: int) -> None:
     is_valid = type(value) is not bool and isinstance(value, Integral)
     wanted = f"an int from {least} to {most}"
     check_option(name, value, is_valid and least <= int(cast(int, value)) <= most, wanted)
+
+
+def check_number(name: str, value: object, least: float, most: float) -> None:
+    """Refuses what is not a number in a range, such as NaN."""
+    is_valid = type(value) is not bool and isinstance(value, Real)
+    wanted = f"a number from {least} to {most}"
+    check_option(name, value, is_valid and least <= cast(float, value) <= most, wanted)
 
 
 def check_text(name: str, value: object) -> None:

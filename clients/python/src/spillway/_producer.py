@@ -48,7 +48,7 @@ _MAX_PENDING_CALLS = 32
 _CALL_SECONDS = 20.0
 """A sidecar gives up on an absent queue before this time."""
 _SCAN_SECONDS = 40.0
-"""Lists and bulk calls get this long, because PostgreSQL may scan for 15 s more."""
+"""Lists, bulk calls and reads of tenants get this long. PostgreSQL may scan for 15 s more."""
 _NOT_REPEATED = (
     "The connection to the sidecar was lost during a call with a limit. It may have changed jobs, "
     "so a repeat could exceed the limit. Count the jobs, and call again."
@@ -112,7 +112,7 @@ class Call(Entry):
 
     def timeout_error(self, responded_at: float) -> SpillwayError | None:
         """Returns the error of a call that has waited for too long, given the last response."""
-        is_scan = self.message.HasField("list") or self.message.HasField("bulk")
+        is_scan = self.message.WhichOneof("kind") in ("list", "bulk", "read_tenants")
         seconds = _SCAN_SECONDS if is_scan else _CALL_SECONDS
         since = self.waiting_since if self.was_sent else max(self.waiting_since, responded_at)
         if time.monotonic() - since < seconds:

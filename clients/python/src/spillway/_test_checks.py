@@ -1,7 +1,8 @@
 """Validates calls in a test environment, with the checks that the client leaves to the queue.
 
-The rules are those of sidecar/work/queue/job-validation.ts, sidecar/work/jobs/job-filter.ts and
-sidecar/work/queue/job-changes.ts. test/scenarios checks that they agree. Each raises `ValueError`.
+The rules are those of sidecar/work/queue/job-validation.ts, sidecar/work/jobs/job-filter.ts, and
+job-changes.ts, tenant-changes.ts and tenant-views.ts in sidecar/work/queue. test/scenarios checks
+that they agree. Each raises `ValueError`.
 """
 
 import re
@@ -16,12 +17,14 @@ _FORMS = {
     "kind": (r"[-\w.:/]{1,64}", "1 to 64 characters: letters, digits and _-.:/"),
     "batch": (r"[1-4]\.[-\w]+\.\d+\.[ -~]+", "the id of a batch"),
     "code": _KEY,
+    "reason": _KEY,
 }
 _STATES = {
     "count": tuple(pb.JobCounts.DESCRIPTOR.fields_by_name),
     "cancel": ("ready", "delayed", "running"),
     "redrive": ("dead", "delayed"),
     "discard": ("dead",),
+    "erase": (),
 }
 
 
@@ -63,6 +66,21 @@ def check_bulk(bulk: pb.Bulk) -> None:
             _check_form(name, value)
     if bulk.restart and bulk.filter.state == "delayed":
         raise ValueError("restart is only for the redrive of dead jobs. Leave it out")
+
+
+def check_tenant(name: str, reason: str = "") -> None:
+    """The name of a tenant and the reason of its pause may both be empty."""
+    for field, value in (("tenant", name), ("reason", reason)):
+        if value:
+            _check_form(field, value)
+
+
+def check_tenant_query(query: pb.ReadTenants) -> None:
+    """A cursor of the test environment is `>` and the last name of its page."""
+    check_tenant(query.name)
+    if query.HasField("cursor"):
+        is_valid = query.managed and query.cursor.startswith(">")
+        check_option("cursor", query.cursor, is_valid, "the next of a page, and needs managed")
 
 
 def _check_form(name: str, value: object) -> None:

@@ -3,9 +3,10 @@
 import asyncio
 import inspect
 import json
+import math
 import secrets
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
@@ -14,13 +15,21 @@ from typing import Any, cast
 from spillway._add_options import AddOptions
 from spillway._awaitables import await_in_thread, resolve
 from spillway._demand import _Demand
-from spillway._errors import SpillwayError, refusing_arguments
+from spillway._errors import SpillwayError, cut, refusing_arguments
 from spillway._jobs import Outcome, read_outcome
 from spillway._producer import Call, Entry
-from spillway._test_checks import check_add, check_bulk, check_list
+from spillway._test_checks import (
+    check_add,
+    check_bulk,
+    check_list,
+    check_tenant,
+    check_tenant_query,
+)
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_PAGE_JOBS = 1_000
+_TenantKey = tuple[str, str]
+"""The names of a Demand and of one of its tenants."""
 
 
 @dataclass
@@ -58,7 +67,11 @@ class AddedJob:
         self._generation = self._wake_epoch_ms = 0
         # Progress restarts the first count, but not the second.
         self._failed_attempts = self._all_failures = 0
+        self._pauses = 0
         self._is_discarded = self._is_retry = self._is_sleep = self._is_woken = False
+
+    def _tenant(self) -> _TenantKey:
+        return self._demand.name, self._add.options.tenant
 
     def _wait(
         self, now_epoch_ms: int, delay_ms: int, *, is_retry: bool = False, is_sleep: bool = False
@@ -84,10 +97,11 @@ class AddedJob:
         returned = context.run(handler, self.outcome)
         return await_in(context, returned) if inspect.isawaitable(returned) else None
 
-    def _redrive(self, restarts: bool) -> None:
-        self.state, self.outcome, self._entry = "ready", None, Entry(None)
+    def _redrive(self, now_epoch_ms: int, restarts: bool) -> None:
+        self._wait(now_epoch_ms, 0)
+        self.outcome, self._entry = None, Entry(None)
         self._entry.id, self._run = self.id, self._run + 1
-        self.attempts = self._failed_attempts = self._all_failures = 0
+        self.attempts = self._failed_attempts = self._all_failures = self._pauses = 0
         if restarts:
             self._checkpoint, self._generation = None, self._generation + 1
 
@@ -124,6 +138,8 @@ class Queues:
         self.now_epoch_ms = time.time_ns() // 1_000_000
         self.jobs: list[AddedJob] = []
         self.paused: set[str] = set()
+        self.tenant_pauses: dict[_TenantKey, pb.TenantPause] = {}
+        self._tenant_settings: dict[_TenantKey, pb.TenantSettings] = {}
         self._batches: dict[tuple[str, str], pb.Batch] = {}
 
     def new_job(
@@ -149,12 +165,40 @@ class Queues:
         job = next((it for it in reversed(self.jobs) if it.id == job_id), None)
         return job if job and job._demand.name == name and not job._is_discarded else None
 
-    def move_clock(self, epoch_ms: int) -> None:
-        """Wakes the jobs whose delay has ended by then."""
-        self.now_epoch_ms = max(self.now_epoch_ms, epoch_ms)
+    def next_wake_epoch_ms(self) -> float:
+        """Returns the first end of a delay or of a tenant's pause, or infinity."""
+        wakes = [it._wake_epoch_ms for it in self.jobs if it.state == "delayed"]
+        return min([*wakes, *map(end_of, self.tenant_pauses.values())], default=math.inf)
+
+    def move_clock(self, epoch_ms: float) -> None:
+        """Wakes the jobs whose delay has ended by then, and ends the pauses that are over."""
+        self.now_epoch_ms = max(self.now_epoch_ms, int(epoch_ms))
+        for tenant, pause in list(self.tenant_pauses.items()):
+            if end_of(pause) <= self.now_epoch_ms:
+                del self.tenant_pauses[tenant]
         for job in self.jobs:
             if job.state == "delayed" and job._wake_epoch_ms <= self.now_epoch_ms:
                 job.state = "ready"
+
+    def held_back_by(self, tenant: _TenantKey) -> list[str]:
+        """Only pauses hold jobs back here."""
+        causes = {
+            "tenant.pause": tenant in self.tenant_pauses,
+            "demand.pause": tenant[0] in self.paused,
+        }
+        return [name for name, applies in causes.items() if applies]
+
+    def pause_by_worker(self, job: AddedJob, fail: pb.Fail) -> None:
+        """Lets the job wait, and pauses its tenant, unless that has a pause that lasts as long."""
+        now_epoch_ms, pause_ms = self.now_epoch_ms, fail.pause_tenant_ms
+        job._pauses += 1
+        # A delay that the pause covers is left out, so that `resume` starts the job.
+        job._wait(now_epoch_ms, fail.delay_ms if fail.delay_ms > pause_ms else 0, is_retry=True)
+        before = self.tenant_pauses.get(job._tenant())
+        if before is None or end_of(before) < now_epoch_ms + pause_ms:
+            message = fail.error.message.partition("; caused by ")[0]
+            reason = cut(f"{fail.error.code}: {message}", 256)
+            self._pause(job._tenant(), pb.PauseTenant(reason=reason, duration_ms=pause_ms))
 
     def respond(self, demand: _Demand[Any, Any], call: Call) -> pb.Called:
         """Raises the refusal."""
@@ -172,6 +216,10 @@ class Queues:
                 has_changed = (name in self.paused) != sent.set_paused
                 (self.paused.add if sent.set_paused else self.paused.discard)(name)
                 return pb.Called(has_changed=has_changed)
+            case "read_tenants":
+                return pb.Called(tenants=self._read_tenants(name, sent.read_tenants))
+            case "change_tenant":
+                return pb.Called(has_changed=self._change_tenant(name, sent.change_tenant))
         if (job := self.find(name, sent.lookup or sent.cancel or sent.wake)) is None:
             if any(it.id == sent.cancel and it._demand.name == name for it in self.jobs):
                 raise SpillwayError("OUTCOME_DROPPED", "The job was discarded.")
@@ -230,18 +278,20 @@ class Queues:
         jobs = [it for it in self.jobs if self._matches(it, name, bulk.filter)]
         if action == "cancel":
             jobs = [it for it in jobs if it.outcome is None]
-        elif action != "count":
+        elif action in ("redrive", "discard"):
             wakes = bulk.filter.state == "delayed"
             jobs = [it for it in jobs if (it._is_retry if wakes else it.state == "dead")]
         jobs = jobs[: bulk.limit] if bulk.HasField("limit") else jobs
         counts = Counter(it.state for it in jobs)
+        if action == "erase":
+            self._erase((name, bulk.filter.tenant), jobs)
         for job in jobs:
             if action == "cancel":
                 self._cancel(job)
             elif action == "redrive" and job.state == "delayed":
-                job.state = "ready"
+                job._wait(self.now_epoch_ms, 0)
             elif action == "redrive":
-                job._redrive(bulk.restart)
+                job._redrive(self.now_epoch_ms, bulk.restart)
             elif action == "discard":
                 job._is_discarded = True
         return pb.BulkSlice(counts=pb.JobCounts(**counts))
@@ -259,6 +309,75 @@ class Queues:
                 "the filter has a key but no tenant, and a named tenant has that key. "
                 "Name the tenant, or confirm it with all"
             )
+
+    def _erase(self, tenant: _TenantKey, jobs: list[AddedJob]) -> None:
+        for job in jobs:
+            if job.outcome is None:
+                for batch in job._batches():
+                    if batch.demand == tenant[0]:
+                        self._seal(batch.demand, batch.id)
+                self._cancel(job)
+            job._is_discarded = True
+        self._tenant_settings.pop(tenant, None)
+        self.tenant_pauses.pop(tenant, None)
+
+    def _change_tenant(self, name: str, change: pb.ChangeTenant) -> bool:
+        with refusing_arguments():
+            check_tenant(change.name, change.pause.reason)
+        tenant = name, change.name
+        if change.HasField("resume"):
+            return self.tenant_pauses.pop(tenant, None) is not None
+        if change.HasField("pause"):
+            return self._pause(tenant, change.pause)
+        before = self._tenant_settings.pop(tenant, pb.TenantSettings())
+        if change.configure.ListFields():
+            self._tenant_settings[tenant] = change.configure
+        return before != change.configure
+
+    def _pause(self, tenant: _TenantKey, sent: pb.PauseTenant) -> bool:
+        before = self.tenant_pauses.get(tenant)
+        self.tenant_pauses[tenant] = pause = pb.TenantPause(
+            reason=sent.reason,
+            since_epoch_ms=before.since_epoch_ms if before else self.now_epoch_ms,
+            until_epoch_ms=self.now_epoch_ms + sent.duration_ms if sent.duration_ms else None,
+        )
+        return pause != before
+
+    def _read_tenants(self, name: str, query: pb.ReadTenants) -> pb.TenantPage:
+        with refusing_arguments():
+            check_tenant_query(query)
+        jobs: defaultdict[str, list[AddedJob]] = defaultdict(list)
+        for job in self.jobs:
+            if job._demand.name == name and not job._is_discarded:
+                jobs[job._add.options.tenant].append(job)
+
+        def status_of(tenant: str) -> pb.TenantStatus:
+            return self._tenant_status((name, tenant), jobs[tenant])
+
+        if query.HasField("name"):
+            return pb.TenantPage(tenants=[status_of(query.name)])
+        if query.managed:
+            managed = self._tenant_settings.keys() | self.tenant_pauses.keys()
+            names = sorted(
+                it for demand, it in managed if demand == name and f">{it}" > query.cursor
+            )
+            following = f">{names[query.limit - 1]}" if len(names) > query.limit else None
+            return pb.TenantPage(tenants=map(status_of, names[: query.limit]), next=following)
+        busy = [status_of(it) for it in jobs if any(job.outcome is None for job in jobs[it])]
+        busy.sort(key=lambda it: (-it.counts.ready, -it.counts.running, it.name))
+        return pb.TenantPage(tenants=busy[: query.limit])
+
+    def _tenant_status(self, tenant: _TenantKey, jobs: list[AddedJob]) -> pb.TenantStatus:
+        states = pb.TenantCounts.DESCRIPTOR.fields_by_name
+        waits_ms = (self.now_epoch_ms - it._wake_epoch_ms for it in jobs if it.state == "ready")
+        return pb.TenantStatus(
+            name=tenant[1],
+            counts=Counter(it.state for it in jobs if it.state in states),
+            oldest_ready_seconds=max(waits_ms, default=0) / 1000,
+            settings=self._tenant_settings.get(tenant),
+            pause=self.tenant_pauses.get(tenant),
+            held_back_by=self.held_back_by(tenant),
+        )
 
     def _seal(self, name: str, id: str) -> None:
         if not (before := self._look(name, id)).is_sealed or before.open > 0:
@@ -289,6 +408,11 @@ class Queues:
         batch = pb.Batch(**counts)
         batch.MergeFrom(self._batches.get((name, id), pb.Batch()))
         return batch
+
+
+def end_of(pause: pb.TenantPause) -> float:
+    """Returns when a pause ends, in ms since 1970, or infinity."""
+    return pause.until_epoch_ms or math.inf
 
 
 def unknown_error() -> SpillwayError:
