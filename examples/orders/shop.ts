@@ -1,4 +1,7 @@
-/** `POST /?email=…&apples=…` stores an order and its mail in one transaction. */
+/**
+ * `POST /?email=…&apples=…` stores an order and its mail in one transaction, and `DELETE /?email=…`
+ * deletes a customer. A real shop takes the customer from the session, and not from the request.
+ */
 import { createServer } from "node:http";
 import pg from "pg";
 import { Demand } from "spillway";
@@ -26,7 +29,8 @@ async function placeOrder(email: string, apples: number): Promise<number | undef
     const insert = "insert into orders (email, apples) values ($1, $2) returning id";
     const { rows } = await client.query<{ id: number }>(insert, [email, apples]);
     const order = rows[0]?.id ?? 0;
-    await mails.addInTransaction(client, { to: email, order });
+    // Each customer is a tenant, so one who orders a lot does not delay the mails of the others.
+    await mails.addInTransaction(client, { to: email, order }, { tenant: email });
     const take = "update stock set apples = apples - $1 where apples >= $1";
     const isInStock = (await client.query(take, [apples])).rowCount === 1;
     // A rollback takes back the mail together with the order.
@@ -40,10 +44,18 @@ async function placeOrder(email: string, apples: number): Promise<number | undef
   }
 }
 
+/** @returns how many jobs of the customer the queue still had. */
+async function deleteCustomer(email: string): Promise<number> {
+  await pool.query("delete from orders where email = $1", [email]);
+  const { changed } = await mails.tenant(email).erase();
+  return changed;
+}
+
 async function respondTo(method = "", url = ""): Promise<[status: number, text: string]> {
   const query = new URLSearchParams(url.split("?")[1]);
   const email = query.get("email");
   const apples = Number(query.get("apples"));
+  if (method === "DELETE" && email) return [200, `Erased jobs: ${await deleteCustomer(email)}`];
   if (method !== "POST" || !email || !Number.isInteger(apples) || apples < 1) {
     return [method === "GET" ? 200 : 400, "Send POST /?email=ann@example.com&apples=3"];
   }

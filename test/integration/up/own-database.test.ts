@@ -283,7 +283,7 @@ skipUnless(hasPostgres(), needsPostgres)("the database of spillway up", () => {
     await followPage("docs/jobs/postgres.md", unprivilegedTerminal(), "In a cluster");
   });
 
-  test("lets examples/orders send the mail of an order, and none after a rollback", async () => {
+  async function startOrders() {
     const terminal = unprivilegedTerminal();
     cpSync(join(top, "examples/orders"), terminal.folder, { recursive: true });
     const apps = join(terminal.folder, "apps.yaml");
@@ -291,12 +291,31 @@ skipUnless(hasPostgres(), needsPostgres)("the database of spillway up", () => {
     writeFileSync(apps, readFileSync(apps, "utf8").replace(/port: \d+/, `port: ${port}`));
     const up = new Up(terminal);
     await up.ready();
-    const order = async (query: string) =>
-      (await fetch(`http://127.0.0.1:${port}/?${query}`, { method: "POST" })).status;
-    expect(await eventually(() => order("email=bob@example.com&apples=20"))).toBe(409);
-    expect(await order("email=ann@example.com&apples=3")).toBe(201);
+    const call = async (method: string, query = "") =>
+      (await fetch(`http://127.0.0.1:${port}/?${query}`, { method })).status;
+    await eventually(() => call("GET"));
+    return { terminal, up, call };
+  }
+
+  test("lets examples/orders send the mail of an order, and none after a rollback", async () => {
+    const { up, call } = await startOrders();
+    expect(await call("POST", "email=bob@example.com&apples=20")).toBe(409);
+    expect(await call("POST", "email=ann@example.com&apples=3")).toBe(201);
     await up.prints("To: ann@example.com");
     expect(up.output).not.toMatch(/bob@example.com|starts again/);
+    expect(await up.end("SIGINT")).toBe(0);
+  });
+
+  test("lets examples/orders erase the jobs of one customer", async () => {
+    const { terminal, up, call } = await startOrders();
+    for (const name of ["ann", "bob"]) {
+      await call("POST", `email=${name}@example.com&apples=1`);
+      await up.prints(`To: ${name}@example.com`);
+    }
+    expect(await call("DELETE", "email=ann@example.com")).toBe(200);
+    const jobs = await runIn(terminal, "spillway jobs . order-mails --json");
+    expect(jobs).toContain("bob@example.com");
+    expect(jobs).not.toContain("ann@example.com");
     expect(await up.end("SIGINT")).toBe(0);
   });
 });
