@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { parse } from "yaml";
+import { parseAllDocuments } from "yaml";
 import { check, schemas } from "../../resources/index.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
@@ -10,12 +10,11 @@ import { top } from "../tidy/tree.ts";
 test.for(["docs/jobs/queues.md", "docs/jobs/tenants.md", "docs/jobs/keys-and-limits.md"])(
   "each Demand in %s is valid",
   (path) => {
-    const demands = blocksOf(readFileSync(join(top, path), "utf8")).filter(({ text }) =>
-      text.includes("kind: Demand"),
-    );
+    const demands = blocksOf(readFileSync(join(top, path), "utf8"))
+      .filter(({ text }) => text.includes("kind: Demand"))
+      .flatMap(({ text }) => parseAllDocuments(text).map((it) => it.toJS()))
+      .filter(({ kind }) => kind === "Demand");
     expect(demands).not.toEqual([]);
-    for (const { text } of demands) {
-      expect(check(schemas.Demand, parse(text))).toMatchObject({ ok: true });
-    }
+    for (const demand of demands) expect(check(schemas.Demand, demand)).toMatchObject({ ok: true });
   },
 );

@@ -1,4 +1,4 @@
-/** The files of docs/jobs/recipes.md, with the checks in recipes/. */
+/** The files of docs/jobs/recipes.md and docs/jobs/tenants.md, with the checks in recipes/. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -13,7 +13,9 @@ import { top } from "../../tidy/tree.ts";
 const folder = usersFolder(["@types/node"]);
 
 beforeAll(() => {
-  writePageFiles(readFileSync(join(top, "docs/jobs/recipes.md"), "utf8"), folder);
+  for (const page of ["recipes", "tenants"]) {
+    writePageFiles(readFileSync(join(top, `docs/jobs/${page}.md`), "utf8"), folder);
+  }
   cpSync(join(import.meta.dirname, "recipes"), folder, { recursive: true });
 });
 
@@ -23,7 +25,13 @@ test("the recipes in TypeScript compile, and do what the page says", async () =>
     folder,
     `node ${tsc} --noEmit --strict --skipLibCheck --module nodenext --types node *.ts`,
   );
-  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 9\b/);
+  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 8\b/);
+});
+
+test("the recipes for tenants in TypeScript do what the guide says", async () => {
+  expect(await runIn(folder, "node --test tenant-checks.mjs webhook-checks.mjs")).toMatch(
+    /pass 6\b/,
+  );
 });
 
 skipUnless(hasPostgres(), needsPostgres)("PostgreSQL", () => {
@@ -49,6 +57,12 @@ skipUnless(hasPython(), needsPython)("Python", () => {
   test("the recipes do what the page says", async () => {
     expect(
       await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin checks.py`),
-    ).toContain("8 passed");
+    ).toContain("7 passed");
+  });
+
+  test("the recipes for tenants do what the guide says", async () => {
+    expect(
+      await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin tenant_checks.py`),
+    ).toContain("5 passed");
   });
 });

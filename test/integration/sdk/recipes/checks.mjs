@@ -1,7 +1,5 @@
 // Runs beside the files of docs/jobs/recipes.md, with the real engine on a clock that it moves.
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
 import { beforeEach, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Demand, RejectError, RetryableError } from "spillway";
@@ -10,30 +8,6 @@ import { useTestEnvironment } from "spillway/testing";
 const spillway = useTestEnvironment();
 beforeEach(() => spillway.reset());
 const recipe = (name) => import(`./${name}.ts`);
-
-test("a tenant that says 429 is left alone, and another keeps its rate", async (t) => {
-  const calls = [];
-  const server = createServer((request, response) => {
-    calls.push(request.url);
-    const isFirst = request.url === "/ann" && calls.indexOf("/ann") === calls.length - 1;
-    response.writeHead(isFirst ? 429 : 200, { "retry-after": "60" }).end();
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close().closeAllConnections());
-  const count = (tenant) => calls.filter((it) => it === `/${tenant}`).length;
-  await spillway.reset({ manifests: "webhooks.yaml" });
-  const { notify } = await recipe("webhooks");
-  for (const tenant of ["ann", "bob"]) {
-    const url = `http://127.0.0.1:${server.address().port}/${tenant}`;
-    for (let id = 0; id < 10; id++) await notify(tenant, { url, event: { id: `${id}` } });
-  }
-  await spillway.advance(1_100);
-  assert.deepEqual([count("ann"), count("bob")], [1, 5]);
-  await spillway.advance(55_000);
-  assert.deepEqual([count("ann"), count("bob")], [1, 10]);
-  await spillway.advance(10_000);
-  assert.equal(count("ann"), 11);
-});
 
 test("a client polls for its report", async () => {
   const { poll, start } = await recipe("reports");

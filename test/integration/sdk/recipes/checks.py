@@ -4,8 +4,6 @@ import asyncio
 import json
 from contextlib import suppress
 from datetime import timedelta
-from http.server import BaseHTTPRequestHandler, HTTPServer
-from threading import Thread
 
 import django
 import pytest
@@ -20,31 +18,6 @@ settings.configure(
     INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes"],
 )
 django.setup()
-
-
-def test_a_429_holds_the_tenant(spillway_environment):
-    import webhooks
-
-    class Tenant(BaseHTTPRequestHandler):
-        def do_POST(self):
-            self.rfile.read(int(self.headers["content-length"]))
-            self.send_response(statuses.pop(0))
-            self.send_header("retry-after", "60")
-            self.end_headers()
-
-    statuses = [429, 200]
-    with HTTPServer(("127.0.0.1", 0), Tenant) as server:
-        Thread(target=server.serve_forever, daemon=True).start()
-        webhooks.notify("ann", {"url": f"http://127.0.0.1:{server.server_port}", "event": {}})
-        spillway_environment.workers.append(webhooks.worker)
-        with pytest.raises(spillway.RetryableError) as raised:
-            spillway_environment.run()
-        spillway_environment.run()
-        server.shutdown()
-    [job] = spillway_environment.added(webhooks.webhooks)
-    assert raised.value.pause_tenant_ms == 60_000
-    assert job.options == {"tenant": "ann"}
-    assert job.outcome.result() is None
 
 
 def test_a_client_polls_for_its_report(spillway_environment):
