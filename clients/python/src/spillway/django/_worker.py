@@ -108,7 +108,7 @@ def _is_final(error: BaseException, attempt: Attempt) -> bool:
     if attempt._stream.is_inherited() or attempt.cancelled.is_set():
         return False
     if stands_for(error, RetryableError):
-        return attempt.is_last_attempt and getattr(error, "pause_tenant_ms", None) is None
+        return attempt.is_last_attempt and not getattr(error, "pause_tenant_ms", None)
     return not isinstance(error, Interrupted | KeyboardInterrupt)
 
 

@@ -1200,7 +1200,7 @@ export type TenantStatus = Message<"spillway.app.v1.TenantStatus"> & {
   oldestReadySeconds: number;
 
   /**
-   * As in the last `configure`.
+   * As in the last `configure`. A rate always has its `burst` here.
    *
    * @generated from field: spillway.app.v1.TenantSettings settings = 4;
    */

@@ -43,6 +43,7 @@ describe("with all records that calls may make", () => {
       rig.cancel(sequence);
       rig.effects.length = 0;
     }
+    rig.elapse(1);
     expect(rig.queue.sequences()).toHaveLength(maxIdleTenants + tenantLimits.recordsOfCalls);
     rig.elapse(8 * 24 * 3_600_000);
     expect(rig.queue.sequences()).toHaveLength(tenantLimits.recordsOfCalls);
@@ -86,7 +87,10 @@ test("the reason of a worker's pause is one short line, without the error's caus
     worker.send({ case: "fail", value: { lease: worker.lease(), error, pauseTenantMs: 1_000 } });
     return rig.queue.explain(sequence, rig.nowMs)?.reasons[0];
   });
-  expect(reasons).toMatchObject([{ reason: "BUSY: a b" }, { reason: expect.stringMatching(/^.{256}$/) }]);
+  expect(reasons).toMatchObject([
+    { reason: "BUSY: a b" },
+    { reason: expect.stringMatching(/^.{256}$/) },
+  ]);
 });
 
 test("the settings and pauses of 10,000 tenants outlast a killed primary", async () => {

@@ -163,7 +163,7 @@ test("error details nested thousands deep are omitted from the error", () => {
   });
 });
 
-test("only a duration in Spillway-Pause-Tenant holds the key, and Retry-After does not", () => {
+test("only a duration in Spillway-Pause-Tenant pauses the tenant, and Retry-After does not", () => {
   expect(verbOf({ status: 429, pauseTenant: "30s" })).toMatchObject({ pauseTenantMs: 30_000 });
   expect(verbOf({ status: 429, pauseTenant: "soon", retryAfter: "5" })).not.toHaveProperty(
     "pauseTenantMs",
