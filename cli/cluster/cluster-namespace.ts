@@ -1,4 +1,8 @@
-import { fetchReport, type OpsEndpoint, type SidecarEndpoint } from "../inspect/index.ts";
+import {
+  fetchReportWithTenants,
+  type OpsEndpoint,
+  type SidecarEndpoint,
+} from "../inspect/index.ts";
 import { labels } from "../../operator/manifests/index.ts";
 import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
 import {
@@ -95,7 +99,7 @@ export class ClusterNamespace {
   async status(nowEpochMs: number): Promise<ClusterStatus> {
     const { pods, ...listed } = await this.list(nowEpochMs);
     const { results, queryError } = await queryPods(pods.filter(canRespond), (pod) =>
-      fetchReport(this.endpointOf(pod)),
+      fetchReportWithTenants(this.endpointOf(pod)),
     );
     const observed = pods.map((pod) => ({ pod, report: results.get(pod) }));
     return clusterStatus({ ...listed, pods: observed, queryError, nowEpochMs });

@@ -1,4 +1,4 @@
-/** The commands `cancel`, `redrive`, `discard`, `pause`, `resume` and `lift-holds`. */
+/** The commands `cancel`, `redrive`, `discard`, `pause` and `resume`. */
 import { type Command, Option } from "commander";
 import { cancelParent, changeJobsById } from "../console/job-changes.ts";
 import { demandOfJobId } from "../console/job-ids.ts";
@@ -11,8 +11,9 @@ import {
   type BulkFilter,
   changeJobs,
   countJobs,
-  liftHolds,
+  formatTenant,
   setPaused,
+  setTenantPaused,
   type SidecarEndpoint,
 } from "../inspect/index.ts";
 import { addTargetOptions, takeTarget, type Target, withEndpoints } from "../target.ts";
@@ -72,7 +73,6 @@ export function adminCommands(program: Command, context: CommandContext): void {
   }
   pauseCommand(program, context, "pause");
   pauseCommand(program, context, "resume");
-  liftHoldsCommand(program, context);
 }
 
 /** Adds the options of `BulkFilter`, except `--state`, whose choices depend on the command. */
@@ -259,62 +259,72 @@ function quoted(word: string): string {
 
 const pauses = {
   pause: {
-    description: "Stop giving the jobs of a Demand to workers. Adds and running jobs go on.",
+    description: "Give workers no jobs of a Demand, or of one tenant. Adds and running jobs go on.",
     done: "paused",
     unchanged: "was already paused",
   },
   resume: {
-    description: "End the pause of a command or a call. It cannot lift spec.paused.",
+    description: "End the pause of a Demand, or of one tenant. It cannot lift spec.paused.",
     done: "resumed",
     unchanged: "was not paused",
   },
 } as const;
 
-function pauseCommand(program: Command, context: CommandContext, name: keyof typeof pauses): void {
-  const { description, done, unchanged } = pauses[name];
-  const command = demandCommand(program, name, description);
-  onDemand(command, context, async (endpoints, demand) => {
-    const body = await setPaused(endpoints, { demand, isPaused: name === "pause" });
-    const title = body.hasChanged ? `${done} ${demand}` : `${demand} ${unchanged}`;
-    return { body, lines: [title], good: true };
-  });
+type PauseAction = keyof typeof pauses;
+
+interface PauseFlags extends JsonFlag {
+  readonly tenant?: string;
+  readonly reason?: string;
+  readonly duration?: string;
+  readonly all?: true;
 }
 
-function liftHoldsCommand(program: Command, context: CommandContext): void {
-  const description = "End the holds that workers have put on the tenants of a Demand.";
-  const command = demandCommand(program, "lift-holds", description).option(
-    "--key <key>",
-    'only this tenant. "" means the jobs without one',
-  );
-  onDemand(command, context, async (endpoints, demand) => {
-    const { key: tenant } = command.opts<{ key?: string }>();
-    const body = await liftHolds(endpoints, { demand, tenant });
-    const title = `lifted ${body.lifted} ${body.lifted === 1 ? "hold" : "holds"} of ${demand}`;
-    return { body, lines: [title], good: true };
-  });
-}
-
-function demandCommand(program: Command, name: string, description: string): Command {
-  return program
-    .command(name)
+function pauseCommand(program: Command, { host, onDone }: CommandContext, action: PauseAction) {
+  const { description, done, unchanged } = pauses[action];
+  const isPaused = action === "pause";
+  const command = program
+    .command(action)
     .description(description)
     .usage("[options] FOLDER DEMAND | -n NAMESPACE DEMAND")
-    .argument("[words...]", "the folder, and the name of the Demand");
-}
-
-/** Adds the last options of a `demandCommand`, and its action. */
-function onDemand(
-  command: Command,
-  { host, onDone }: CommandContext,
-  act: (endpoints: readonly SidecarEndpoint[], demand: string) => Promise<Output>,
-): void {
-  command.option("--json", "print the result as one JSON object");
-  addTargetOptions(command).action(async (given: string[], flags: JsonFlag) => {
+    .argument("[words...]", "the folder, and the name of the Demand")
+    .option("--tenant <name>", "only this tenant");
+  if (isPaused) {
+    command
+      .option("--reason <text>", "with --tenant: why, in at most 256 characters")
+      .option("--duration <duration>", "with --tenant: end the pause after this time, such as 1h");
+  }
+  command
+    .option("--all", 'confirms a tenant of "", which has all jobs without one')
+    .option("--json", "print the result as one JSON object");
+  addTargetOptions(command).action(async (given: string[], flags: PauseFlags) => {
     const { target, args } = takeTarget(command, given, ["DEMAND"]);
     const [demand = ""] = args;
-    const call = () => withEndpoints({ target, demand }, host, (it) => act(it, demand));
-    onDone(await run(flags, call));
+    const problem = pauseFlagProblem(action, flags);
+    if (problem !== undefined) command.error(`error: ${problem}`);
+    const { tenant, reason, duration } = flags;
+    const subject =
+      tenant === undefined ? demand : `the tenant ${formatTenant(tenant)} of ${demand}`;
+    const change = async (): Promise<Output> => {
+      const body = await withEndpoints({ target, demand }, host, (endpoints) =>
+        tenant === undefined
+          ? setPaused(endpoints, { demand, isPaused })
+          : setTenantPaused(endpoints, { demand, tenant, isPaused, reason, duration }),
+      );
+      const title = body.hasChanged ? `${done} ${subject}` : `${subject} ${unchanged}`;
+      return { body, lines: [title], good: true };
+    };
+    onDone(await run(flags, change));
   });
+}
+
+function pauseFlagProblem(action: PauseAction, flags: PauseFlags): string | undefined {
+  // An unset shell variable looks the same, and most Demands have only jobs without a tenant.
+  if (flags.tenant === "" && !flags.all) {
+    return `--tenant is empty. Give it a value, or add --all to ${action} the jobs without one`;
+  }
+  if (flags.tenant !== undefined) return undefined;
+  const option = (["reason", "duration", "all"] as const).find((it) => flags[it] !== undefined);
+  return option && `--${option} needs --tenant. Leave it out to ${action} the whole Demand`;
 }
 
 function run({ json }: JsonFlag, act: () => Promise<Output>): Promise<ExitCode> {

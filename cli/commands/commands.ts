@@ -13,6 +13,7 @@ import { jobsCommand } from "./jobs-command.ts";
 import { postgresCommand } from "./postgres-command.ts";
 import { ringCommand, runCommand } from "./run-command.ts";
 import { tableCommand } from "./table-command.ts";
+import { tenantsCommand } from "./tenants-command.ts";
 import { folderHelp } from "../target.ts";
 import { parseReliefCount, runUp, type UpFlags } from "./up-command.ts";
 import { workCommands } from "./work-commands.ts";
@@ -29,6 +30,7 @@ export function createCommands(context: CommandContext): Command {
   upCommand(program, context);
   workCommands(program, context);
   jobsCommand(program, context);
+  tenantsCommand(program, context);
   adminCommands(program, context);
   consoleCommand(program, context);
   contractCommand(program, context);

@@ -95,8 +95,10 @@ async function listJobs(queues: Queues, filter: JobFilter, limit: number): Promi
 }
 
 function format({ jobs, hasMore, problems }: JobsOutput, nowMs: number): string {
-  // A batch's id is long, and most Demands have neither label.
-  const labels = (["kind", "batch"] as const).filter((name) => jobs.some((it) => it[name]));
+  // A batch's id is long, and most Demands have none of these labels.
+  const labels = (["tenant", "kind", "batch"] as const).filter((name) =>
+    jobs.some((it) => it[name]),
+  );
   const rows = jobs.map((job) =>
     [
       job.id,
@@ -106,7 +108,7 @@ function format({ jobs, hasMore, problems }: JobsOutput, nowMs: number): string 
       formatSeconds(Math.max(0, nowMs - job.createdAtMs)),
       String(job.attemptCount),
       job.worker ?? "-",
-      job.idempotencyKey ?? job.orderingKey ?? job.uniqueKey ?? job.tenant ?? "-",
+      job.idempotencyKey ?? job.orderingKey ?? job.uniqueKey ?? "-",
       job.preview ?? "-",
       [job.code, job.message].filter(Boolean).join(": "),
     ].map(oneLine),

@@ -15,6 +15,13 @@ export interface Reads {
   readonly target: { query: Record<string, never>; response: TargetView };
   readonly overview: { query: Record<string, never>; response: Overview };
   readonly demand: { query: { readonly name: string }; response: DemandDetail };
+  /** On PostgreSQL this route and the next count rows, so the page reads them rarely. */
+  readonly tenants: { query: TenantQuery; response: TenantList };
+  /** Without a name, it reads the jobs without a tenant. */
+  readonly tenant: {
+    query: { readonly demand: string; readonly name?: string };
+    response: TenantDetail;
+  };
   readonly jobs: { query: JobFilter & { readonly cursor?: string }; response: JobList };
   /** It looks at every job of the Demand, so the page reads it only before a change. */
   readonly counts: { query: BulkFilter; response: MatchCounts };
@@ -50,8 +57,9 @@ export interface Changes {
   };
   /** Its count is 0 if the Demand was already in this state, and otherwise 1. */
   readonly "set-paused": { readonly demand: string; readonly isPaused: boolean };
-  /** Without `tenant`, it ends all holds. The jobs without a tenant share the empty one. */
-  readonly "lift-holds": { readonly demand: string; readonly tenant?: string };
+  /** It replaces any pause that the tenant has. Its count is that of `set-paused`. */
+  readonly "pause-tenant": TenantName & { readonly reason?: string };
+  readonly "resume-tenant": TenantName;
   /** Without `handle`, it ends all sessions that match. */
   readonly "end-sessions": SessionFilter & { readonly handle?: string };
 }
@@ -141,8 +149,10 @@ export interface DemandDetail extends Coverage {
   readonly failures: readonly FailureRow[] | null;
   /** The same for the jobs that wait for a retry. */
   readonly retries: readonly FailureRow[];
-  /** The waiting jobs that limits or held keys stop now, and the names of those limits. */
+  /** The waiting jobs that limits or the pauses of tenants stop now, and the names of those. */
   readonly limited?: DemandReport["limited"];
+  /** A tenant with a name is among those with most ready or running jobs. */
+  readonly hasBusyTenants: boolean;
   readonly schedules: readonly ScheduleRow[];
   /** Absent for a node's own queue, and if no pod has reported. */
   readonly replication?: ReplicationRow;
@@ -167,6 +177,51 @@ export interface KindRow {
   readonly isUnknown: boolean;
   /** Null if it is counted in the rest. */
   readonly counts: JobCounts | null;
+}
+
+export interface TenantName {
+  readonly demand: string;
+  /** Empty for the jobs without a tenant. */
+  readonly tenant: string;
+}
+
+export interface TenantQuery {
+  readonly demand: string;
+  /**
+   * `top` is the ten busiest, and `busiest` up to 100. `managed` is a page of those that have
+   * settings or a pause.
+   */
+  readonly view: "top" | "busiest" | "managed";
+  readonly cursor?: string | undefined;
+}
+
+export interface TenantList extends Coverage {
+  readonly tenants: readonly TenantRow[];
+  /** The cursor of the next page. */
+  readonly next?: string | undefined;
+}
+
+export interface TenantDetail extends Coverage {
+  readonly tenant: TenantRow;
+  /** Its newest jobs. */
+  readonly jobs: readonly ListedJob[];
+  /** It may have jobs that are not listed. */
+  readonly hasMoreJobs: boolean;
+}
+
+/** `TenantStatus` in proto/spillway/app/v1/work.proto describes the fields. */
+export interface TenantRow {
+  readonly name: string;
+  readonly counts: Pick<JobCounts, "ready" | "running" | "delayed" | "dead">;
+  readonly oldestReadySeconds: number;
+  readonly settings: {
+    readonly weight?: number;
+    readonly maxRunning?: number;
+    readonly rateLimit?: { readonly perSecond: number; readonly burst?: number };
+  };
+  /** Its times are in RFC 3339. */
+  readonly pause?: { readonly reason: string; readonly since: string; readonly until?: string };
+  readonly heldBackBy: readonly string[];
 }
 
 export interface StalledBatchRow {

@@ -65,6 +65,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     failures: errors ? failureRows(errors.failures) : null,
     retries: failureRows(errors?.retries ?? []),
     limited: demand.limited,
+    hasBusyTenants: (demand.busiestTenants ?? []).length > 0,
     schedules: demand.schedules ?? [],
     replication: replication && {
       ...replication,

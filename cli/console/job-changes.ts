@@ -1,12 +1,12 @@
-/** Changes jobs, pauses and holds. The CLI commands also use this to change a single job. */
+/** Changes jobs and pauses. The CLI commands also use this to change a single job. */
 import {
   type BulkOutcome,
   changeJobs,
   countJobs,
   InspectError,
-  liftHolds,
   redriveJob,
   setPaused,
+  setTenantPaused,
   type SidecarEndpoint,
 } from "../inspect/index.ts";
 import type { BulkFilter, ChangeResult, Changes, MatchCounts } from "./api.ts";
@@ -145,12 +145,12 @@ export async function setDemandPaused(
   return { changed: Number(hasChanged), problems: [] };
 }
 
-export async function liftDemandHolds(
+export async function changeTenantPause(
   source: ConsoleSource,
-  request: Changes["lift-holds"],
+  request: Changes["pause-tenant"] & { readonly isPaused: boolean },
 ): Promise<ChangeResult> {
-  const { lifted } = await liftHolds(await endpointsOf(source, request.demand), request);
-  return { changed: lifted, problems: [] };
+  const { hasChanged } = await setTenantPaused(await endpointsOf(source, request.demand), request);
+  return { changed: Number(hasChanged), problems: [] };
 }
 
 async function endpointsOf(source: ConsoleSource, demand: string) {

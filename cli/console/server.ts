@@ -47,7 +47,16 @@ const securityHeaders = {
   "cross-origin-resource-policy": "same-origin",
 };
 
-const views = ["/", "/demands/:name", "/jobs", "/jobs/:id", "/workers", "/sessions"];
+const views = [
+  "/",
+  "/demands/:name",
+  "/demands/:name/tenants",
+  "/demands/:name/tenant",
+  "/jobs",
+  "/jobs/:id",
+  "/workers",
+  "/sessions",
+];
 
 const pageFiles = [
   { name: "index.html", type: "text/html; charset=utf-8", paths: views },

@@ -10,8 +10,8 @@ import {
   cancelParent,
   changeMatching,
   changeJobsById,
+  changeTenantPause,
   countMatching,
-  liftDemandHolds,
   setDemandPaused,
 } from "./job-changes.ts";
 import { demandOfJobId } from "./job-ids.ts";
@@ -22,6 +22,7 @@ import { findQueues } from "./query-queues.ts";
 import { type ConsoleServer, type Route, type Routes, startServer } from "./server.ts";
 import { readSessions, readTiers, revokeSessions, sessionFilter } from "./session-views.ts";
 import { type ConsoleSource, openSource } from "./source.ts";
+import { readTenantDetail, readTenantList } from "./tenant-views.ts";
 
 const pageJobs = 100;
 
@@ -45,6 +46,12 @@ const jobsQuery = z.object({
   search: optional(text),
   cursor: optional(text),
 });
+const tenantsQuery = z.object({
+  demand: text,
+  view: z.enum(["top", "busiest", "managed"]),
+  cursor: optional(text),
+});
+const tenantName = z.object({ demand: text, tenant: z.string() });
 /** An unknown or empty field is refused, because ignoring it would select more jobs. */
 const bulkFilter = z.strictObject({
   demand: text,
@@ -88,6 +95,10 @@ function readRoutes(
     target: async () => ({ ...source.target, isReadOnly }),
     overview: () => readOverview(source),
     demand: route(z.object({ name: text }), ({ name }) => readDemand(source, name)),
+    tenants: route(tenantsQuery, (query) => readTenantList(source, query)),
+    tenant: route(z.object({ demand: text, name: z.string().default("") }), ({ demand, name }) =>
+      readTenantDetail(source, { demand, tenant: name }),
+    ),
     jobs: jobsRoute(source),
     counts: route(bulkFilter, (filter) => countMatching(source, filter)),
     progress: route(z.object({ id: text }), ({ id }) => long.progress(id)),
@@ -120,8 +131,11 @@ function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes
     "set-paused": route(z.object({ demand: text, isPaused: z.boolean() }), (change) =>
       setDemandPaused(source, change),
     ),
-    "lift-holds": route(z.object({ demand: text, tenant: z.string().optional() }), (change) =>
-      liftDemandHolds(source, change),
+    "pause-tenant": route(tenantName.extend({ reason: optional(text) }), (change) =>
+      changeTenantPause(source, { ...change, isPaused: true }),
+    ),
+    "resume-tenant": route(tenantName, (change) =>
+      changeTenantPause(source, { ...change, isPaused: false }),
     ),
     "end-sessions": route(sessionFilter.and(z.object({ handle })), (change) =>
       revokeSessions(source, change, change.handle ?? "all"),

@@ -72,6 +72,55 @@ const changedSlice = z.object({
 
 const unknownBatch = z.object({ code: z.literal("UNKNOWN_BATCH") });
 
+const pauseChange = z.object({ hasChanged: z.boolean() });
+
+const tenantStatus = z.object({
+  name: z.string(),
+  counts: z.object({
+    ready: z.number(),
+    running: z.number(),
+    delayed: z.number(),
+    dead: z.number(),
+  }),
+  oldestReadySeconds: z.number(),
+  settings: z.object({
+    weight: z.number().optional(),
+    maxRunning: z.number().optional(),
+    rateLimit: z.object({ perSecond: z.number(), burst: z.number().optional() }).optional(),
+  }),
+  pause: z
+    .object({ reason: z.string(), since: z.string(), until: z.string().optional() })
+    .optional(),
+  heldBackBy: z.array(z.string()),
+});
+
+const tenantPage = z.object({ tenants: z.array(tenantStatus), next });
+
+/** proto/spillway/app/v1/work.proto describes the fields. Times are in RFC 3339. */
+export type TenantStatus = z.output<typeof tenantStatus>;
+
+interface TenantName {
+  readonly demand: string;
+  /** Empty for the jobs without a tenant. */
+  readonly tenant: string;
+}
+
+interface TenantQuery {
+  readonly demand: string;
+  /** Lists the tenants with settings or a pause, in pages, instead of the busiest. */
+  readonly managed?: boolean | undefined;
+  readonly limit?: number | undefined;
+  readonly cursor?: string | undefined;
+}
+
+interface TenantPauseChange extends TenantName {
+  readonly isPaused: boolean;
+  /** This field and the next are only for a pause. */
+  readonly reason?: string | undefined;
+  /** Such as `1h`. Without it, only a resume ends the pause. */
+  readonly duration?: string | undefined;
+}
+
 export type BatchCounts = Omit<Plain<Batch>, "isKnown" | "isSaved" | "cursor">;
 
 /** Counts the jobs that match a filter, by state. */
@@ -149,17 +198,31 @@ export function setPaused(
   endpoints: Endpoints,
   { demand, isPaused }: { readonly demand: string; readonly isPaused: boolean },
 ): Promise<{ readonly hasChanged: boolean }> {
-  const response = z.object({ hasChanged: z.boolean() });
-  return new QueueCaller(endpoints, demand).post(isPaused ? "pause" : "resume", {}, response);
+  return new QueueCaller(endpoints, demand).post(isPaused ? "pause" : "resume", {}, pauseChange);
 }
 
-/** @param tenant Empty for the jobs without one. If undefined, all holds end. */
-export function liftHolds(
+export function setTenantPaused(
   endpoints: Endpoints,
-  { demand, tenant }: { readonly demand: string; readonly tenant?: string | undefined },
-): Promise<{ readonly lifted: number }> {
-  const response = z.object({ lifted: z.number() });
-  return new QueueCaller(endpoints, demand).post("lift-holds", { tenant }, response);
+  { demand, isPaused, ...body }: TenantPauseChange,
+): Promise<{ readonly hasChanged: boolean }> {
+  const route = isPaused ? "tenants/pause" : "tenants/resume";
+  return new QueueCaller(endpoints, demand).post(route, body, pauseChange);
+}
+
+export function readTenant(
+  endpoints: Endpoints,
+  { demand, tenant }: TenantName,
+): Promise<TenantStatus> {
+  const route = `tenants/status${queryString({ tenant })}`;
+  return new QueueCaller(endpoints, demand).get(route, tenantStatus);
+}
+
+/** On PostgreSQL it counts rows. */
+export function readTenants(
+  endpoints: Endpoints,
+  { demand, ...query }: TenantQuery,
+): Promise<z.output<typeof tenantPage>> {
+  return new QueueCaller(endpoints, demand).get(`tenants${queryString(query)}`, tenantPage);
 }
 
 /**

@@ -46,10 +46,13 @@ export {
   type BulkRequest,
   changeJobs,
   countJobs,
-  liftHolds,
   readBatch,
+  readTenant,
+  readTenants,
   redriveJob,
   setPaused,
+  setTenantPaused,
+  type TenantStatus,
 } from "./demand-admin.ts";
 export {
   maxWaitSeconds,
@@ -59,10 +62,21 @@ export {
   type SendRequest,
 } from "./send-job.ts";
 export { queueOf } from "./replication-status.ts";
-export { fetchDemands, fetchReport, type SidecarReport } from "./sidecar-report.ts";
+export {
+  fetchDemands,
+  fetchReport,
+  fetchReportWithTenants,
+  type SidecarReport,
+} from "./sidecar-report.ts";
 export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
 export { parseCheckpoint, type SavedProgress, type SavedStep } from "./steps.ts";
-export { type StatusSections, formatSection, formatStatus, oneLine } from "./status-text.ts";
+export {
+  type StatusSections,
+  formatSection,
+  formatStatus,
+  formatTenant,
+  oneLine,
+} from "./status-text.ts";
 export { sumTier, type TierStatus } from "./tier-status.ts";
 export {
   type CapabilityStatus,

@@ -4,6 +4,7 @@ import {
   CapabilityReportSchema,
   DemandReportSchema,
 } from "../../proto/gen/spillway/queues/v1/report_pb.ts";
+import { CodedError } from "../../runtime/pure/coded-error.ts";
 import type { CapabilityReport } from "../../sidecar/reports/capability-report.ts";
 import { type DemandReport, demandReportOfPlain } from "../../sidecar/reports/demand-report.ts";
 import { readJson } from "./read-json.ts";
@@ -94,6 +95,34 @@ export async function fetchReport(
     peers: peers.entries,
     sqsProblems,
   };
+}
+
+/**
+ * Like `fetchReport`, with the names of the busiest tenants if the user may get a token. In a
+ * cluster that starts a process in the pod, so it is done only where names are missing.
+ */
+export async function fetchReportWithTenants(
+  endpoint: Pick<SidecarEndpoint, "request">,
+): Promise<SidecarReport> {
+  const report = await fetchReport(endpoint);
+  if (!report.ok || !report.demands.some(lacksTenantNames)) return report;
+  const named = await fetchDemands({
+    request: (call) => endpoint.request({ ...call, needsToken: true }),
+  }).catch((error: unknown) => {
+    if (!(error instanceof CodedError)) throw error;
+  });
+  if (named?.ok !== true) return report;
+  const byName = new Map(named.entries.map((it) => [it.name, it]));
+  // The tenants' shares are of the Demand's counts, so both are taken from the same moment.
+  const demands = report.demands.map((demand) => {
+    const { counts, busiestTenants } = byName.get(demand.name) ?? demand;
+    return lacksTenantNames(demand) ? { ...demand, counts, busiestTenants } : demand;
+  });
+  return { ...report, demands };
+}
+
+function lacksTenantNames({ busiestTenants = [] }: DemandReport): boolean {
+  return busiestTenants.some(({ name }) => name === undefined);
 }
 
 /** The Demands that a sidecar has. Rejects only if `SidecarEndpoint.request` does. */

@@ -65,6 +65,7 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
   return [
     ...formatSection(hosts.title, hosts.rows),
     ...formatSection("demands", demands),
+    ...formatBusiestTenants(work.demands),
     ...formatSection("schedules", schedules),
     ...formatSection("capabilities", capabilities),
     ...formatSection("tiers", tiers),
@@ -80,6 +81,38 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
         )),
     "",
   ].join("\n");
+}
+
+/** For each Demand, the tenant with most ready jobs, and the one with most running jobs. */
+function formatBusiestTenants(demands: readonly DemandSummary[]): string[] {
+  const states = ["ready", "running"] as const;
+  const rows = demands.flatMap(({ name: demand, counts, busiestTenants = [] }) => {
+    const busiest = states.flatMap((state) =>
+      busiestTenants
+        .filter((it) => it[state] > 0)
+        .toSorted((one, other) => other[state] - one[state])
+        .slice(0, 1),
+    );
+    return [...new Set(busiest)].map((tenant) => [
+      demand,
+      ...states.map((state) => formatShare(tenant[state], counts[state], state)),
+      tenant.name === undefined
+        ? "(spillway tenants names it, with the right to see jobs)"
+        : formatTenant(tenant.name),
+    ]);
+  });
+  return formatSection("busiest tenants", rows);
+}
+
+function formatShare(count: number, total: number, state: string): string {
+  if (count === 0) return `0 ${state}`;
+  // On PostgreSQL the two are counted at different times.
+  return `${count} ${state} (${Math.floor((100 * count) / Math.max(count, total))} %)`;
+}
+
+/** Quotes a name that could be taken for something else, such as the empty one or two columns. */
+export function formatTenant(name: string): string {
+  return /^[-\p{L}\p{N}_.:@/]+$/u.test(name) ? name : JSON.stringify(name);
 }
 
 function formatWorkers({ connectedWorkers, desiredProviders }: DemandSummary): string {

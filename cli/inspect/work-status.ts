@@ -46,8 +46,10 @@ export interface DemandSummary {
   readonly workers: readonly WorkerStatus[];
   /** The progress of the longest-running job that has reported any. */
   readonly progress?: ReportedProgress;
-  /** The ready jobs that limits or held keys stop now, if there are any. */
+  /** The ready jobs that limits or the pauses of tenants stop now, if there are any. */
   readonly limited?: DemandReport["limited"];
+  /** The tenants with most ready and most running jobs. Their names need a token. */
+  readonly busiestTenants?: DemandReport["busiestTenants"];
   /** Only while attempts keep failing. */
   readonly failing?: DemandReport["failing"];
   readonly schedules?: DemandReport["schedules"];
@@ -159,6 +161,7 @@ function summaryOf(name: string, reports: readonly DemandReport[]): DemandSummar
       .sort((left, right) => (left.id < right.id ? -1 : 1)),
     progress,
     limited,
+    busiestTenants: queue?.busiestTenants,
     failing: queue && isActive(queue) ? queue.failing : undefined,
     schedules,
   };

@@ -5,7 +5,7 @@ import { whyOthersCanChange } from "../../runtime/process/private-folder.ts";
 import { standaloneSockets } from "../../runtime/standalone-sockets.ts";
 import {
   fetchReliefProblems,
-  fetchReport,
+  fetchReportWithTenants,
   type OpsEndpoint,
   type Problem,
   problem,
@@ -53,7 +53,7 @@ export async function nodeEndpoint(file: string, ownCommand: string): Promise<Op
 /** @throws like `nodeEndpoint`. */
 export async function nodeStatus(file: string, ownCommand: string): Promise<NodeStatus> {
   const endpoint = await nodeEndpoint(file, ownCommand);
-  return reportedNodeStatus(file, endpoint, await fetchReport(endpoint));
+  return reportedNodeStatus(file, endpoint, await fetchReportWithTenants(endpoint));
 }
 
 /** The status of a node whose report has been fetched. */

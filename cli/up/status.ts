@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { isLossShown } from "../../resources/index.ts";
 import {
   fetchReliefProblems,
-  fetchReport,
+  fetchReportWithTenants,
   type SidecarEndpoint,
   type SidecarReport,
 } from "../inspect/index.ts";
@@ -50,7 +50,9 @@ export async function statusOf(
 ): Promise<FolderStatus | undefined> {
   const record = findRun(shownFolder, roots);
   if (record === undefined) return undefined;
-  return runStatus({ ...record, folder: shownFolder }, (it) => fetchReport(localEndpoint(it)));
+  return runStatus({ ...record, folder: shownFolder }, (program) =>
+    fetchReportWithTenants(localEndpoint(program)),
+  );
 }
 
 /** @param record Its `folder` is the path as the user gave it. */

@@ -1,9 +1,11 @@
 /** Asks the user to confirm each change with its count, and then reports how many were changed. */
-import { type ComponentChildren, createContext } from "preact";
+import { type ComponentChildren, createContext, type TargetedSubmitEvent } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ChangeResult, Changes } from "../api.ts";
+import { takeFields } from "./address.tsx";
 import { change, type Result } from "./client.ts";
-import { countOf, formatNumber } from "./format.ts";
+import { formatNumber } from "./format.ts";
+import { Field } from "./layout.tsx";
 
 export interface Action {
   readonly question: string;
@@ -12,7 +14,12 @@ export interface Action {
   readonly verb: string;
   /** It cannot be undone. */
   readonly isFinal: boolean;
-  readonly run: (onProgress: (changed: number) => void) => Promise<Result<ChangeResult>>;
+  /** The dialog asks for one line of text, which `run` gets. */
+  readonly input?: { readonly label: string; readonly maxLength: number };
+  readonly run: (
+    onProgress: (changed: number) => void,
+    text: string,
+  ) => Promise<Result<ChangeResult>>;
   readonly report: (changed: number) => string;
   /** Called when it has ended, also if it has failed. */
   readonly onEnd: () => void;
@@ -59,23 +66,6 @@ export function ActionButton(props: {
   );
 }
 
-export function LiftHolds({
-  onEnd,
-  ...body
-}: Changes["lift-holds"] & { readonly onEnd: () => void }) {
-  const verb = body.tenant === undefined ? "Lift all holds" : "Lift the hold";
-  const action = {
-    question: `${verb} of ${body.tenant === undefined ? body.demand : "this tenant"}?`,
-    consequence: "Held jobs start at once. A worker may hold their key again.",
-    verb,
-    isFinal: false,
-    report: (changed: number) => `Lifted: ${countOf(changed, "hold")}.`,
-    run: () => change("lift-holds", body),
-    onEnd,
-  };
-  return <ActionButton action={action}>{verb}</ActionButton>;
-}
-
 export function SetPaused({ onEnd, ...body }: Changes["set-paused"] & Pick<Action, "onEnd">) {
   const verb = body.isPaused ? "Pause" : "Resume";
   const action = {
@@ -103,16 +93,16 @@ export function Actions(props: {
   const [changed, setChanged] = useState<number>();
   const show = (shown: Action | Report): void =>
     "question" in shown ? setAction(shown) : setReport(shown);
-  const run = async (confirmed: Action): Promise<void> => {
-    const result = await confirmed.run(setChanged);
+  const run = async (confirmed: Action, text: string): Promise<void> => {
+    const result = await confirmed.run(setChanged, text);
     setChanged(undefined);
     setAction(undefined);
     if (result.ok) {
       setReport({ text: confirmed.report(result.value.changed), problems: result.value.problems });
     } else {
       const isUnknown = result.failure.kind === "unreachable";
-      const text = isUnknown ? "It is not known how much was changed." : "Nothing was changed.";
-      setReport({ text, problems: [result.failure.message] });
+      const title = isUnknown ? "It is not known how much was changed." : "Nothing was changed.";
+      setReport({ text: title, problems: [result.failure.message] });
     }
     confirmed.onEnd();
   };
@@ -136,17 +126,18 @@ function Dialog(props: {
   readonly action: Action;
   /** The count so far, if the change is a long one. */
   readonly changed: number | undefined;
-  readonly onConfirm: (action: Action) => Promise<void>;
+  readonly onConfirm: (action: Action, text: string) => Promise<void>;
   readonly onClose: () => void;
 }) {
-  const { question, consequence, verb, isFinal } = props.action;
+  const { question, consequence, verb, isFinal, input } = props.action;
   const dialog = useRef<HTMLDialogElement>(null);
   const [isRunning, setRunning] = useState(false);
   // An ordinary effect runs after the next paint, and an Escape before it would be lost.
   useLayoutEffect(() => dialog.current?.showModal(), []);
-  const confirm = (): void => {
+  const confirm = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    const { text = "" } = takeFields(event);
     setRunning(true);
-    void props.onConfirm(props.action);
+    void props.onConfirm(props.action, text);
   };
   return (
     <dialog
@@ -162,19 +153,21 @@ function Dialog(props: {
           {formatNumber(props.changed)} so far. It goes on if you close this page.
         </p>
       )}
-      <div class="buttons">
-        <button type="button" disabled={isRunning} onClick={() => dialog.current?.close()}>
-          Go back
-        </button>
-        <button
-          type="button"
-          class={isFinal ? "danger" : "primary"}
-          disabled={isRunning}
-          onClick={confirm}
-        >
-          {isRunning ? "Working…" : verb}
-        </button>
-      </div>
+      <form onSubmit={confirm}>
+        {input !== undefined && (
+          <Field label={input.label}>
+            <input name="text" maxLength={input.maxLength} autocomplete="off" />
+          </Field>
+        )}
+        <div class="buttons">
+          <button type="button" disabled={isRunning} onClick={() => dialog.current?.close()}>
+            Go back
+          </button>
+          <button type="submit" class={isFinal ? "danger" : "primary"} disabled={isRunning}>
+            {isRunning ? "Working…" : verb}
+          </button>
+        </div>
+      </form>
     </dialog>
   );
 }

@@ -6,6 +6,11 @@ import { queryString } from "./client.ts";
 
 export const paths = {
   demand: (name: string) => `/demands/${encodeURIComponent(name)}`,
+  tenants: (demand: string, query: { readonly view?: "managed"; readonly cursor?: string } = {}) =>
+    `/demands/${encodeURIComponent(demand)}/tenants${queryString(query)}`,
+  /** A name may be empty or `..`, so it cannot be a part of the path. */
+  tenant: (demand: string, name: string) =>
+    `/demands/${encodeURIComponent(demand)}/tenant${queryString({ name })}`,
   job: (id: string) => `/jobs/${encodeURIComponent(id)}`,
   jobs: (filter: JobFilter & { readonly cursor?: string }) => `/jobs${queryString(filter)}`,
 };

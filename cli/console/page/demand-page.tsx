@@ -15,6 +15,7 @@ import {
   StalledBatches,
 } from "./replicated-queue.tsx";
 import { type Column, Table } from "./table.tsx";
+import { BusiestTenants } from "./tenants/tenant-table.tsx";
 import { counts, durations, rates } from "./ticks.ts";
 import { Meter, Time, Value } from "./values.tsx";
 import { WorkerTable } from "./workers-page.tsx";
@@ -59,9 +60,14 @@ const charts: readonly ChartSpec[] = [
 export function DemandPage({ name }: { readonly name: string }) {
   const reading = useRead("demand", { name }, 2_000);
   const mayPause = reading.value?.pauses.length === 0;
-  const pause = mayPause && <SetPaused demand={name} isPaused onEnd={reading.reload} />;
+  const actions = (
+    <>
+      <Link href={paths.tenants(name)}>Tenants</Link>
+      {mayPause && <SetPaused demand={name} isPaused onEnd={reading.reload} />}
+    </>
+  );
   return (
-    <Page title={name} kind="Demand" reading={reading} actions={pause}>
+    <Page title={name} kind="Demand" reading={reading} actions={actions}>
       {(detail) => (
         <>
           <Pauses {...detail} onChange={reading.reload} />
@@ -69,9 +75,10 @@ export function DemandPage({ name }: { readonly name: string }) {
             isLarge
             of={demandNumbers.map(({ title, cell }) => [title, cell(detail.demand)])}
           />
-          <Limited {...detail} onChange={reading.reload} />
+          <Limited {...detail} />
           <OtherProblems {...detail} />
           <StalledBatches {...detail} />
+          <BusiestTenants demand={name} isBusy={detail.hasBusyTenants} />
           <Kinds {...detail} />
           <Schedules {...detail} />
           {detail.retries.length > 0 && (

@@ -1,5 +1,4 @@
 import type { JobDetail, JobFilter, ListedAttempt, ListedJob } from "../api.ts";
-import { LiftHolds } from "./actions.tsx";
 import { Link, parseBatchId, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
 import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
@@ -7,6 +6,8 @@ import { CancelParent, JobButtons, statesOf } from "./job-actions.tsx";
 import { shortJobId } from "./jobs-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";
 import { mayBeOpen, Steps } from "./steps.tsx";
+import { ResumeTenant } from "./tenants/tenant-actions.tsx";
+import { TenantLink } from "./tenants/tenant-name.tsx";
 import { State, Time } from "./values.tsx";
 
 export function JobPage({ id }: { readonly id: string }) {
@@ -51,7 +52,7 @@ function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps)
   return (
     <div class="buttons">
       {reasons.some(({ code }) => code === "TENANT_PAUSED") && (
-        <LiftHolds demand={demand} tenant={tenant} onEnd={onChange} />
+        <ResumeTenant demand={demand} tenant={tenant} onEnd={onChange} />
       )}
       <JobButtons jobs={[job]} detail={detail} onEnd={onChange} />
       {batches.length > 0 && statesOf.cancel.includes(state) && (
@@ -70,6 +71,7 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
   const keyLink = (key: string | undefined) => listLink(key, { key });
   const facts = [
     ["Demand", <Link href={paths.demand(demand)}>{demand}</Link>],
+    ["Tenant", tenant && <TenantLink demand={demand} tenant={tenant} />],
     ["Kind", listLink(kind, { kind })],
     ["Batch", listLink(name, { batch })],
     ["Parent", parent && <Link href={paths.job(parent)}>{shortJobId(parent)}</Link>],
@@ -77,7 +79,6 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
     ["Priority", job.priority],
     ["Idempotency key", keyLink(job.idempotencyKey)],
     ["Ordering key", keyLink(job.orderingKey)],
-    ["Tenant", listLink(tenant, { tenant })],
     ["Unique key", keyLink(job.uniqueKey)],
   ] as const;
   return <Facts of={facts.filter(([, value]) => value !== undefined)} />;

@@ -7,6 +7,7 @@ import { ChangeMatching, JobButtons, statesOf } from "./job-actions.tsx";
 import { Empty, Field, Page } from "./layout.tsx";
 import { Batch } from "./steps.tsx";
 import { type Column, Table } from "./table.tsx";
+import { TenantLink } from "./tenants/tenant-name.tsx";
 import { None, State, stateWords, Time, Value } from "./values.tsx";
 
 const states: readonly JobState[] = [
@@ -258,7 +259,6 @@ function Rows(props: {
       />
     ),
   };
-  const hasKinds = jobs.some(({ kind }) => kind !== undefined);
   const changes = describeChanges(props.list, props.latest);
   const onEnd = (): void => {
     setJobIds([]);
@@ -283,10 +283,7 @@ function Rows(props: {
       </div>
       <Table
         label="Jobs"
-        columns={[
-          selection,
-          ...jobColumns(readAtMs).filter(({ title }) => title !== "Kind" || hasKinds),
-        ]}
+        columns={[selection, ...jobColumns(jobs, readAtMs)]}
         rows={jobs}
         keyOf={({ id }) => id}
       />
@@ -299,7 +296,24 @@ export function shortJobId(id: string): string {
   return `…${id.slice(-10)}`;
 }
 
-function jobColumns(nowMs: number): readonly Column<ListedJob>[] {
+/** The columns of a list of these jobs. It leaves out the labels that none of them has. */
+export function jobColumns(
+  jobs: readonly ListedJob[],
+  nowMs: number,
+): readonly Column<ListedJob>[] {
+  const unused: readonly unknown[] = [
+    ...(jobs.some(({ tenant }) => tenant) ? [] : ["Tenant"]),
+    ...(jobs.some(({ kind }) => kind) ? [] : ["Kind"]),
+    ...(jobs.some(keyOf) ? [] : ["Key"]),
+  ];
+  return allColumns(nowMs).filter(({ title }) => !unused.includes(title));
+}
+
+function keyOf({ idempotencyKey, orderingKey, uniqueKey }: ListedJob): string | undefined {
+  return idempotencyKey ?? orderingKey ?? uniqueKey;
+}
+
+function allColumns(nowMs: number): readonly Column<ListedJob>[] {
   return [
     {
       title: "Id",
@@ -311,11 +325,16 @@ function jobColumns(nowMs: number): readonly Column<ListedJob>[] {
     },
     { title: "State", cell: (it) => <State state={it.state} isSleeping={it.isSleeping} /> },
     { title: "Demand", cell: ({ demand }) => demand },
+    {
+      title: "Tenant",
+      cell: ({ demand, tenant }) =>
+        tenant ? <TenantLink class="clip short" demand={demand} tenant={tenant} /> : <None />,
+    },
     { title: "Kind", cell: ({ kind }) => kind ?? <None /> },
     {
       title: "Key",
-      cell: ({ idempotencyKey, orderingKey, uniqueKey, tenant }) => {
-        const key = idempotencyKey ?? orderingKey ?? uniqueKey ?? tenant;
+      cell: (job) => {
+        const key = keyOf(job);
         if (key === undefined) return <None />;
         return (
           <span class="clip short" title={key}>

@@ -28,7 +28,7 @@ export function Page<T extends Coverage>(props: PageProps<T>) {
       <div class="page-head">
         <div>
           {kind !== undefined && <p class="kind">{kind}</p>}
-          <h1>{title}</h1>
+          <h1 class={title.length > 64 ? "long" : undefined}>{title}</h1>
         </div>
         <div class="toolbar">
           {reading.value !== undefined && <Age atMs={reading.value.readAtMs} />}

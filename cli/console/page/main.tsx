@@ -15,6 +15,8 @@ import { JobPage } from "./job-page.tsx";
 import { JobsPage } from "./jobs-page.tsx";
 import { OverviewPage } from "./overview-page.tsx";
 import { SessionsPage } from "./sessions-page.tsx";
+import { TenantPage } from "./tenants/tenant-page.tsx";
+import { TenantsPage } from "./tenants/tenants-page.tsx";
 import { WorkersPage } from "./workers-page.tsx";
 
 const sections = [
@@ -26,7 +28,8 @@ const sections = [
 
 function Console() {
   const { pathname, searchParams } = useAddress();
-  const [, section = "", name] = pathname.split("/").map(decodeURIComponent);
+  const [, ...parts] = pathname.split("/").map(decodeURIComponent);
+  const [section] = parts;
   const target = useRead("target", {}).value;
   const main = useRef<HTMLElement>(null);
   // As after a page load, the keyboard and the screen start at the top of the new page.
@@ -55,16 +58,19 @@ function Console() {
       </header>
       <main ref={main} tabIndex={-1}>
         <Actions key={pathname} isReadOnly={target?.isReadOnly ?? true}>
-          {pageOf(section, name, searchParams)}
+          {pageOf(parts, searchParams)}
         </Actions>
       </main>
     </>
   );
 }
 
-function pageOf(section: string, name: string | undefined, query: URLSearchParams) {
+function pageOf([section, name, view]: readonly string[], query: URLSearchParams) {
   switch (section) {
     case "demands":
+      if (view === "tenants") return <TenantsPage demand={name ?? ""} query={query} />;
+      if (view === "tenant")
+        return <TenantPage demand={name ?? ""} name={query.get("name") ?? ""} />;
       return <DemandPage name={name ?? ""} />;
     case "jobs":
       return name === undefined ? <JobsPage query={query} /> : <JobPage id={name} />;

@@ -1,6 +1,6 @@
 /** The sections of a Demand's page: replicated queue, pauses, limits, batches and schedules. */
 import type { DemandDetail, ReplicationRow, ScheduleRow, StalledBatchRow } from "../api.ts";
-import { LiftHolds, SetPaused } from "./actions.tsx";
+import { SetPaused } from "./actions.tsx";
 import { Link, parseBatchId, paths } from "./address.tsx";
 import { countOf, formatDuration, withLocalTimes } from "./format.ts";
 import { Facts, Section } from "./layout.tsx";
@@ -100,11 +100,7 @@ export function StalledBatches({ stalledBatches, demand: { name: demand } }: Dem
   );
 }
 
-export function Limited({
-  limited,
-  demand,
-  onChange,
-}: DemandDetail & { readonly onChange: () => void }) {
+export function Limited({ limited, demand }: DemandDetail) {
   if (limited === undefined) return null;
   return (
     <div class="toolbar">
@@ -112,7 +108,11 @@ export function Limited({
         Limits hold back {countOf(limited.jobs, "waiting job")}:{" "}
         <code>{limited.by.join(", ")}</code>
       </p>
-      {limited.by.includes("holdKey") && <LiftHolds demand={demand.name} onEnd={onChange} />}
+      {limited.by.some((it) => it.startsWith("tenant.")) && (
+        <Link href={paths.tenants(demand.name, { view: "managed" })}>
+          Tenants with settings or a pause
+        </Link>
+      )}
     </div>
   );
 }

@@ -23,6 +23,7 @@ const urgentTitles: readonly ComponentChildren[] = [
   "Failed",
   "Share failed",
   "Ready",
+  "Held back by",
   "Next",
 ];
 

@@ -32,6 +32,25 @@ export async function startOffice() {
     return JSON.parse(text).id;
   }
 
+  /** Calls a route of the Demand `archive`, whose jobs all wait. */
+  async function callArchive(route: string, body: object): Promise<void> {
+    const { status, text } = await socketCall(socketPath, {
+      method: "POST",
+      path: `/v1/demands/archive/${route}`,
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
+    });
+    expect(status, text).toBeLessThan(300);
+  }
+
+  /** Adds jobs of a tenant to `archive`. The tenant is erased after the test. */
+  async function addTenant(tenant: string, length: number, settings: object = {}): Promise<void> {
+    onTestFinished(() => callArchive("tenants/erase", { tenant, all: true }));
+    await callArchive("tenants/configure", { tenant, ...settings });
+    const jobs = Array.from({ length }, () => ({ request: {}, options: tenant ? { tenant } : {} }));
+    if (length > 0) await callArchive("jobs/bulk", { jobs });
+  }
+
   /** Resolves to its id when it has got that far. It is cancelled after the test. */
   async function place(order: Order): Promise<string> {
     const id = await add("orders", { order });
@@ -61,5 +80,5 @@ export async function startOffice() {
     return { id, batch: `1.${id}.0.send`, detail };
   }
 
-  return { ...running, client, add, send, place };
+  return { ...running, client, add, addTenant, send, place };
 }

@@ -26,6 +26,7 @@ const reads = (): ConsoleCall[] =>
   [
     ...["target", "overview", "demand?name=thumbnails", "jobs", "search?text=a", "workers"],
     "counts?demand=thumbnails",
+    ...["tenants?demand=thumbnails&view=managed", "tenant?demand=thumbnails&name=acme"],
     ...["tiers", "sessions?tier=carts&tag=a", `job?id=${id}`, `payloads?id=${id}`],
   ].map((name) => ({ path: `/api/${name}` }));
 
@@ -35,7 +36,8 @@ const changes = (): ConsoleCall[] =>
     "cancel-parent": { id },
     "change-matching": { action: "redrive", demand: "thumbnails", code: "BAD", limit: 1 },
     "set-paused": { demand: "thumbnails", isPaused: false },
-    "lift-holds": { demand: "thumbnails" },
+    "pause-tenant": { demand: "thumbnails", tenant: "acme", reason: "unpaid" },
+    "resume-tenant": { demand: "thumbnails", tenant: "acme" },
     "end-sessions": { tier: "carts", tag: "a" },
   }).map(([name, body]) => ({ method: "POST", path: `/api/${name}`, body: JSON.stringify(body) }));
 
@@ -132,6 +134,7 @@ test("every response has the content security policy, and no CORS headers or coo
 test("the page's own paths need no token, and no other path is served or forwarded", async () => {
   const index = readFileSync(join(repository, "dist/console/index.html"), "utf8");
   const views = ["/", "/demands/a.b", "/jobs?state=dead", "/workers", "/sessions"];
+  views.push("/demands/a/tenants", "/demands/a/tenant?name=..");
   for (const path of [...views, `/jobs/${"A".repeat(256)}`, "/jobs/..%2F..%2Fpackage.json"]) {
     const response = await client.call({ path, headers: { authorization: undefined } });
     expect(response, path).toMatchObject({ status: 200, text: index });

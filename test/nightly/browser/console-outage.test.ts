@@ -150,17 +150,18 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("a
     expect(runCli(["jobs", up.folder, "--search", "bob"]).stdout).toMatch(/done.*"to":"bob"/);
   });
 
-  test("a hold is lifted by a command, and on the page of its job", async () => {
+  test("a worker's pause is ended by a command, and on the job's page, which says why", async () => {
     const statuses = [429, 429];
     await startServer(() => statuses.shift() ?? 200);
     const [id = ""] = await add("eve");
-    const lift = () => runCli(["lift-holds", up.folder, "mails", "--key", "eve", "--json"]).stdout;
-    await eventually(() => JSON.parse(lift()).lifted === 1);
+    const resume = () => runCli(["resume", up.folder, "mails", "--tenant", "eve", "--json"]).stdout;
+    await eventually(() => JSON.parse(resume()).hasChanged);
     const page = await open();
     await page.getByRole("searchbox").fill(id);
     await page.keyboard.press("Enter");
-    await button(page, "Lift the hold").click();
-    await button(page.getByRole("dialog"), "Lift the hold").click();
+    await expectText(page.locator(".explanation"), "SLOW_DOWN");
+    await button(page, "Resume the tenant").click();
+    await button(page.getByRole("dialog"), "Resume it").click();
     await untilState("done", [id]);
   });
 });

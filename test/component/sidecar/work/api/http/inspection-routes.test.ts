@@ -11,9 +11,9 @@ import {
   fetchJob,
   fetchJobs,
   fetchPayloads,
-  liftHolds,
   type OpsRequest,
   redriveJob,
+  setTenantPaused,
   type SidecarEndpoint,
 } from "../../../../../../cli/inspect/index.ts";
 import { fetchDemands } from "../../../../../../cli/inspect/sidecar-report.ts";
@@ -124,7 +124,7 @@ describe("without a token", () => {
     expect((await valueOf(fetchActivity(ops, { demand: "other" }))).queues).toEqual([]);
   });
 
-  test("the listener counts retries by code, but runs none and lifts no hold", async () => {
+  test("the listener counts retries by code, but runs none and resumes no tenant", async () => {
     const { cluster, web, settle } = await rig();
     const ops = endpointOf(cluster, web, false);
     const failure = { kind: "fail", error: { ...error, retryable: true } } as const;
@@ -139,8 +139,9 @@ describe("without a token", () => {
     const trusted = endpointOf(cluster, web);
     expect(await changeJobs([trusted], retry)).toMatchObject({ changed: 1 });
     await settle({ ...failure, pauseTenantMs: 600_000 });
-    await expect(liftHolds([ops], { demand: "echo" })).rejects.toThrow("token");
-    expect(await liftHolds([trusted], { demand: "echo" })).toEqual({ lifted: 1 });
+    const resume = { demand: "echo", tenant: "", isPaused: false };
+    await expect(setTenantPaused([ops], resume)).rejects.toThrow("token");
+    expect(await setTenantPaused([trusted], resume)).toEqual({ hasChanged: true });
   });
 
   test("explain does not show the text of an error, which the job's details have", async () => {
