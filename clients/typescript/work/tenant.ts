@@ -5,9 +5,9 @@ import type {
   TenantStatus as StatusMessage,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { WorkRefusal } from "../../../sidecar/work/core/refusal.ts";
-import { settingsMessage, settingsOf } from "../../../sidecar/work/jobs/tenant-records.ts";
+import { settingsMessage, settingsOf } from "../../../sidecar/work/jobs/tenants/tenant-records.ts";
 import { validateTenantChange } from "../../../sidecar/work/queue/tenant-changes.ts";
-import { validateTenantQuery } from "../../../sidecar/work/queue/tenant-views.ts";
+import { validateTenantQuery } from "../../../sidecar/work/queue/views/tenant-views.ts";
 import { checkOptions } from "../option-types.ts";
 import { SdkError } from "../sdk-error.ts";
 import type { BulkOptions, BulkResult } from "./admin.ts";

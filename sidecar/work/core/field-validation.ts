@@ -21,10 +21,10 @@ export function validateNumber(
 }
 
 export function validateString(field: string, value: string | undefined): WorkRefusal | undefined {
-  const detail = validateKey(field, value);
-  return detail === undefined
-    ? undefined
-    : { code: "INVALID_ARGUMENT", detail, bound: maxKeyLength };
+  const refusal = invalid(validateKey(field, value));
+  if (refusal === undefined) return undefined;
+  const { length } = Array.from(value ?? "");
+  return length > maxKeyLength ? { ...refusal, bound: maxKeyLength, value: length } : refusal;
 }
 
 export function invalid(detail: string | undefined): WorkRefusal | undefined {

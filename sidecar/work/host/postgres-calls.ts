@@ -1,7 +1,7 @@
 /**
- * Lists, bulk changes and tenants for a queue in PostgreSQL. The database selects the jobs, and the engine
- * acts on them. The engine rechecks the filter, because a job may have changed. Cursors are row
- * ids.
+ * Lists, bulk changes and tenants for a queue in PostgreSQL. The database selects the jobs, and the
+ * engine acts on them. The engine rechecks the filter, because a job may have changed. Cursors are
+ * row ids.
  */
 import type { ReadTenants, TenantPage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../http/limits.ts";

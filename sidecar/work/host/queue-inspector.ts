@@ -10,7 +10,7 @@ import { maxExcerptBytes } from "../core/limits.ts";
 import type { DemandHost } from "./demand-host.ts";
 import type { Demands } from "./demands.ts";
 import type { Age } from "../jobs/age-index.ts";
-import { type JobSearch, matcherOf, searchJobs } from "../queue/job-search.ts";
+import { type JobSearch, matcherOf, searchJobs } from "../queue/views/job-search.ts";
 import type { FailureGroup as CountedGroup } from "../jobs/failure-counts.ts";
 import { mergeSources, parseCursor, type SourceEntry, startPosition } from "./row-cursors.ts";
 import type { HostComponents } from "./host-components.ts";

@@ -14,7 +14,7 @@ import type { DemandHost } from "../host/demand-host.ts";
 import type { Demands } from "../host/demands.ts";
 import { validateBatchCall } from "../queue/job-validation.ts";
 import { validateTenantChange } from "../queue/tenant-changes.ts";
-import { validateTenantQuery } from "../queue/tenant-views.ts";
+import { validateTenantQuery } from "../queue/views/tenant-views.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
 import { readBulk, readQuery } from "../wire/call-messages.ts";
 import type { HostComponents } from "../host/host-components.ts";

@@ -10,7 +10,7 @@ import { batchRetentionMs, stalledLimits } from "../jobs/batches.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import { kindLimits } from "../jobs/kinds.ts";
-import { tenantLimits } from "../jobs/tenant-records.ts";
+import { tenantLimits } from "../jobs/tenants/tenant-records.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
 import type {

@@ -1,14 +1,14 @@
 /** Moves jobs between PostgreSQL and the queue in memory. ../window/window.ts explains it. */
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { Job, type KnownJob } from "../core/job.ts";
-import type { ReadyCounts } from "../jobs/limiter.ts";
+import type { ReadyCounts } from "../jobs/tenants/limiter.ts";
 import type { RestoredRecord } from "../jobs/state-records.ts";
 import { startAfter } from "../jobs/unique-keys.ts";
 import type { DemandState } from "./demand-state.ts";
-import { failingOf } from "./demand-views.ts";
+import { failingOf } from "./views/demand-views.ts";
 import { jobFromRecord } from "./job-record.ts";
 import { restoreJob, restoreRecord } from "./restore.ts";
-import { busiestTenants } from "./tenant-views.ts";
+import { busiestTenants } from "./views/tenant-views.ts";
 
 type RestoredRow = RestoredRecord<JobRecord>;
 

@@ -5,13 +5,13 @@ import { invalid, validateNumber, validateString } from "../core/field-validatio
 import { maxDelayMs } from "../core/limits.ts";
 import { oneLine } from "../core/one-line.ts";
 import type { WorkRefusal, WorkResult } from "../core/refusal.ts";
-import { sameRate } from "../jobs/rate-bucket.ts";
+import { sameRate } from "../jobs/tenants/rate-bucket.ts";
 import {
   hasRecordOfCall,
   settingsOf,
   tenantLimits,
   validateSettings,
-} from "../jobs/tenant-records.ts";
+} from "../jobs/tenants/tenant-records.ts";
 import type { DemandState } from "./demand-state.ts";
 
 const tooManyRecords = {

@@ -2,8 +2,8 @@
 import type { ExplanationView } from "./work-service.ts";
 import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
-import type { Explanation, Reason } from "../queue/explanation.ts";
-import { limitNameOf } from "../jobs/limiter.ts";
+import type { Explanation, Reason } from "../queue/views/explanation.ts";
+import { limitNameOf } from "../jobs/tenants/limiter.ts";
 import { oneLine } from "../core/one-line.ts";
 
 /** An application's text is truncated to this length in the message. The facts have all of it. */
@@ -21,7 +21,7 @@ export function explanationViewOf(
   return { state, reasons: reasons.map((reason) => reasonViewOf(reason, nowEpochMs)) };
 }
 
-/** An explanation without the ids of other jobs, the text of an error, and the reason of a pause. */
+/** An explanation without the ids of other jobs, the text of an error and the reason of a pause. */
 export function redactedExplanation(view: ExplanationView): ExplanationView {
   const redacted = ({ code, message, facts }: ReasonView): ReasonView => {
     const { jobId, ...others } = facts;

@@ -10,7 +10,7 @@ import {
 import { maxKeyLength } from "../../../runtime/pure/job-key.ts";
 import { batchLimits } from "../core/batch-id.ts";
 import { countErrorChars } from "../jobs/job-attempts.ts";
-import { validateSettings } from "../jobs/tenant-records.ts";
+import { validateSettings } from "../jobs/tenants/tenant-records.ts";
 import { largestPayloadBytes, maxErrorChars } from "../core/limits.ts";
 import { isJobId } from "../core/job-id.ts";
 import { workMessageLimits } from "./work-messages.ts";

@@ -120,7 +120,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "one-job-too-many",
     checker: "max-running",
-    file: "sidecar/work/jobs/limiter.ts",
+    file: "sidecar/work/jobs/tenants/limiter.ts",
     from: "if (running >= (this.#maxRunning.demand",
     to: "if (running > (this.#maxRunning.demand",
   },

@@ -2,7 +2,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { DemandReport } from "../../../reports/demand-report.ts";
 import type { WorkContext } from "./work-context.ts";
-import { limitNames } from "../../jobs/limiter.ts";
+import { limitNames } from "../../jobs/tenants/limiter.ts";
 import { cursorAfter, listedBytes } from "../../service/job-pages.ts";
 import { encodeJobJson } from "./job-json.ts";
 import { apiLimits } from "../../../http/limits.ts";

@@ -19,8 +19,8 @@ import { sendProblem } from "../../../http/problems/problem.ts";
 import type { Result } from "../../../refusals/refusal.ts";
 import type { TenantSettings } from "../../core/fairness.ts";
 import { totalOf } from "../../jobs/kinds.ts";
-import { limitNames } from "../../jobs/limiter.ts";
-import { settingsMessage, settingsOf } from "../../jobs/tenant-records.ts";
+import { limitNames } from "../../jobs/tenants/limiter.ts";
+import { settingsMessage, settingsOf } from "../../jobs/tenants/tenant-records.ts";
 import { runBulk, sliceFields, sliceResponse } from "./admin-routes.ts";
 import type { WorkContext } from "./work-context.ts";
 
@@ -72,11 +72,19 @@ const statusSchema = {
   },
 } as const;
 
-function statusJson({ pause, ...status }: TenantStatus) {
+function statusJson(status: TenantStatus) {
+  const { name, oldestReadySeconds, pause, heldBackBy } = status;
+  const { ready = 0, running = 0, delayed = 0, dead = 0 } = status.counts ?? {};
   const dateOf = (ms: number | undefined) => (ms === undefined ? ms : new Date(ms).toJSON());
   const times = { since: dateOf(pause?.sinceEpochMs), until: dateOf(pause?.untilEpochMs) };
-  const settings = settingsOf(status.settings) ?? {};
-  return { ...status, settings, pause: pause && { reason: pause.reason, ...times } };
+  return {
+    name,
+    counts: { ready, running, delayed, dead },
+    oldestReadySeconds,
+    settings: settingsOf(status.settings) ?? {},
+    pause: pause && { reason: pause.reason, ...times },
+    heldBackBy,
+  };
 }
 
 function read({ node }: WorkContext, demand: string, query: Partial<ReadTenants>) {

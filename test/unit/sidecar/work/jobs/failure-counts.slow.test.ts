@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { searchJobs } from "../../../../../sidecar/work/queue/job-search.ts";
+import { searchJobs } from "../../../../../sidecar/work/queue/views/job-search.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreAtOnce, encodedRecordsOf } from "../queue-steps.ts";
 

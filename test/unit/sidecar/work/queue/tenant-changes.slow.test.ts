@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
-import { maxIdleTenants } from "../../../../../sidecar/work/jobs/tenants.ts";
-import { tenantLimits } from "../../../../../sidecar/work/jobs/tenant-records.ts";
+import { maxIdleTenants } from "../../../../../sidecar/work/jobs/tenants/tenants.ts";
+import { tenantLimits } from "../../../../../sidecar/work/jobs/tenants/tenant-records.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../queue-steps.ts";
 import { ReplicatedPods } from "../replicated-pods.ts";

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
-import { type JobSearch, searchJobs } from "../../../../../sidecar/work/queue/job-search.ts";
-import { DemandRig } from "../../../../support/demand-rig.ts";
-import { restoreQueue } from "../queue-steps.ts";
+import {
+  type JobSearch,
+  searchJobs,
+} from "../../../../../../sidecar/work/queue/views/job-search.ts";
+import { DemandRig } from "../../../../../support/demand-rig.ts";
+import { restoreQueue } from "../../queue-steps.ts";
 
 function search({ queue }: DemandRig, query: Partial<JobSearch>) {
   const { jobs, next } = searchJobs(new Map([[0, queue]]), { limit: 100, ...query }, 0);

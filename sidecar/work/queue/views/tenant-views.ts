@@ -3,14 +3,14 @@ import type {
   ReadTenants,
   TenantPage,
   TenantStatus,
-} from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { DemandReport } from "../../reports/demand-report.ts";
-import { invalid, validateNumber, validateString } from "../core/field-validation.ts";
-import { invalidCursor, type WorkRefusal } from "../core/refusal.ts";
-import { limitNameOf } from "../jobs/limiter.ts";
-import { settingsMessage, tenantLimits } from "../jobs/tenant-records.ts";
-import type { DemandState } from "./demand-state.ts";
-import { currentPause } from "./tenant-changes.ts";
+} from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { DemandReport } from "../../../reports/demand-report.ts";
+import { invalid, validateNumber, validateString } from "../../core/field-validation.ts";
+import { invalidCursor, type WorkRefusal } from "../../core/refusal.ts";
+import { limitNameOf } from "../../jobs/tenants/limiter.ts";
+import { settingsMessage, tenantLimits } from "../../jobs/tenants/tenant-records.ts";
+import type { DemandState } from "../demand-state.ts";
+import { currentPause } from "../tenant-changes.ts";
 
 /** A report has so many tenants with most ready jobs, and as many with most running ones. */
 const reportedTenants = 5;

@@ -5,14 +5,14 @@
  * any number of tenants, so the records that have only such a pause are dropped with their tenants
  * (tenants.ts).
  */
-import type { TenantSettings as SettingsMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { Tenant, TenantSettings } from "../core/fairness.ts";
-import { invalid, validateNumber } from "../core/field-validation.ts";
-import type { Job } from "../core/job.ts";
-import { maxDelayMs } from "../core/limits.ts";
-import { recordBytes } from "../core/memory-charge.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
-import type { QueueRecord, RecordOf, RestoredRecord, StateRecords } from "./state-records.ts";
+import type { TenantSettings as SettingsMessage } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Tenant, TenantSettings } from "../../core/fairness.ts";
+import { invalid, validateNumber } from "../../core/field-validation.ts";
+import type { Job } from "../../core/job.ts";
+import { maxDelayMs } from "../../core/limits.ts";
+import { recordBytes } from "../../core/memory-charge.ts";
+import type { WorkRefusal } from "../../core/refusal.ts";
+import type { QueueRecord, RecordOf, RestoredRecord, StateRecords } from "../state-records.ts";
 
 /** The ranges of the limits are those of a Demand's manifest. */
 export const tenantLimits = {
@@ -62,7 +62,7 @@ export class TenantRecords {
     return [...this.#entries.keys()];
   }
 
-  /** Has the record of a tenant written or deleted, after its settings or its pause have changed. */
+  /** Has the record of a tenant written or deleted, after its settings or pause have changed. */
   update(tenant: Tenant<Job>, sequence?: number): void {
     const old = this.#entries.get(tenant);
     if (old !== undefined) this.#count(tenant, old, -1);

@@ -6,11 +6,11 @@
  * bucket is no fuller. If `maxIdleTenants` forces one out earlier, its pause ends, and all new
  * tenants start with its bucket. One whose record a call has made is never forgotten.
  */
-import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
-import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
-import { Tenant } from "../core/fairness.ts";
-import type { Job } from "../core/job.ts";
-import type { StateRecords } from "./state-records.ts";
+import { ChurnMap } from "../../../../runtime/pure/collections/churn-map.ts";
+import { type HeapAccess, IndexedHeap } from "../../../../runtime/pure/collections/indexed-heap.ts";
+import { Tenant } from "../../core/fairness.ts";
+import type { Job } from "../../core/job.ts";
+import type { StateRecords } from "../state-records.ts";
 import { hasRecordOfCall, TenantRecords } from "./tenant-records.ts";
 
 /** The most tenants without jobs that are remembered for their bucket or their pause. */

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { Rate } from "../../../../../runtime/pure/token-bucket.ts";
-import { maxIdleTenants } from "../../../../../sidecar/work/jobs/tenants.ts";
-import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
-import { type PartialDemandOptions, queueOptions } from "../../../../support/engine-options.ts";
+import { SettledStatus } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Rate } from "../../../../../../runtime/pure/token-bucket.ts";
+import { maxIdleTenants } from "../../../../../../sidecar/work/jobs/tenants/tenants.ts";
+import { DemandRig, rigContract } from "../../../../../support/demand-rig.ts";
+import { type PartialDemandOptions, queueOptions } from "../../../../../support/engine-options.ts";
 import {
   mixedAdds,
   QueuePlayer,
@@ -12,8 +12,8 @@ import {
   type SeenJob,
   stepsOf,
   unblockedJobs,
-} from "../queue-steps.ts";
-import type { AddOptions } from "../../../../../sidecar/work/core/add-options.ts";
+} from "../../queue-steps.ts";
+import type { AddOptions } from "../../../../../../sidecar/work/core/add-options.ts";
 
 const keyOf = ({ options }: SeenJob): string => options.tenant ?? "";
 /** Intervals are whole milliseconds, so that the model and the engine round alike. */

@@ -1,9 +1,9 @@
 /** Tests when each reason of an explanation is reported, and when it is not. */
 import { describe, expect, test } from "vitest";
-import { NotReadyKind } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import type { Reason } from "../../../../../sidecar/work/queue/explanation.ts";
-import { DemandRig, rigContract } from "../../../../support/demand-rig.ts";
-import { queueOptions } from "../../../../support/engine-options.ts";
+import { NotReadyKind } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Reason } from "../../../../../../sidecar/work/queue/views/explanation.ts";
+import { DemandRig, rigContract } from "../../../../../support/demand-rig.ts";
+import { queueOptions } from "../../../../../support/engine-options.ts";
 
 const otherContract = { ...rigContract, contractHash: new Uint8Array(32).fill(2) };
 

@@ -2,11 +2,11 @@
  * Explains why a job is in its current state. The result is data with durations. The host, which
  * also has the wall clock, turns it into sentences and dates.
  */
-import { creditOf, type DemandChannel } from "./demand-channels.ts";
-import type { DemandState } from "./demand-state.ts";
-import { type KnownJob, type DemandWorker, Job, type JobState } from "../core/job.ts";
+import { creditOf, type DemandChannel } from "../demand-channels.ts";
+import type { DemandState } from "../demand-state.ts";
+import { type KnownJob, type DemandWorker, Job, type JobState } from "../../core/job.ts";
 import { type LimitReason, limitReasons } from "./limit-reasons.ts";
-import { type ProgressAge, progressAge } from "../core/progress.ts";
+import { type ProgressAge, progressAge } from "../../core/progress.ts";
 
 /** The maximum number of reasons of one kind. Each is about one worker. */
 const maxReasonsPerKind = 10;

@@ -3,8 +3,8 @@
  * algorithm). `TokenBucket` cannot be used, because it neither starts empty nor reserves tokens.
  * Without a rate, a bucket always has a token.
  */
-import type { Rate } from "../../../runtime/pure/token-bucket.ts";
-import type { Usage } from "../core/fairness.ts";
+import type { Rate } from "../../../../runtime/pure/token-bucket.ts";
+import type { Usage } from "../../core/fairness.ts";
 
 type Bucket = Pick<Usage, "fullAtMs" | "unsent">;
 

@@ -1,7 +1,7 @@
 /** The part of a job's explanation that comes from fairness, limits, keys and schedules. */
-import type { DemandState } from "./demand-state.ts";
-import { type Job, laneOf } from "../core/job.ts";
-import type { ReachedLimit } from "../jobs/limiter.ts";
+import type { DemandState } from "../demand-state.ts";
+import { type Job, laneOf } from "../../core/job.ts";
+import type { ReachedLimit } from "../../jobs/tenants/limiter.ts";
 
 export type LimitReason =
   | ReachedLimit

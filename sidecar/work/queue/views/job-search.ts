@@ -3,12 +3,12 @@
  * a search merges those that it needs. So a rare state is found at once, however busy the queue is.
  * Payloads are never read.
  */
-import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
-import { type Age, isOlder } from "../jobs/age-index.ts";
-import type { DemandQueue } from "./demand-queue.ts";
-import { failureOf, lastAttempts } from "../jobs/job-attempts.ts";
-import { type JobFilter, matchesFilter, maxScannedJobs } from "../jobs/job-filter.ts";
-import { jobStates, type KnownJob } from "../core/job.ts";
+import { IndexedHeap } from "../../../../runtime/pure/collections/indexed-heap.ts";
+import { type Age, isOlder } from "../../jobs/age-index.ts";
+import type { DemandQueue } from "../demand-queue.ts";
+import { failureOf, lastAttempts } from "../../jobs/job-attempts.ts";
+import { type JobFilter, matchesFilter, maxScannedJobs } from "../../jobs/job-filter.ts";
+import { jobStates, type KnownJob } from "../../core/job.ts";
 
 /** A filter, and what else a person may search for. */
 export interface JobSearch extends Omit<JobFilter, "ids"> {

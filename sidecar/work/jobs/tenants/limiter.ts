@@ -20,11 +20,11 @@
  * tokens when they change. Unlike the Demand's limits they do not end leasing ahead, because that
  * would slow all other tenants. They are records, like pauses (tenant-records.ts).
  */
-import type { Rate } from "../../../runtime/pure/token-bucket.ts";
-import type { DemandReport } from "../../reports/demand-report.ts";
-import type { DemandOptions } from "./demand-options.ts";
-import type { Fairness, Tenant, TenantPause, TenantSettings, Usage } from "../core/fairness.ts";
-import type { Job } from "../core/job.ts";
+import type { Rate } from "../../../../runtime/pure/token-bucket.ts";
+import type { DemandReport } from "../../../reports/demand-report.ts";
+import type { DemandOptions } from "../demand-options.ts";
+import type { Fairness, Tenant, TenantPause, TenantSettings, Usage } from "../../core/fairness.ts";
+import type { Job } from "../../core/job.ts";
 import {
   convertedFullAtMs,
   fillTimeMs,
@@ -33,7 +33,7 @@ import {
   tokenAtMs,
   useToken,
 } from "./rate-bucket.ts";
-import type { RecordOf, RestoredRecord } from "./state-records.ts";
+import type { RecordOf, RestoredRecord } from "../state-records.ts";
 import { pauseOfRecord, settingsOf } from "./tenant-records.ts";
 import type { Tenants } from "./tenants.ts";
 

@@ -1,16 +1,16 @@
 /** Builds the report and the snapshot of a DemandQueue. */
-import { type DemandReport, withoutEmptyLists } from "../../reports/demand-report.ts";
-import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
-import { creditOf } from "./demand-channels.ts";
-import type { DemandState } from "./demand-state.ts";
-import type { DemandWorker } from "../core/job.ts";
-import { failureOf } from "../jobs/job-attempts.ts";
-import type { JobStore } from "../jobs/job-store.ts";
-import { oneLine } from "../core/one-line.ts";
-import { formatFullRefusals } from "./queue-full.ts";
-import { isRecent } from "../core/recent-errors.ts";
-import type { ScheduleStatus } from "../jobs/schedules.ts";
-import type { DemandSnapshot } from "../core/snapshot.ts";
+import { type DemandReport, withoutEmptyLists } from "../../../reports/demand-report.ts";
+import { formatSeconds } from "../../../../runtime/pure/duration-format.ts";
+import { creditOf } from "../demand-channels.ts";
+import type { DemandState } from "../demand-state.ts";
+import type { DemandWorker } from "../../core/job.ts";
+import { failureOf } from "../../jobs/job-attempts.ts";
+import type { JobStore } from "../../jobs/job-store.ts";
+import { oneLine } from "../../core/one-line.ts";
+import { formatFullRefusals } from "../queue-full.ts";
+import { isRecent } from "../../core/recent-errors.ts";
+import type { ScheduleStatus } from "../../jobs/schedules.ts";
+import type { DemandSnapshot } from "../../core/snapshot.ts";
 import { busiestTenants } from "./tenant-views.ts";
 
 /** Status shows at most this many characters of an application's error code. */
