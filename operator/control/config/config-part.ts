@@ -24,11 +24,11 @@ export interface Hold {
   readonly testedNodes: readonly string[];
 }
 
-export const pauseTenant = "hold";
+export const holdKey = "hold";
 
 export function holdPart({ renewal, testedNodes }: Hold): Part<ConfigPart> {
-  const digest = digestOf(Buffer.from([pauseTenant, renewal, ...testedNodes].join(" ")));
-  return { key: pauseTenant, digest, value: { type: "hold" } };
+  const digest = digestOf(Buffer.from([holdKey, renewal, ...testedNodes].join(" ")));
+  return { key: holdKey, digest, value: { type: "hold" } };
 }
 
 export function resourcePart(resource: Resource): Part<ConfigPart> {

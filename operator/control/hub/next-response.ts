@@ -14,7 +14,7 @@ import {
   type DescriptorSet,
   DescriptorSetSchema,
 } from "../../../proto/gen/spillway/control/v1/node_config_pb.ts";
-import { type ConfigPart, type Hold, pauseTenant } from "../config/config-part.ts";
+import { type ConfigPart, type Hold, holdKey } from "../config/config-part.ts";
 import type { Delta } from "../config/delta-tracker.ts";
 import type { ResolvedHubOptions } from "./hub-options.ts";
 import type { PodRecord } from "./pod-record.ts";
@@ -120,7 +120,7 @@ function dropUnnamedSets({ descriptorSets }: Attachment, { config }: PodRecord):
 }
 
 function configDelta({ base, version, changed, removed }: Delta<ConfigPart>, hold?: Hold) {
-  const uids = removed.filter((key) => key !== pauseTenant);
+  const uids = removed.filter((key) => key !== holdKey);
   const delta = create(ConfigDeltaSchema, {
     version,
     removed: uids,
