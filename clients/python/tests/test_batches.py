@@ -88,6 +88,26 @@ def test_a_parent_ends_without_children_and_with_cancelled_ones(rig: Rig) -> Non
     assert handle.result(WAIT_SECONDS) == [2, 0, 0, 2, True]
 
 
+def test_a_parent_that_is_cancelled_while_its_source_is_read_adds_no_page(rig: Rig) -> None:
+    demand, ended = rig.demand(), list[None]()
+
+    def source(_: None) -> tuple[list[int], None]:
+        demand.cancel_many(tenant="gone")  # It seals no batch, like the erasure of another Demand.
+        current_attempt().cancelled.wait(WAIT_SECONDS)
+        return [1], None
+
+    def parent(_: None) -> None:
+        try:
+            current_attempt().batch("all", demand, source, delay_seconds=3600)
+        finally:
+            ended.append(None)
+
+    rig.work(parent)
+    demand.add(None, tenant="gone")
+    eventually(lambda: ended)
+    assert demand.counts().delayed == 0
+
+
 def test_a_page_that_can_never_be_added_makes_the_parent_dead(rig: Rig) -> None:
     demand = rig.demand()
     pages: dict[str, Any] = {

@@ -265,6 +265,8 @@ class Parent:
     def _send(
         self, page: pb.BatchPage | None, options: list[AddOptions]
     ) -> Flow[pb.Called | SpillwayError]:
+        # The source may have taken long, and a parent that was erased meanwhile must add nothing.
+        self.steps.raise_if_over()
         call = pb.Call(batch=pb.BatchCall(id=self._saved["id"], page=page))
         try:
             return (yield from self.demand._call(call, options))

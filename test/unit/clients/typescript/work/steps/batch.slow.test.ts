@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import {
@@ -103,6 +104,21 @@ describe("a parent ends", () => {
     const { after, mails, batchId } = await start(endless, {}, { demands });
     expect(await mails.cancelMany({ batchId })).toEqual({ changed: 2 });
     expect(await after(1_000)).toMatchObject({ added: 2, cancelled: 2, wasCancelled: true });
+  });
+
+  test("when it is erased while its source is read, and adds no page", async () => {
+    const { environment, demand, worker } = await testApp();
+    const [parents, mails] = [demand("parents"), demand("mails")];
+    worker("parents", (_request, job) =>
+      job.batch("send", mails, async () => {
+        await parents.tenant("gone").erase();
+        if (!job.signal.aborted) await once(job.signal, "abort");
+        return { requests: [1] };
+      }),
+    );
+    await parents.add(null, { tenant: "gone" });
+    await environment.runDue();
+    expect(await mails.counts()).toMatchObject({ ready: 0 });
   });
 
   test("with BATCH_LOST and without a retry if the children's queue is lost", async () => {
