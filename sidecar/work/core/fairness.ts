@@ -5,7 +5,8 @@
  * **Between tenants** `compare` decides: the fewest running jobs, then the highest priority, then
  * the least worker time. The first sees a job while it runs, so it needs no estimate. The others
  * matter most when there are more tenants than slots. Running jobs and worker time are divided by
- * the tenant's *weight*.
+ * the tenant's *weight*. The first is rounded down, or any tenant without a running job would go
+ * first, and among many tenants a weight would buy only one slot.
  *
  * **Priorities are not strict.** One that was passed over `maxPassedOver` times goes next, so while
  * k lower priorities wait, each gets one of 9 + k grants. This is counted twice: by the levels for
@@ -158,7 +159,7 @@ export class Tenant<T extends Queued> implements Usage {
   }
 
   get runningShare(): number {
-    return this.running / this.weight;
+    return Math.floor(this.running / this.weight);
   }
 
   /** This includes those that wait for an earlier job of their key. */

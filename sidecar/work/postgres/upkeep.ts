@@ -256,10 +256,12 @@ export class Upkeep {
     return (await this.#value<TenantRows[]>("count_tenants", [id, names])) ?? [];
   }
 
-  /** Deletes those of a tenant's rows that have only keys left. Its last count is void too. */
+  /** Deletes those of a tenant's rows that have only keys left. The last counts forget it too. */
   async eraseKeys(tenant: string, rowIds: readonly number[]): Promise<void> {
     await this.#value("erase_keys", [rowIds]);
     this.readyByTenant.delete(tenant);
+    // A group may quote the message of one of its jobs.
+    this.ended &&= { ...this.ended, counts: { ...this.ended.counts, failures: [] } };
   }
 
   /** The id of the row that this one waits for because of its ordering key. */

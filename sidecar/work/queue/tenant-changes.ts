@@ -60,7 +60,7 @@ export function changeTenant(
   return { ok: true, value: resume(state, name, nowMs) };
 }
 
-/** Pauses a tenant for a worker or an erasure, unless it has a pause that lasts as long. */
+/** Pauses a tenant for a worker, unless it has a pause that lasts as long. */
 export function extendPause(
   state: DemandState,
   name: string,
@@ -75,6 +75,14 @@ export function extendPause(
     untilMs,
     isOfCall: old?.isOfCall ?? false,
   });
+}
+
+/** It replaces any pause, so that status says what is left to do. */
+export function pauseForErasure(state: DemandState, name: string, nowMs: number): void {
+  const { sinceEpochMs = nowEpochMs(state), isOfCall = false } =
+    currentPause(state, name, nowMs) ?? {};
+  const reason = "It is being erased. If that was interrupted, erase it again.";
+  state.store.limiter.setPause(name, { reason, sinceEpochMs, untilMs: Infinity, isOfCall });
 }
 
 export function removeRecord(state: DemandState, name: string, nowMs: number): void {

@@ -106,8 +106,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "order",
     firstSeed: 21,
     file: "sidecar/work/queue/restore.ts",
-    from: "one.record.position - other.record.position",
-    to: "other.record.position - one.record.position",
+    from: "(oneJob?.position ?? 0) - (otherJob?.position ?? 0)",
+    to: "(otherJob?.position ?? 0) - (oneJob?.position ?? 0)",
   },
   {
     name: "leases-end-with-the-primary",
@@ -309,7 +309,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "retained-key-is-not-restored",
     checker: "one-id",
     file: "sidecar/work/queue/restore.ts",
-    from: "store.retainedKeys.restore(restored);",
+    from: "store.retainedKeys.restore(from(record.value));",
     to: "undefined;",
   },
   {
@@ -338,7 +338,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     name: "schedule-is-not-restored",
     checker: "time-once",
     file: "sidecar/work/queue/restore.ts",
-    from: "schedules.restore(restored);",
+    from: "schedules.restore(from(record.value));",
     to: "undefined;",
   },
   {

@@ -34,15 +34,15 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "running-jobs-do-not-count",
     checker: "fewest-running",
     file: "sidecar/work/core/fairness.ts",
-    from: "    one.tenant.running - other.tenant.running ||\n",
+    from: "    one.tenant.runningShare - other.tenant.runningShare ||\n",
     to: "",
   },
   {
     name: "tenant-keeps-its-place-after-a-lease",
     checker: "fewest-running",
     file: "sidecar/work/core/fairness.ts",
-    from: "      tenant.usedMs += ranMs;\n    }\n    reorder(tenant);\n",
-    to: "      tenant.usedMs += ranMs;\n    }\n",
+    from: "      tenant.usedMs += ranMs / tenant.weight;\n    }\n    reorder(tenant);\n",
+    to: "      tenant.usedMs += ranMs / tenant.weight;\n    }\n",
   },
   {
     name: "contract-not-described",

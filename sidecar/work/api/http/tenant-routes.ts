@@ -165,7 +165,7 @@ const changes = {
       duration: {
         ...text,
         maxLength: 64,
-        description: "Such as 1h, and at most 366 days. Default: until it is resumed.",
+        description: "Such as 1h, and at most 8784h, a year. Default: until it is resumed.",
       },
     },
   },

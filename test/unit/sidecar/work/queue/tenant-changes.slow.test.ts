@@ -9,6 +9,7 @@ import {
   ChangeTenantSchema,
   ReadTenantsSchema,
 } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Delivery } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 
 const weight = { case: "configure", value: { weight: 2 } } as const;
 const pause = { case: "pause", value: {} } as const;
@@ -33,6 +34,16 @@ describe("with all records that calls may make", () => {
     expect(rig.changeTenant("new", weight)).toMatchObject(changed);
   });
 
+  test("a worker that extends the pause of a call frees no record", () => {
+    const rig = withAllRecords();
+    rig.resumeTenant("tenant-1");
+    const worker = rig.worker("worker", 1);
+    rig.add({ tenant: "tenant-1" });
+    rig.changeTenant("tenant-1", { case: "pause", value: { durationMs: 1_000 } });
+    worker.fail(worker.lease(), { pauseTenantMs: 60_000 });
+    expect(rig.changeTenant("new", weight)).toMatchObject({ refusal: { bound: 10_000 } });
+  });
+
   test("workers can still pause any number of tenants, and drop none of those records", () => {
     const rig = withAllRecords({ retention: { maxJobs: 0 } });
     const worker = rig.worker("worker");
@@ -55,6 +66,48 @@ describe("with all records that calls may make", () => {
     expect(queue.charge).toMatchObject({ endedBytes: 0 });
     expect(queue.charge.heapBytes).toBeGreaterThan(10_000 * 1_024);
   });
+});
+
+test.each([
+  { slots: 1, others: 1, weight: 3 },
+  { slots: 2, others: 1, weight: 3 },
+  { slots: 3, others: 1, weight: 3 },
+  { slots: 6, others: 1, weight: 3 },
+  { slots: 8, others: 10, weight: 10 },
+])("a weight of $weight gets its share of $slots slots beside $others tenants", (plan) => {
+  const rig = new DemandRig();
+  rig.changeTenant("0", { case: "configure", value: { weight: plan.weight } });
+  for (let job = 0; job < 500 * (plan.others + 1); job++) {
+    rig.add({ tenant: String(job % (plan.others + 1)) });
+  }
+  const worker = rig.open("worker");
+  worker.hello({ capacity: plan.slots });
+  const running: Delivery[] = [];
+  const tenants: (string | undefined)[] = [];
+  while (tenants.length < 500) {
+    rig.effects.length = 0;
+    worker.credit(1);
+    running.push(...worker.deliveries());
+    worker.started();
+    rig.elapse(100);
+    const ended = running.length === plan.slots ? running.shift() : undefined;
+    if (ended === undefined) continue;
+    worker.complete(ended.lease);
+    tenants.push(ended.tenant);
+  }
+  const share = tenants.filter((it) => it === "0").length / tenants.length;
+  expect(share).toBeCloseTo(plan.weight / (plan.weight + plan.others), 1);
+});
+
+test("an erasure refuses the adds that wait for room, and replaces the reason of a pause", () => {
+  const rig = new DemandRig({ queue: { maxJobs: 1, overflow: "wait" } });
+  rig.changeTenant("gone", { case: "pause", value: { reason: "unpaid" } });
+  const sequence = rig.add({ tenant: "gone" });
+  for (const tenant of ["gone", "kept"]) rig.tryAdd({ tenant });
+  rig.call({ type: "admin", request: { case: "beginErasure", value: "gone" } });
+  expect(JSON.stringify(rig.queue.explain(sequence, rig.nowMs))).not.toContain("unpaid");
+  rig.bulk("erase", { tenant: "gone" });
+  expect(rig.list()).toMatchObject([{ tenant: "kept" }]);
 });
 
 test("jobs that a tenant's pause or limit holds back ask for no worker", () => {
