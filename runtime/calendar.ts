@@ -49,8 +49,6 @@ export function validateCronRule(rule: CronRule, nowEpochMs: number): CronRefusa
 }
 
 function cronProblem(rule: CronRule, nowEpochMs: number): string | undefined {
-  // The library would read it as a date, and run once.
-  if (rule.cron.includes(":")) return "it has a colon";
   try {
     return nextRun(rule, nowEpochMs) === Infinity ? "that time never comes" : undefined;
   } catch (error) {
@@ -60,6 +58,8 @@ function cronProblem(rule: CronRule, nowEpochMs: number): string | undefined {
 }
 
 function nextRun({ cron, timeZone }: CronRule, afterEpochMs: number): number {
+  // The library would read it as a date, and run once.
+  if (cron.includes(":")) throw new SyntaxError("it has a colon");
   // Without a function to call, `Cron` starts no timer.
   const times = new Cron(cron, { timezone: timeZone, mode: "5-part" });
   return times.nextRun(new Date(afterEpochMs))?.getTime() ?? Infinity;

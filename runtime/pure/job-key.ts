@@ -24,3 +24,38 @@ export function validateKind(kind: string | undefined): string | undefined {
   const shown = JSON.stringify(kind.slice(0, 80).toWellFormed());
   return `kind is ${shown}. Use 1 to ${kindForm.maxLength} characters: letters, digits and _-.:/`;
 }
+
+/** The unique key of a schedule of the manifest, and of its runs, is this and then its name. */
+export const manifestKeyPrefix = "spec.schedules/";
+
+/** The options of an add that decide whether it may make a schedule. */
+interface ScheduleOptions {
+  readonly cron?: string | undefined;
+  readonly timeZone?: string | undefined;
+  readonly uniqueKey?: string | undefined;
+  readonly idempotencyKey?: unknown;
+  readonly delayMs?: unknown;
+  readonly runAtEpochMs?: unknown;
+  readonly deadlineMs?: unknown;
+}
+
+/**
+ * It does not parse the expression or the time zone.
+ * @returns why the options cannot make a schedule, as a sentence. Undefined also for a plain add.
+ */
+export function validateScheduleOptions(options: ScheduleOptions): string | undefined {
+  const { cron, timeZone, uniqueKey, idempotencyKey, delayMs, runAtEpochMs, deadlineMs } = options;
+  if (cron === undefined) {
+    return timeZone === undefined ? undefined : "timeZone is that of cron. Give both, or neither.";
+  }
+  if (uniqueKey === undefined) {
+    return "cron needs a uniqueKey, by which the schedule is changed and cancelled.";
+  }
+  if (uniqueKey.startsWith(manifestKeyPrefix)) {
+    return `uniqueKey begins with ${manifestKeyPrefix}, as only the manifest's schedules may.`;
+  }
+  if ((idempotencyKey ?? delayMs ?? runAtEpochMs ?? deadlineMs) !== undefined) {
+    return "A schedule takes no delay, runAt, deadline or idempotencyKey. Leave them out.";
+  }
+  return validateKey("cron", cron) ?? validateKey("timeZone", timeZone);
+}

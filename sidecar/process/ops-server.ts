@@ -193,12 +193,11 @@ export class OpsServer {
 }
 
 /** A report without the ids of jobs and batches, and the names of tenants. */
-function withoutNames({ lastDead, progress, schedules, ...report }: DemandReport): DemandReport {
+function withoutNames({ lastDead, progress, ...report }: DemandReport): DemandReport {
   return {
     ...report,
     lastDead: lastDead && { ...lastDead, jobId: "" },
     progress: progress && { ...progress, jobId: "" },
-    schedules: schedules?.map((it) => ({ ...it, jobId: undefined })),
     stalledBatches: report.stalledBatches?.map((it) => ({ ...it, id: "" })),
     busiestTenants: report.busiestTenants?.map((it) => ({ ...it, name: undefined })),
   };

@@ -46,3 +46,9 @@ export function withoutEmptyLists(report: DemandReport): DemandReport {
   for (const name of rareLists) if (copy[name]?.length === 0) delete copy[name];
   return copy;
 }
+
+/** The open jobs, without the schedules of the manifest, which every new queue has again. */
+export function unfinishedJobsOf(report: Pick<DemandReport, "counts" | "schedules">): number {
+  const { ready, delayed, running } = report.counts;
+  return Math.max(0, ready + delayed + running - (report.schedules?.length ?? 0));
+}

@@ -42,6 +42,7 @@ export interface JobQuery {
   readonly idempotencyKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly orderingKey?: string | undefined;
+  readonly isSchedule?: boolean | undefined;
   readonly olderThanMs?: number | undefined;
   /** Any key of the job. */
   readonly key?: string | undefined;

@@ -1,5 +1,4 @@
 /** The metrics of a node's queues, pools and peers. */
-import type { ScheduleStatus } from "./jobs/schedules.ts";
 import type { DemandSnapshot, DemandTotals, JobTimes } from "./core/snapshot.ts";
 import type { DatabaseReport, ReplicationReport } from "../reports/demand-report.ts";
 import { declareMetrics, type Handles, type Metrics } from "../../runtime/index.ts";
@@ -84,16 +83,10 @@ export const nodeMetrics = declareMetrics("sidecar/node", {
     help: "The share of the ready or the running jobs that one tenant has, from 0 to 1. It is absent while no named tenant has any.",
     labels: ["demand", "state"],
   },
-  scheduleTimes: {
-    kind: "gauge",
-    name: "spillway_schedule_times",
-    help: "Times of a schedule so far, by result: added or skipped. Only the primary has it, and the next one continues it.",
-    labels: ["demand", "schedule", "result"],
-  },
-  scheduleNext: {
-    kind: "gauge",
-    name: "spillway_schedule_next_timestamp_seconds",
-    help: "The next time of a schedule, in seconds since 1970. Only the primary has it.",
+  scheduleRuns: {
+    kind: "counter",
+    name: "spillway_schedule_runs_done_total",
+    help: "Runs of a schedule of the manifest that were done. Each primary counts its own, so sum them.",
     labels: ["demand", "schedule"],
   },
   oldestReady: {
@@ -305,13 +298,12 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
     handles.jobs.reset();
     handles.kindJobs.reset();
     handles.largestTenant.reset();
-    handles.scheduleTimes.reset();
-    handles.scheduleNext.reset();
     for (const key of [...demandGauges, ...replicationGauges]) handles[key].reset();
     for (const [name, host] of node.demands.hosts) {
       const snapshot = host.snapshot();
       count(handles, name, snapshot, previous.get(name));
-      previous.set(name, { totals: snapshot.totals, kinds: snapshot.kinds });
+      const { totals, kinds, schedules } = snapshot;
+      previous.set(name, { totals, kinds, schedules });
       const { replication, database } = snapshot;
       if (database !== undefined) setDatabase(handles, name, database);
       if (replication !== undefined) setReplication(handles, name, replication);
@@ -325,7 +317,6 @@ export function collectNodeMetrics(node: Node, metrics: Metrics, handles: NodeHa
         }
       }
       setLargestTenant(handles, snapshot);
-      setSchedules(handles, name, host.queue.schedules());
       const gauges = gaugesOf(snapshot, host.options.queue);
       for (const key of demandGauges) handles[key].set({ demand: name }, gauges[key]);
     }
@@ -364,15 +355,6 @@ function setLargestTenant(handles: NodeHandles, { name, counts, busiestTenants }
   }
 }
 
-function setSchedules(handles: NodeHandles, name: string, schedules: ScheduleStatus[]): void {
-  for (const { name: schedule, added, skipped, nextEpochMs } of schedules) {
-    const labels = { demand: name, schedule };
-    handles.scheduleTimes.set({ ...labels, result: "added" }, added);
-    handles.scheduleTimes.set({ ...labels, result: "skipped" }, skipped);
-    if (Number.isFinite(nextEpochMs)) handles.scheduleNext.set(labels, nextEpochMs / 1_000);
-  }
-}
-
 function gaugesOf(
   snapshot: DemandSnapshot,
   limits: { readonly maxJobs: number; readonly maxBytes: number },
@@ -391,7 +373,7 @@ function gaugesOf(
   };
 }
 
-type Counted = Pick<DemandSnapshot, "totals" | "kinds">;
+type Counted = Pick<DemandSnapshot, "totals" | "kinds" | "schedules">;
 
 /** Increments the counters by what has happened since the scrape before. */
 function count(handles: NodeHandles, name: string, now: Counted, before: Counted | undefined) {
@@ -404,6 +386,10 @@ function count(handles: NodeHandles, name: string, now: Counted, before: Counted
     const last = earlier.get(kind);
     handles.kindDone.inc(labels, increaseOf(doneJobs, last?.doneJobs));
     handles.kindFailed.inc(labels, increaseOf(failedAttempts, last?.failedAttempts));
+  }
+  for (const { name: schedule, doneRuns } of now.schedules ?? []) {
+    const last = before?.schedules?.find((it) => it.name === schedule);
+    handles.scheduleRuns.inc({ demand: name, schedule }, increaseOf(doneRuns, last?.doneRuns));
   }
 }
 

@@ -1,14 +1,16 @@
 /** Tests the chart's alerts and the dashboard's expressions with promtool. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import { createMetrics } from "../../runtime/index.ts";
 import { alertsFile, caseFiles } from "../support/alerting-rules.ts";
 import { dashboardExpressions } from "../../tools/chart/dashboard.ts";
 import { declaredSets, hasPromtool, promtool } from "../support/prometheus.ts";
 import { skipUnless } from "../support/skip-unless.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { blocksOf } from "../tidy/page-rules.ts";
+import { top } from "../tidy/tree.ts";
 
 const isThere = await hasPromtool();
 const reason = "needs promtool: the package prometheus";
@@ -24,6 +26,30 @@ skipUnless(isThere, reason)("alerts", () => {
       const { output, exitCode } = await promtool(["test", "rules", file]);
       expect(exitCode, output).toBe(0);
     });
+  });
+
+  test("include one for schedules, which fires for a missed run, but not a failover", async () => {
+    const page = readFileSync(join(top, "docs/jobs/schedules.md"), "utf8");
+    const rule = parse(blocksOf(page).find(({ text }) => text.startsWith("alert:"))?.text ?? "");
+    const series = (pod: string, values: string) => ({
+      series: `spillway_schedule_runs_done_total{demand="d",schedule="nightly",pod="${pod}"}`,
+      values,
+    });
+    const at = (time: string, alerts: readonly object[]) => ({
+      eval_time: time,
+      alertname: rule.alert,
+      exp_alerts: alerts,
+    });
+    // Runs end at 2 h and, after a failover at 10 h, at 26 h. The one at 50 h is missed.
+    const inputs = [series("a", "0 0 1x7"), series("b", "_x10 0x15 1x30")];
+    const cases = [at("25h", []), at("49h", []), at("53h", [{ exp_labels: { demand: "d" } }])];
+    const folder = temporaryFolder();
+    const write = (name: string, it: object) => writeFileSync(join(folder, name), stringify(it));
+    write("rules.yaml", { groups: [{ name: "guide", rules: [rule] }] });
+    const tests = [{ interval: "1h", input_series: inputs, alert_rule_test: cases }];
+    write("cases.yaml", { rule_files: ["rules.yaml"], tests });
+    const { output, exitCode } = await promtool(["test", "rules", join(folder, "cases.yaml")]);
+    expect(exitCode, output).toBe(0);
   });
 });
 

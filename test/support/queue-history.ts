@@ -28,24 +28,15 @@ export interface LeaseLine {
   readonly validUntilMs: number;
   /** The worker did all the work. */
   readonly isWorked: boolean;
+  /** Only for a run of the schedule, which has a time every minute. */
+  readonly scheduledAt?: string;
 }
 
-/** The counters of a schedule of every minute, as the primary showed them. */
-export interface ScheduleLine {
-  readonly what: "schedule";
-  readonly atMs: number;
-  readonly added: number;
-  readonly skipped: number;
-  /** The last time of the schedule that it has dealt with. */
-  readonly lastMs: number;
-}
-
-export type HistoryLine = AddLine | LeaseLine | ScheduleLine;
+export type HistoryLine = AddLine | LeaseLine;
 
 export interface History {
   readonly adds: readonly AddLine[];
   readonly leases: readonly LeaseLine[];
-  readonly schedule: readonly ScheduleLine[];
 }
 
 const minuteMs = 60_000;
@@ -54,7 +45,6 @@ export function historyOf(lines: readonly HistoryLine[]): History {
   return {
     adds: lines.filter((it) => it.what === "add"),
     leases: lines.filter((it) => it.what === "lease").sort((a, b) => a.fromMs - b.fromMs),
-    schedule: lines.filter((it) => it.what === "schedule").sort((a, b) => a.atMs - b.atMs),
   };
 }
 
@@ -141,21 +131,14 @@ export function excessGrants(
   return [];
 }
 
-/** It needs the leases of all jobs that the schedule has added until its last reading. */
-export function scheduleViolations({ schedule, leases }: History): string[] {
-  const first = schedule[0];
-  const last = schedule.at(-1);
-  if (first === undefined || last === undefined || first.lastMs === last.lastMs) {
-    return ["the schedule has not had two times"];
-  }
-  const countOf = ({ added, skipped }: ScheduleLine): number => added + skipped;
-  const miscounted = schedule.filter(
-    (it) => countOf(it) - countOf(first) !== (it.lastMs - first.lastMs) / minuteMs,
-  );
-  const jobs = new Set(leases.filter(({ key }) => key === "schedule").map((it) => it.id)).size;
+/** An outage may skip times, but no time has two jobs, and the schedule goes on after it. */
+export function scheduleViolations({ leases }: History, nowMs: number): string[] {
+  const runs = leases.filter(({ scheduledAt }) => scheduledAt !== undefined);
+  const byTime = Map.groupBy(runs, ({ scheduledAt = "" }) => Date.parse(scheduledAt));
+  const doubled = [...byTime].filter(([, group]) => new Set(group.map(({ id }) => id)).size > 1);
+  const lastMs = Math.max(0, ...byTime.keys());
   return [
-    ...miscounted.map((it) => `the schedule counts ${countOf(it)} times until ${it.lastMs}`),
-    ...(last.atMs - last.lastMs < minuteMs ? [] : [`the schedule stopped at ${last.lastMs}`]),
-    ...(jobs === last.added ? [] : [`the schedule counts ${last.added} jobs, and ${jobs} ran`]),
+    ...doubled.map(([timeMs]) => `the schedule has two jobs for ${timeMs}`),
+    ...(nowMs - lastMs < minuteMs ? [] : [`the schedule stopped at ${lastMs}`]),
   ];
 }

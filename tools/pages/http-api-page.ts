@@ -139,7 +139,7 @@ export const opsRoutes = [
     [
       ["GET", "counts", "counts jobs"],
       ["POST", "cancel", "cancels open jobs"],
-      ["POST", "redrive", "tries dead jobs again, or runs retries now"],
+      ["POST", "redrive", "tries dead jobs again, or runs retries or schedules now"],
       ["POST", "discard", "deletes dead jobs"],
       ["POST", "pause", "pauses the Demand"],
       ["POST", "resume", "ends that pause"],

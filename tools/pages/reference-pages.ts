@@ -81,7 +81,7 @@ function wordTable(path: string, name: string): string {
 const systemOutcomes: Readonly<Record<SystemCode, string>> = {
   CANCELLED: "The producer cancelled the job.",
   SUPERSEDED:
-    "The job waited for a retry, and a newer job of its unique key or its schedule took its place. Its state is `cancelled`.",
+    "The job waited for a retry, and a newer job of its unique key took its place. Its state is `cancelled`.",
   DEADLINE_EXCEEDED: "The job's deadline passed before it had a result.",
   ATTEMPTS_EXHAUSTED:
     "All attempts failed without an error from the application: the leases expired, or the workers were lost.",

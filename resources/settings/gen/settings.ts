@@ -90,7 +90,7 @@ export interface DemandSettings {
       readonly burst: number;
     };
   };
-  /** Each adds a job at the times of a cron expression. A time is skipped while the job before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added. */
+  /** Each adds a run at the times of a cron expression. Runs never overlap, and at most one waits. Missed times add one run, with the latest of them. */
   readonly schedules: readonly {
     /** Its name in status and metrics. */
     readonly name: string;

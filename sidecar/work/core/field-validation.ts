@@ -3,6 +3,9 @@ import { maxKeyLength, validateKey } from "../../../runtime/pure/job-key.ts";
 import { batchLimits, parseBatchId } from "./batch-id.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
+/** The most job ids that a filter may name. */
+export const maxFilterIds = 1_000;
+
 export function validateNumber(
   field: string,
   value: number | undefined,

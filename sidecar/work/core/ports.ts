@@ -48,8 +48,6 @@ export interface DemandComponents {
    * instead of the node's incarnation, so their leases outlive the node.
    */
   readonly queueId?: number;
-  /** The id for the next job of a schedule. @default one from `ids` */
-  readonly scheduledJobId?: () => string | undefined;
 }
 
 export interface CapabilityComponents {

@@ -1,13 +1,30 @@
-/** The refusals that a `DemandHost` returns for a missing job, or for a call that got no reply. */
+/** The refusals that a `DemandHost` returns for a missing job, a missing reply or a wrong rule. */
 import type { Refusal } from "../../refusals/refusal.ts";
 import type { JobIdParts } from "../core/job-id.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
+import { validateCronRule } from "../../../runtime/calendar.ts";
+import { validateScheduleOptions } from "../../../runtime/pure/job-key.ts";
+import type { WallClock } from "../../../runtime/index.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import { invalid } from "../core/field-validation.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
 
 /** Why the primary of a replicated queue does not have a job that it has not lost. */
 export function whyNotInQueue(queue: DemandQueue, queueId: number, id: JobIdParts): Refusal {
   if (id.incarnation < queueId) return endedWithQueue;
-  const hasAllOutcomes = queue.lastOutcome() + queue.openJobs === queue.jobCount;
+  const { waiting, running, delayed } = queue.tally();
+  const hasAllOutcomes = queue.lastOutcome() + waiting + running + delayed === queue.jobCount;
   return hasAllOutcomes ? neverAdded : notInQueue;
+}
+
+/** Parses the expression and the time zone of an add. The queue has only a calendar, and cannot. */
+export function validateRule(options: AddOptions, wallClock: WallClock): WorkRefusal | undefined {
+  const { cron, timeZone = "UTC" } = options;
+  if (cron === undefined) return undefined;
+  const problem = validateScheduleOptions(options);
+  if (problem !== undefined) return invalid(problem);
+  const wrong = validateCronRule({ cron, timeZone }, wallClock.nowEpochMs());
+  return wrong && invalid(`${wrong.field} ${wrong.problem}. ${wrong.remedy}`);
 }
 
 const notInQueue: Refusal = {

@@ -11,7 +11,7 @@ import { invalidCursor, refused } from "../core/refusal.ts";
 import { noJobs, totalOf } from "../jobs/kinds.ts";
 import type { RowCounts, RowFilter, Upkeep } from "../postgres/index.ts";
 import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
-import { keyOfTenantRefusal, unconfirmedKeys } from "../jobs/job-filter.ts";
+import { effectiveFilter, keyOfTenantRefusal, unconfirmedKeys } from "../jobs/job-filter.ts";
 import { listedBytes } from "../service/job-pages.ts";
 import type { Bulk, BulkSlice, JobFilter, JobPage } from "../service/work-service.ts";
 import { rowIdOf, type Pinned } from "../window/index.ts";
@@ -196,13 +196,14 @@ export async function tenantsOfRows(
 }
 
 /** Selects only the rows that the action can change. */
-function rowFilterOf({ action, filter }: Bulk): RowFilter {
+function rowFilterOf(bulk: Bulk): RowFilter {
+  const { action } = bulk;
+  const filter = effectiveFilter(bulk);
   if (action === "count") return { ...filter, isCount: true, isRead: true };
   if (action === "erase") return { ...filter, states: [...jobStates, "merged", "dropped"] };
   if (action === "cancel") return { ...filter, states: ["ready", "delayed", "running"] };
-  return filter.state === "delayed"
-    ? { ...filter, isRetry: true }
-    : { ...filter, states: ["dead"] };
+  if (filter.state !== "delayed") return { ...filter, states: ["dead"] };
+  return filter.isSchedule === true ? filter : { ...filter, isRetry: true };
 }
 
 /**

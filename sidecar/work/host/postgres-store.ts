@@ -54,6 +54,7 @@ type PostgresFields =
   | "busiestTenants"
   | "failing"
   | "database"
+  | "deadSchedules"
   | "kinds"
   | "stalledBatches"
   | "runnableSeconds";
@@ -113,11 +114,11 @@ export class PostgresStore implements Store, Rows {
         const terms = all.filter(({ pod }) => pod.queue !== undefined).length;
         return { demands: all.length, terms };
       },
-      createQueue: (queueId, scheduledJobId) => {
+      createQueue: (queueId) => {
         // These job ids name no job, so their key need not be secret.
         const own = new JobIdIssuer(self, new Uint8Array(16), name);
         own.skip(Math.floor(random.next() * rowJobIds.offset));
-        const queueParts = { idIssuer: own, scheduledJobId, options: windowOptions(options()) };
+        const queueParts = { idIssuer: own, options: windowOptions(options()) };
         return parts.createQueue({ queueId, ...queueParts });
       },
     });
@@ -341,6 +342,7 @@ export class PostgresStore implements Store, Rows {
       ...(busiestTenants?.length && { busiestTenants }),
       failing: queue?.paging.failing(pendingJobs, retries, nowMs),
       database,
+      deadSchedules: upkeep?.ended?.counts.deadSchedules || undefined,
       runnableSeconds: own.runnableSeconds ?? upkeep?.standstillSeconds,
       ...(kinds.length > 0 && { kinds }),
       ...(stalledBatches.length > 0 && { stalledBatches }),

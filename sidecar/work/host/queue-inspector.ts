@@ -20,6 +20,8 @@ import type {
   JobPageQuery,
 } from "../service/inspection-service.ts";
 import { PostgresStore } from "./postgres-store.ts";
+import { ScheduleSchema } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { plainOf } from "../../reports/plain-message.ts";
 
 type PostgresHost = DemandHost & { readonly store: PostgresStore };
 type Components = Pick<HostComponents, "self" | "clock" | "wallClock">;
@@ -206,6 +208,7 @@ export class QueueInspector implements InspectionService {
       orderingKey: details.orderingKey,
       tenant: details.tenant,
       uniqueKey: details.uniqueKey,
+      schedule: job.schedule && plainOf(ScheduleSchema, job.schedule),
       worker: details.attempts.at(-1)?.worker || undefined,
       code: details.failure?.code,
       message: details.failure?.message.slice(0, maxMessageLength),

@@ -106,8 +106,7 @@ export interface Store {
 }
 
 /** The parts of a queue that a store chooses. */
-export interface QueueParts
-  extends Pick<DemandComponents, "idIssuer" | "queueId" | "scheduledJobId"> {
+export interface QueueParts extends Pick<DemandComponents, "idIssuer" | "queueId"> {
   readonly options: DemandOptions;
 }
 

@@ -9,7 +9,7 @@ export interface DemandOptions extends Omit<DemandSettings, "schedules"> {
   readonly schedules?: readonly Schedule[];
 }
 
-/** Adds a job at each time of a cron expression. See schedules.ts. */
+/** A schedule of the manifest. See ../queue/scheduling.ts. */
 export interface Schedule {
   /** Identifies it across changes of the configuration. At most 256 characters. */
   readonly name: string;

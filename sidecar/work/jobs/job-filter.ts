@@ -7,6 +7,7 @@
 import { validateKind } from "../../../runtime/pure/job-key.ts";
 import {
   invalid,
+  maxFilterIds,
   validateBatchId,
   validateNumber,
   validateString,
@@ -14,14 +15,11 @@ import {
 import { maxEpochMs } from "../core/limits.ts";
 import { invalidJobId, type WorkRefusal } from "../core/refusal.ts";
 import { isJobId } from "../core/job-id.ts";
-import { Job, type JobState, type KnownJob } from "../core/job.ts";
+import { isSchedule, Job, type JobState, type KnownJob } from "../core/job.ts";
 import { failedAtMs } from "./failure-counts.ts";
 import { failureOf } from "./job-attempts.ts";
 import type { JobStore } from "./job-store.ts";
 import { hasCode } from "./message-groups.ts";
-
-/** The most job ids that a filter may name. */
-export const maxFilterIds = 1_000;
 
 /** The most jobs that one search looks at, because the queues stand still meanwhile. */
 export const maxScannedJobs = 10_000;
@@ -41,6 +39,7 @@ export interface JobFilter {
   readonly idempotencyKey?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly orderingKey?: string | undefined;
+  readonly isSchedule?: boolean | undefined;
   readonly code?: string | undefined;
   readonly olderThanMs?: number | undefined;
   readonly ids?: readonly string[] | undefined;
@@ -127,6 +126,12 @@ interface FilteredCall {
   readonly all?: boolean | undefined;
 }
 
+/** The filter by which a bulk call selects. Whoever clears a backlog means to end no schedule. */
+export function effectiveFilter({ action, filter }: FilteredCall): JobFilter {
+  const mayNameSchedules = (filter.isSchedule ?? filter.uniqueKey ?? filter.ids) !== undefined;
+  return action === "cancel" && !mayNameSchedules ? { ...filter, isSchedule: false } : filter;
+}
+
 /**
  * A key without a tenant looks in all tenants, and a caller that has forgotten the tenant must not
  * change their jobs. So the first slice of such a bulk call is refused if a named tenant has the
@@ -178,6 +183,7 @@ export function matchesFilter(job: KnownJob, filter: JobFilter, nowMs: number): 
     (batch === undefined || job.batch === batch) &&
     (tenant === undefined || (job.tenant ?? "") === tenant) &&
     hasKeys(job, filter) &&
+    (filter.isSchedule === undefined || isSchedule(job) === filter.isSchedule) &&
     (!olderThanMs || (job instanceof Job ? failedAtMs(job) : job.atMs) <= nowMs - olderThanMs) &&
     (code === undefined || hasCode(failureOf(job), code))
   );

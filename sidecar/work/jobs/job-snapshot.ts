@@ -25,5 +25,13 @@ export function jobInfoOf(job: KnownJob, idIssuer: JobIdIssuer): JobInfo {
     worker: worker?.nodeId,
     progress: pending && job.state === "running" ? job.lease?.progress : undefined,
     outcome: job.outcome,
+    schedule: pending ? scheduleOf(job) : undefined,
   };
+}
+
+function scheduleOf({ options, uniqueKey = "", times, outcome }: Job): JobInfo["schedule"] {
+  if (options?.cron === undefined) return undefined;
+  const { cron, timeZone = "UTC" } = options;
+  const nextEpochMs = outcome === undefined ? times?.nextEpochMs : undefined;
+  return { $typeName: "spillway.app.v1.Schedule", uniqueKey, cron, timeZone, nextEpochMs };
 }

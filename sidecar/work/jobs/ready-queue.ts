@@ -11,7 +11,7 @@
  */
 import { IndexedHeap, type HeapAccess } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { Fairness, Tenant } from "../core/fairness.ts";
-import { type Job, laneOf } from "../core/job.ts";
+import { isSchedule, type Job, laneOf } from "../core/job.ts";
 import { type KeyScope, KeysByTenant } from "./scoped-keys.ts";
 import { UniqueKeys } from "./unique-keys.ts";
 
@@ -30,6 +30,8 @@ export class ReadyQueue {
   readonly uniqueKeys = new UniqueKeys();
   /** The sequences of jobs that are never grantable. See ../queue/paging.ts. */
   readonly parked = new Set<number>();
+  /** The schedules that are ready. They are never grantable. See ../queue/scheduling.ts. */
+  readonly dueSchedules = new Set<Job>();
   readonly #fairness: Fairness<Job>;
   /** The open jobs of each ordering key. No heap is empty. */
   readonly #keys = new KeysByTenant<IndexedHeap<Job>>((jobs) => jobs.peek()?.tenant);
@@ -61,6 +63,7 @@ export class ReadyQueue {
 
   /** Adds a job that has become ready. */
   add(job: Job): void {
+    if (isSchedule(job)) return void this.dueSchedules.add(job);
     if (this.blockedBy(job) !== undefined) return;
     if (this.parked.size > 0 && this.parked.has(job.sequence)) return;
     if ((this.uniqueKeys.first(job) ?? job) !== job) return;
@@ -74,6 +77,7 @@ export class ReadyQueue {
    */
   remove(job: Job, hasEnded: boolean): void {
     if (job.readyIndex >= 0) this.#fairness.remove(laneOf(job), job, hasEnded);
+    else this.dueSchedules.delete(job);
     if (!hasEnded) return;
     this.uniqueKeys.leave(job);
     this.#leaveKey(job);

@@ -1,7 +1,7 @@
 /**
  * The records of a queue that are neither jobs nor receipts: retained idempotency keys, batches,
- * pauses, tenants and the last times of schedules. Each has a sequence of its own, so the stores
- * carry them like jobs, without knowing what they mean.
+ * pauses and tenants. Each has a sequence of its own, so the stores carry them like jobs, without
+ * knowing what they mean.
  */
 import type {
   Job as JobRecord,
@@ -38,7 +38,7 @@ export function blankRecord(id: string, state: string): JobRecord {
   // biome-ignore format: one line for each field would hide that all are empty.
   return {
     $typeName: "spillway.queues.v1.Job", id, state, request: noBytes, errors: [],
-    digest: "", producerId: "", receiptFor: "", worker: "",
+    digest: "", producerId: "", worker: "",
     acquired: 0, failed: 0, run: 0, delivery: 0, position: 0, interrupted: 0,
     addNumber: 0, contractTag: 0,
     createdMsAgo: 0, readyInMs: 0, readyMsAgo: 0, startedMsAgo: 0, durationMs: 0,

@@ -16,8 +16,9 @@
  *   delay postpone it by at most ten times that delay, counted from the first. If the delays keep
  *   changing, the limit is ten times the longest. Using the shortest would start a postponed job
  *   too early.
+ * - **Schedules.** A schedule has the key of its runs, but a list of its own, in which it is alone.
  */
-import { checkpointBytes, type Debounce, hasFailedAndWaits, type Job } from "../core/job.ts";
+import { checkpointBytes, type Debounce, isSchedule, type Job } from "../core/job.ts";
 import { type KeyScope, KeysByTenantAndKind } from "./scoped-keys.ts";
 
 /** However often a job is replaced, it is ready after this many delays. */
@@ -29,9 +30,19 @@ const entryOverheadBytes = 128;
 /** A job, or the options of an add. */
 interface Keyed extends KeyScope {
   readonly uniqueKey?: string | undefined;
+  readonly cron?: string | undefined;
+  readonly options?: { readonly cron?: string | undefined } | undefined;
+}
+
+/** A schedule counts as a kind of its own. No real kind has a space. */
+function scopeOf(keyed: Keyed): KeyScope {
+  if ((keyed.cron ?? keyed.options?.cron) === undefined) return keyed;
+  return { tenant: keyed.tenant, kind: ` ${keyed.kind ?? ""}` };
 }
 
 export class UniqueKeys {
+  /** The number of dead schedules that are not superseded. */
+  deadSchedules = 0;
   /** No list is empty. */
   readonly #lists = new KeysByTenantAndKind<readonly Job[]>((jobs) => jobs[0]?.tenant);
   /** The dead job of each key that is not superseded. */
@@ -51,31 +62,32 @@ export class UniqueKeys {
 
   /** The open job of the key that runs first. */
   first(keyed: Keyed): Job | undefined {
-    return this.#lists.get(keyed, keyed.uniqueKey)?.[0];
+    return this.#lists.get(scopeOf(keyed), keyed.uniqueKey)?.[0];
   }
 
   /** The open job of the key that has the newest request. */
   last(keyed: Keyed): Job | undefined {
-    return this.#lists.get(keyed, keyed.uniqueKey)?.at(-1);
+    return this.#lists.get(scopeOf(keyed), keyed.uniqueKey)?.at(-1);
   }
 
   /** The job whose request an add with this key replaces. */
   replaceable(key: Keyed): Job | undefined {
     const last = this.last(key);
-    return last?.run === 1 && last.state !== "running" && checkpointBytes(last) === 0
+    if (last === undefined || isSchedule(last)) return last;
+    return last.run === 1 && last.state !== "running" && checkpointBytes(last) === 0
       ? last
       : undefined;
   }
 
   /** Notes that the job has begun to wait, or has become ready. */
   review(job: Job): void {
-    if ((this.#lists.get(job, job.uniqueKey)?.length ?? 0) > 1) this.#changed.push(job);
+    if ((this.#lists.get(scopeOf(job), job.uniqueKey)?.length ?? 0) > 1) this.#changed.push(job);
   }
 
   /** @returns a job that has failed and holds up a ready one. The caller must end it. */
   takeOvertaken(): Job | undefined {
     for (let key = this.#changed.pop(); key !== undefined; key = this.#changed.pop()) {
-      const [first, second] = this.#lists.get(key, key.uniqueKey) ?? [];
+      const [first, second] = this.#lists.get(scopeOf(key), key.uniqueKey) ?? [];
       if (first !== undefined && second?.state === "ready" && hasFailedAndWaits(first))
         return first;
     }
@@ -88,16 +100,20 @@ export class UniqueKeys {
   }
 
   addDead(job: Job): void {
-    if (!job.isSuperseded) this.#dead.set(job, job.uniqueKey, job);
+    if (job.isSuperseded) return;
+    this.#dead.set(scopeOf(job), job.uniqueKey, job);
+    if (isSchedule(job)) this.deadSchedules += 1;
   }
 
   removeDead(job: Job): void {
-    if (!job.isSuperseded) this.#dead.delete(job, job.uniqueKey);
+    if (job.isSuperseded) return;
+    this.#dead.delete(scopeOf(job), job.uniqueKey);
+    if (isSchedule(job)) this.deadSchedules -= 1;
   }
 
   /** Marks the dead job of a key that is being granted. @returns that job, if there is one. */
   supersedeDead(job: Job): Job | undefined {
-    const dead = this.#dead.get(job, job.uniqueKey);
+    const dead = this.#dead.get(scopeOf(job), job.uniqueKey);
     if (dead === undefined) return undefined;
     this.removeDead(dead);
     dead.isSuperseded = true;
@@ -107,7 +123,7 @@ export class UniqueKeys {
   join(job: Job): void {
     const key = job.uniqueKey;
     if (key === undefined) return;
-    this.#lists.set(job, key, (this.#lists.get(job, key) ?? []).concat(job));
+    this.#lists.set(scopeOf(job), key, (this.#lists.get(scopeOf(job), key) ?? []).concat(job));
     this.#sizeBytes += entryOverheadBytes + 2 * key.length;
   }
 
@@ -115,10 +131,17 @@ export class UniqueKeys {
     const key = job.uniqueKey;
     if (key === undefined) return;
     this.#sizeBytes -= entryOverheadBytes + 2 * key.length;
-    const rest = this.#lists.get(job, key)?.filter((it) => it !== job) ?? [];
-    if (rest.length === 0) this.#lists.delete(job, key);
-    else this.#lists.set(job, key, rest);
+    const rest = this.#lists.get(scopeOf(job), key)?.filter((it) => it !== job) ?? [];
+    if (rest.length === 0) this.#lists.delete(scopeOf(job), key);
+    else this.#lists.set(scopeOf(job), key, rest);
   }
+}
+
+/** Whether an open job has had its chance and is not running, so that newer work may end it. */
+function hasFailedAndWaits(job: Job): boolean {
+  const { state, failed, pauses } = job;
+  const waits = state === "ready" || state === "delayed";
+  return waits && failed + pauses > 0 && checkpointBytes(job) === 0;
 }
 
 /**

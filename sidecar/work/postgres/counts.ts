@@ -18,7 +18,7 @@ export type TenantRows = Readonly<
 >;
 
 export interface EndedCounts
-  extends Readonly<Record<"done" | "dead" | "cancelled" | "expired", number>> {
+  extends Readonly<Record<"done" | "dead" | "cancelled" | "expired" | "deadSchedules", number>> {
   readonly failures: readonly {
     readonly state: "dead" | "delayed";
     readonly code: string;

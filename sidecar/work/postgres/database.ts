@@ -32,11 +32,7 @@ interface Claimed {
   readonly remainingMs: number;
 }
 
-/** The id of a spare row, and its secret in hex. */
-export type Spare = readonly [number, string];
-
 interface Written {
-  readonly spareRows?: readonly Spare[];
   readonly freed?: readonly Lane[] | null;
 }
 

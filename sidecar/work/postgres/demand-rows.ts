@@ -3,15 +3,8 @@ import { recordCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
-import type {
-  EndedStatement,
-  ResultOf,
-  Row,
-  RowName,
-  Statement,
-  StatementName,
-} from "../window/index.ts";
-import type { Database, Registration, Spare } from "./database.ts";
+import type { EndedStatement, ResultOf, Row, Statement, StatementName } from "../window/index.ts";
+import type { Database, Registration } from "./database.ts";
 import { DatabaseError } from "./problems.ts";
 import {
   columnNames,
@@ -45,7 +38,6 @@ const sharedLoadBytes = 16 * 1_048_576;
 const sharedWrite = { rows: 500, orderingKeys: 64, bytes: 1_048_576 } as const;
 
 interface Started {
-  readonly spareRows: readonly Spare[];
   readonly states: readonly { sequence: number; ageMs: number; record: string }[];
 }
 
@@ -130,15 +122,15 @@ export class DemandRows {
     claim: (statement, row) => this.#claim(statement, row),
     resign: ({ term }, { id }) =>
       this.database.rows.query("select spillway.resign($1, $2)", [id, term]),
-    start: async ({ term, spareRows, outcomes }, { id }) => {
-      const started = await this.#value<Started>("start", [id, term, spareRows]);
+    start: async ({ term, outcomes }, { id }) => {
+      const started = await this.#value<Started>("start", [id, term]);
       const rows = await this.#rows("start_rows", [id, outcomes.maxJobs, outcomes.maxBytes]);
       const states = (started?.states ?? []).flatMap(({ record, ...state }) => {
         const { kind } = recordCodec.decode(Buffer.from(record, "base64"));
         return kind.case === undefined ? [] : { ...state, record: kind };
       });
       const read = await this.#withKeyRows(id, rows, { adds: 0, bytes: Number.MAX_SAFE_INTEGER });
-      return { ...read, states, spareRows: this.#namesOf(started?.spareRows) };
+      return { ...read, states };
     },
     load: async (load, { id }) => {
       const { term, maxBytes, followers } = load;
@@ -160,7 +152,7 @@ export class DemandRows {
       const encoded = encodeWrite(id, write);
       const options = { share: shareOfWrite(write.rows.length, encoded), lockWaitMs };
       const written = await this.database.shared.write.call(encoded, options);
-      return { freed: written?.freed ?? [], spareRows: this.#namesOf(written?.spareRows) };
+      return { freed: written?.freed ?? [] };
     },
     poll: ({ periodMs }, { id }) => this.database.polls.wait(id, periodMs).then(() => ({})),
     scan: async (scan, { id }) => {
@@ -219,10 +211,6 @@ export class DemandRows {
     const usedBytes = rows.reduce((sum, { job }) => sum + (job?.record.request.length ?? 0), 0);
     const values = [demand, rowIds, most.adds, most.bytes - usedBytes];
     return { rows, keyRows: await this.#rows("key_rows", values) };
-  }
-
-  #namesOf(spares: readonly Spare[] = []): RowName[] {
-    return spares.map(([rowId, secret]) => this.idIssuer.nameOf(rowId, Buffer.from(secret, "hex")));
   }
 
   #note(name: StatementName, error: DatabaseError | undefined): void {

@@ -7,7 +7,6 @@ import { blankRecord } from "../jobs/state-records.ts";
 import {
   type Row,
   type RowChange,
-  rowIdOf,
   type RowName,
   rowJobIds,
   type Statement,
@@ -116,9 +115,9 @@ export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: R
   return { ...row, keepsExisting, runningRowId: columns.running_row_id ?? undefined };
 }
 
-/** None of its parts can have a control character. */
-function scopedKeyOf({ tenant, kind, unique_key }: Columns): string {
-  return `${tenant}\n${kind ?? ""}\n${unique_key}`;
+/** None of its parts can have a control character. A schedule's key is not that of its runs. */
+function scopedKeyOf({ tenant, kind, unique_key, options }: Columns): string {
+  return `${tenant}\n${kind ?? ""}\n${unique_key}${options?.cron === undefined ? "" : "\n"}`;
 }
 
 /** The columns have the last word on the times, because scans act on them. */
@@ -226,25 +225,20 @@ function encodeRecord(record: JobRecord): Uint8Array {
   });
 }
 
-function rareChanges({ rows, states, merges }: Statement<"write">): string | undefined {
+function rareChanges({ rows, states, merges, adds }: Statement<"write">): string | undefined {
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   const deleted = rows.flatMap(({ rowId, record }) => (record === undefined ? rowId : []));
-  const added = rows.flatMap(({ rowId, record, isNew }) => {
-    if (!isNew || record === undefined) return [];
-    const { id: jobId, options, deadlineInMs: deadlineMs } = record;
-    const { priority = defaultPriority, runAtEpochMs, kind } = options ?? {};
-    const secret = Buffer.from(jobId, "base64url").subarray(-secretBytes).toString("hex");
-    const request = base64(record.request);
-    return { rowId, secret, priority, runAtEpochMs, deadlineMs, kind, request };
-  });
-  if (deleted.length + added.length + states.length + merges.length === 0) return undefined;
+  if (deleted.length + adds.length + states.length + merges.length === 0) return undefined;
   return JSON.stringify({
-    added,
+    adds: adds.map(({ options, request }) =>
+      typeof request === "number"
+        ? { options, scheduleRowId: request }
+        : { options, request: base64(request) },
+    ),
     deleted,
     merges,
     states: states.map(({ sequence, record }) => ({
       sequence,
-      job: record?.case === "schedule" ? rowIdOf(record.value.receiptFor) : undefined,
       record:
         record && base64(recordCodec.encode({ sequence: 0n, kind: record, hasSameRequest: false })),
     })),

@@ -15,7 +15,7 @@ import type { PodMemory } from "../core/memory-charge.ts";
 import { Mismatches } from "./mismatches.ts";
 import type { DemandComponents } from "../core/ports.ts";
 import { Pauses } from "../jobs/pauses.ts";
-import { Schedules } from "../jobs/schedules.ts";
+import { Scheduling } from "./scheduling.ts";
 import { Settler } from "./settlement.ts";
 import type { JobIdIssuer } from "../core/job-id.ts";
 
@@ -52,7 +52,7 @@ export class DemandState {
   readonly mismatches = new Mismatches();
   readonly contractCache: ContractCache;
   readonly settler: Settler;
-  readonly schedules: Schedules;
+  readonly scheduling: Scheduling = new Scheduling(this);
   readonly pauses: Pauses;
   readonly idIssuer: JobIdIssuer;
   readonly counters: DemandCounters = {
@@ -111,13 +111,14 @@ export class DemandState {
     this.idIssuer = components.idIssuer;
     this.store = new JobStore(this.idIssuer);
     this.store.limiter.configure(spec.options);
-    this.schedules = new Schedules(this.store.records, components.calendar);
-    this.schedules.configure(spec.options.schedules);
     this.pauses = new Pauses(this.store.records, components.calendar);
     this.settler = new Settler(this.store, components.random, {
       ended: (job) => {
-        if (job.state === "done") this.counters.done += 1;
-        if (job.state === "done") this.store.kinds.countEvent(job, "doneJobs");
+        if (job.state === "done") {
+          this.counters.done += 1;
+          this.store.kinds.countEvent(job, "doneJobs");
+          this.scheduling.countDone(job);
+        }
         if (job.state === "dead") this.counters.dead += 1;
         this.emit({
           type: "outcome",

@@ -1,7 +1,7 @@
 /** Validates adds and the pages of batches. Each refusal names the field and its limit. */
 import type { Add, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
-import { validateKind } from "../../../runtime/pure/job-key.ts";
+import { validateKind, validateScheduleOptions } from "../../../runtime/pure/job-key.ts";
 import { validTraceparent } from "../../../runtime/pure/trace-context.ts";
 import { batchLimits } from "../core/batch-id.ts";
 import {
@@ -55,6 +55,7 @@ export function validateJob(
     validateString("tenant", options.tenant) ??
     validateString("uniqueKey", options.uniqueKey) ??
     validateKeyPair(options) ??
+    invalid(validateScheduleOptions(options)) ??
     invalid(validateKind(options.kind)) ??
     validateNumber("maxAttempts", options.maxAttempts, 1, maxAttemptsLimit) ??
     validateString("traceparent", options.traceparent) ??
@@ -78,6 +79,7 @@ export function validateBatchCall(
   for (const [index, add] of jobs.entries()) {
     const options = optionsOfAdd(add);
     const problem =
+      (options.cron === undefined ? undefined : scheduleInBatch) ??
       ((options.idempotencyKey ?? options.uniqueKey) === undefined ? undefined : keyInBatch) ??
       validateJob(add.request, options, limits) ??
       validateTimeUntilRunAt(options, nowEpochMs);
@@ -109,6 +111,10 @@ export function validatePageSize(
     "Use smaller pages.";
   return { code: "PAYLOAD_TOO_LARGE", detail, bound, value };
 }
+
+const scheduleInBatch = invalid(
+  "A batch cannot contain a schedule, because it would never end. Add it on its own.",
+);
 
 const keyInBatch = invalid(
   "A job of a batch has no idempotency key and no unique key, because its page is added " +

@@ -9,6 +9,7 @@ import { failingOf } from "./views/demand-views.ts";
 import { jobFromRecord } from "./job-record.ts";
 import { restoreJob, restoreRecord } from "./restore.ts";
 import { busiestTenants } from "./views/tenant-views.ts";
+import type { OwnAdd } from "./scheduling.ts";
 
 type RestoredRow = RestoredRecord<JobRecord>;
 
@@ -64,7 +65,7 @@ export class Paging {
     return this.#state.store.get(sequence);
   }
 
-  /** Takes over a tenant, a pause or a schedule. */
+  /** Takes over a tenant or a pause. */
   loadState(restored: RestoredRecord, nowMs: number): void {
     restoreRecord(this.#state, restored, nowMs);
     this.#state.store.unmarkChanged(restored.sequence);
@@ -81,12 +82,12 @@ export class Paging {
     if (job?.state !== "ready" && job?.state !== "delayed") return;
     if (isAdd) job.debounce = startAfter(timesOf(job, restored)).debounce;
     this.#reviewWaiting(job, problem, nowMs);
+    if (isAdd) this.#state.scheduling.start(job, restored.recordedAtMs, nowMs);
   }
 
   /** @returns the sequence of the job that has taken the add, or undefined if none may. */
   merge(given: UnmergedAdd, nowMs: number): number | undefined {
-    const { store } = this.#state;
-    const { uniqueKeys } = store.ready;
+    const { uniqueKeys } = this.#state.store.ready;
     const add = jobFromRecord(given.record, 0, given.recordedAtMs);
     if (given.keepsExisting) return uniqueKeys.last(add)?.sequence;
     const job = uniqueKeys.replaceable(add);
@@ -94,9 +95,22 @@ export class Paging {
     const { debounce, readyAtMs } = startAfter(timesOf(add, given), job);
     const { request, contractTag, options, deadlineAtMs, lifetimeMs } = add;
     const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
-    store.replace(job, replacement, readyAtMs, nowMs);
-    this.#reviewWaiting(job, given.problem, nowMs);
+    const times = { addedAtMs: given.recordedAtMs, readyAtMs };
+    this.#state.scheduling.replace(job, replacement, times, nowMs);
+    if (job.outcome === undefined) this.#reviewWaiting(job, given.problem, nowMs);
     return job.sequence;
+  }
+
+  get hasOwnAdds(): boolean {
+    return (this.#state.scheduling.unwrittenAdds?.length ?? 0) > 0;
+  }
+
+  /** The adds of schedules since the last call. From the first call on, the queue accepts none. */
+  takeOwnAdds(): readonly OwnAdd[] {
+    const { scheduling } = this.#state;
+    const adds = scheduling.unwrittenAdds ?? [];
+    scheduling.unwrittenAdds = [];
+    return adds;
   }
 
   /** See `JobStore.setAlias`. */
@@ -206,8 +220,7 @@ export class Paging {
     if (this.#isSecond(job)) store.ready.parked.add(job.sequence);
     else if (problem !== undefined) {
       // A key has only one dead job that may be redriven.
-      const superseded = store.ready.uniqueKeys.supersedeDead(job);
-      if (superseded !== undefined) store.markChanged(superseded);
+      store.supersedeDead(job);
       settler.withdraw(job, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
     }
   }

@@ -66,7 +66,7 @@ export function* restoreRecords(
 
 /** Takes over one record of any kind. */
 export function restoreRecord(state: DemandState, restored: RestoredRecord, nowMs: number): void {
-  const { store, schedules, pauses } = state;
+  const { store, pauses } = state;
   const { record, recordedAtMs, sequence } = restored;
   const from = <Value>(value: Value) => ({ record: value, recordedAtMs, sequence });
   switch (record.case) {
@@ -85,8 +85,6 @@ export function restoreRecord(state: DemandState, restored: RestoredRecord, nowM
       return pauses.restore(from(record.value));
     case "tenant":
       return store.limiter.restoreTenant(from(record.value));
-    case "schedule":
-      return schedules.restore(from(record.value));
     default:
       assertNever(record);
   }

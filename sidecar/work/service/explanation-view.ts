@@ -140,8 +140,6 @@ function messageOf(
       return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that its tenant starts`;
     case "TAKING_TURNS":
       return `its tenant runs ${formatCount(reason.running, "job")}, and takes turns with ${formatCount(reason.otherTenants, "other tenant")}. A free slot goes to the one that runs fewest, and then by priority`;
-    case "SCHEDULED":
-      return `the schedule ${reason.schedule} has added it, and adds no other until it has ended or waits for a retry`;
     case "PAUSED":
       return reason.by === "manifest"
         ? "the Demand is paused. Set spec.paused to false to continue"

@@ -23,8 +23,6 @@ export const reasonCodes = [
   "LOWER_PRIORITY",
   /** Other tenants have waiting jobs too. A free slot goes to the one that runs fewest. */
   "TAKING_TURNS",
-  /** A schedule has added the job. It skips times until the job ends or waits for a retry. */
-  "SCHEDULED",
   /** The Demand was removed, or no longer selects the program. Its jobs are deleted later. */
   "DEMAND_REMOVED",
   /** The manifest or a call has paused the Demand, so workers get no jobs. */

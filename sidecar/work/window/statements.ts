@@ -7,6 +7,7 @@ import type { Term } from "../../terms/queue-term.ts";
 import type { JobState } from "../core/job.ts";
 import { parseJobId } from "../core/job-id.ts";
 import type { QueueRecord } from "../jobs/state-records.ts";
+import type { AddOptions } from "../core/add-options.ts";
 
 /** A term that is not renewed may be taken after this time, by the database's clock. */
 export const termMs = 5_000;
@@ -105,8 +106,6 @@ export interface RowChange {
   readonly sequence: number;
   /** Undefined: the row is deleted, and only its receipt stays. */
   readonly record: JobRecord | undefined;
-  /** A schedule has added the job, so the row is inserted. */
-  readonly isNew: boolean;
   /** It was redriven, and goes behind the others of its lane and of its ordering key. */
   readonly isRedriven: boolean;
   /** It has paused its tenant, or sleeps, and goes behind the others of its lane when due. */
@@ -119,7 +118,14 @@ export interface RowChange {
   readonly failure: { readonly code: string; readonly pattern?: string | undefined } | undefined;
 }
 
-/** The change of a tenant, a pause or a schedule. Without a record, it is deleted. */
+/** An add of the primary itself, which has a unique key, and so is unmerged at first. */
+export interface InsertedAdd {
+  readonly options: AddOptions;
+  /** The request of a schedule of the manifest, or for a run the id of the row that has it. */
+  readonly request: Uint8Array | number;
+}
+
+/** The change of a tenant or a pause. Without a record, it is deleted. */
 export interface StateChange {
   readonly sequence: number;
   readonly record: QueueRecord | undefined;
@@ -137,7 +143,6 @@ interface Requests {
   /** Reads what a new primary continues. */
   start: {
     readonly term: number;
-    readonly spareRows: number;
     readonly outcomes: { readonly maxJobs: number; readonly maxBytes: number };
   };
   /**
@@ -169,6 +174,7 @@ interface Requests {
     readonly term: number;
     readonly rows: readonly RowChange[];
     readonly merges: readonly Merge[];
+    readonly adds: readonly InsertedAdd[];
     readonly states: readonly StateChange[];
   };
   /**
@@ -193,15 +199,12 @@ interface Results {
   claim: { readonly term: Term | undefined; readonly remainingMs: number };
   resign: object;
   poll: object;
-  /** `rows` has the running ones, those of schedules, and the last outcomes, the oldest first. */
-  start: ReadRows & {
-    readonly states: readonly AgedRecord<QueueRecord>[];
-    readonly spareRows: readonly RowName[];
-  };
+  /** `rows` has the running ones, and the last outcomes, the oldest first. */
+  start: ReadRows & { readonly states: readonly AgedRecord<QueueRecord>[] };
   load: ReadRows;
   fetch: ReadRows;
-  /** `spareRows` has one for each new row. `freed` may lack some lanes, which a scan finds. */
-  write: { readonly freed: readonly Lane[]; readonly spareRows: readonly RowName[] };
+  /** `freed` may lack some lanes, which a scan finds. */
+  write: { readonly freed: readonly Lane[] };
   /**
    * `addRowIds` are the next unmerged adds. `hasMoreDue`: more of them or of due rows are left.
    */

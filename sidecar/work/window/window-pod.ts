@@ -70,7 +70,7 @@ export interface WindowPodComponents extends ForwarderComponents {
   readonly isHeld?: (() => boolean) | undefined;
   readonly memory: () => PodMemory | undefined;
   /** Makes an empty queue with `windowOptions`, and with sequences that no term has used. */
-  readonly createQueue: (queueId: number, scheduledJobId: () => string | undefined) => DemandQueue;
+  readonly createQueue: (queueId: number) => DemandQueue;
 }
 
 /** Driven like a `QueuePod`, whose members with the same names say what these mean. */
@@ -305,7 +305,7 @@ export class WindowPod {
       term.number,
       {
         options,
-        createQueue: (scheduledJobId) => createQueue(term.queueId, scheduledJobId),
+        createQueue: () => createQueue(term.queueId),
         room: () => (this.#isShortOfMemory ? leastRoom : roomIn(memory())),
         windows: () => others().terms + 1,
         sizes: this.#sizes,

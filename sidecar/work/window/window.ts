@@ -5,8 +5,8 @@
  * the engine's.
  *
  * **Adds** are inserts, by a program or by its sidecar. None enters the engine directly, because
- * two paths would disagree about order and keys. So adds need no primary. The exception is the job
- * of a schedule, which must be committed with the schedule's record. It takes a spare row id.
+ * two paths would disagree about order and keys. So adds need no primary. The runs of schedules
+ * are inserts too, in the write that moves their schedule on (../queue/scheduling.ts).
  *
  * **Terms** are a row (window-pod.ts). Each write checks the term, and that the server has neither
  * restarted nor restored the tables. It does so under a lock, so safety rests on no timeout. A
@@ -82,7 +82,6 @@ import {
   recentOutcomes,
   type ResultOf,
   type Row,
-  type RowName,
   type Statement,
 } from "./statements.ts";
 import { type Pinned, Pins } from "./pins.ts";
@@ -95,9 +94,6 @@ const maxLoadBytes = 16 * mebibyte;
 /** The windows of a pod read at most this much at once. Its renewals wait behind those reads. */
 const maxPodLoadBytes = 32 * mebibyte;
 
-/** Each of 32 schedules can add two jobs before a write has replaced their row ids. */
-const spareRows = 64;
-
 /** A load blocks this many rows behind those that it has read. */
 const maxFollowers = 2_000;
 
@@ -107,8 +103,8 @@ const probePeriodMs = 1_000;
 const unlimited = { maxJobs: Infinity, maxBytes: Infinity, maxAgeMs: Infinity } as const;
 
 export interface WindowComponents {
-  /** Makes an empty queue with the current options. `scheduledJobId` names its new jobs. */
-  readonly createQueue: (scheduledJobId: () => string | undefined) => DemandQueue;
+  /** Makes an empty queue with the current options. */
+  readonly createQueue: () => DemandQueue;
   readonly options: () => DemandOptions;
   /** Beyond it, waiting jobs are dropped. `queue.maxBytes` may be lower. */
   readonly room: () => Room;
@@ -130,7 +126,6 @@ export class Window {
   readonly #merges: Merges;
   readonly #lanes: Lanes;
   readonly #scans: Scans;
-  readonly #spareRows: RowName[] = [];
   /** The statement that reads or writes rows, and the scan and the poll beside it. */
   #running: { readonly statement: Statement; readonly sinceMs: number } | undefined;
   #scan: Statement | undefined;
@@ -152,7 +147,8 @@ export class Window {
   constructor(term: number, components: WindowComponents, nowMs: number) {
     this.#term = term;
     this.#components = components;
-    this.queue = components.createQueue(() => this.#spareRows.shift()?.jobId);
+    this.queue = components.createQueue();
+    this.queue.paging.takeOwnAdds();
     this.queue.trackChanges(true);
     this.held = new HeldEffects(this.queue);
     this.#rows = new LoadedRows(this.queue);
@@ -170,7 +166,7 @@ export class Window {
     this.#lastTickMs = nowMs;
     const { start } = components.sizes;
     const outcomes = { maxJobs: start.of(recentOutcomes), maxBytes: start.of(maxLoadBytes) };
-    this.#run({ name: "start", term, spareRows, outcomes }, nowMs);
+    this.#run({ name: "start", term, outcomes }, nowMs);
   }
 
   /** Whether it has what the previous primary left, and so may serve. */
@@ -269,7 +265,8 @@ export class Window {
   }
 
   get #needsWrite(): boolean {
-    return this.#hasHeldEffects || this.#rows.hasUnwritten || this.#merges.hasUnwritten;
+    const hasChanges = this.#rows.hasUnwritten || this.#merges.hasUnwritten;
+    return this.#hasHeldEffects || hasChanges || this.queue.paging.hasOwnAdds;
   }
 
   get #scanAtMs(): number {
@@ -284,12 +281,11 @@ export class Window {
     return Math.min(maxLoadBytes, Math.floor(maxPodLoadBytes / this.#components.windows()));
   }
 
-  #start({ states, spareRows: spare, ...read }: ResultOf<"start">, nowMs: number): void {
+  #start({ states, ...read }: ResultOf<"start">, nowMs: number): void {
     for (const { record, sequence, ageMs } of states) {
       this.queue.paging.loadState({ record, sequence, recordedAtMs: nowMs - ageMs }, nowMs);
     }
     this.#merges.load(read, "start", nowMs);
-    this.#spareRows.push(...spare);
     this.#isStarted = true;
     this.queue.resume(nowMs);
     this.queue.begin(nowMs);
@@ -308,7 +304,7 @@ export class Window {
     this.#rows.written(statement, nowMs);
     this.#merges.written(statement.merges);
     this.#lanes.freed(result.freed);
-    this.#spareRows.push(...result.spareRows);
+    if (statement.adds.length > 0) this.#scans.ask();
     if (statement.rows.length > 0) this.#scans.busy(nowMs);
   }
 
@@ -368,7 +364,11 @@ export class Window {
     this.#hasHeldEffects = false;
     this.#startedWrites += 1;
     const merges = this.#merges.take();
-    return { name: "write", term: this.#term, merges, ...this.#rows.takeChanges(nowMs) };
+    const adds = this.queue.paging.takeOwnAdds().map(({ options, request, sequence = 0 }) => ({
+      options,
+      request: this.#rows.idOf(sequence) ?? request,
+    }));
+    return { name: "write", term: this.#term, merges, adds, ...this.#rows.takeChanges(nowMs) };
   }
 
   #planLoad(nowMs: number): Statement | undefined {

@@ -58,8 +58,6 @@ function isValidKind({ case: kind, value }: QueueRecord["kind"]): boolean {
   switch (kind) {
     case "job":
       return isJobId(value.id) && isValidJob(value);
-    case "schedule":
-      return isValidJob(value);
     case "receipt":
       return isJobId(value.jobId) && isValidOption(value.producerId) && isCounter(value.addNumber);
     case "key":
@@ -87,13 +85,12 @@ function isValidTenant({ name, settings, pause }: TenantRecord): boolean {
  * close the connection, and an invalid job id the channel.
  */
 function canBeForwarded(job: Job): boolean {
-  const { state, digest, producerId, worker, schedule, batch, options } = job;
-  const strings = [state, digest, producerId, worker, schedule];
+  const { state, digest, producerId, worker, batch, options } = job;
+  const strings = [state, digest, producerId, worker];
   const { kind } = job.outcome ?? {};
   const resultBytes = kind?.case === "result" ? kind.value.length : 0;
   return (
-    (job.receiptFor === "" || isJobId(job.receiptFor)) &&
-    strings.every((text = "") => text.length <= maxTextLength) &&
+    strings.every((text) => text.length <= maxTextLength) &&
     isValidOption(batch) &&
     (options === undefined || Object.values(options).every(isValidOption)) &&
     countErrorChars(job) <= maxErrorChars &&
@@ -114,15 +111,13 @@ function isValidJob(job: Job): boolean {
     counts.every((it) => it < maxCount) &&
     (job.pauses ?? 0) < maxCount &&
     isTime(job.createdEpochMs ?? 0) &&
-    isTime(job.scheduleEpochMs ?? 0) &&
-    isTime(job.rewoundFromEpochMs ?? 0) &&
+    isTime(job.times?.nextEpochMs ?? 0) &&
+    isTime(job.times?.lastEpochMs ?? 0) &&
     (job.debounce === undefined || isValidDebounce(job.debounce)) &&
     isTime(job.endedMsAgo ?? 0) &&
     isTime(job.checkpoint?.savedMsAgo ?? 0) &&
     isCounter(job.outcomeNumber ?? 0) &&
     (job.lease === undefined || isValidLease(job.lease)) &&
-    Number.isSafeInteger(job.skippedTimes ?? 0) &&
-    Number.isSafeInteger(job.addedTimes ?? 0) &&
     Number.isSafeInteger(job.position) &&
     Number.isSafeInteger(job.addNumber);
   return areNumbersValid && canBeForwarded(job);
@@ -139,6 +134,7 @@ export function isValidInfo(job: JobInfo): boolean {
     isTime(job.createdMsAgo) &&
     isTime(job.createdEpochMs ?? 0) &&
     isCounter(job.sequence ?? 0) &&
+    Object.values(job.schedule ?? {}).every(isValidOption) &&
     isTime(progress?.reportedMsAgo ?? 0) &&
     countErrorChars({ errors, outcome }) <= maxErrorChars &&
     (details === undefined ||

@@ -60,8 +60,8 @@ skipUnless(hasPostgres(), needsPostgres)("the locks of a primary", () => {
   test("a start holds no lock while it sends records", async () => {
     const { id, term } = await newDemand("started");
     const record = "convert_to(repeat('x', 12000000), 'UTF8')";
-    await sql(`insert into spillway.records values ($1, 1, now(), null, ${record})`, id);
-    expect(await locksWhileSending("select spillway.start($1, $2, 0)", id, term)).toBe(false);
+    await sql(`insert into spillway.records values ($1, 1, now(), ${record})`, id);
+    expect(await locksWhileSending("select spillway.start($1, $2)", id, term)).toBe(false);
   });
 
   test("a scan holds no lock of a due row while it sends lanes", async () => {

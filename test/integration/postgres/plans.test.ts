@@ -38,7 +38,7 @@ function fill(demand: number, perState: number): string {
         now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end
       from generate_series(1, ${perState}) n;
     insert into spillway.records
-      select ${demand}, n, now(), case when n < 5 then n end, ''
+      select ${demand}, n, now(), ''
       from generate_series(1, ${perState}) n`;
 }
 
@@ -57,7 +57,7 @@ const own = `${fill(1, 300)}; ${backlog}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 
 const rare = JSON.stringify({
-  added: [{ rowId: 999, secret: "", priority: 4, request: "" }],
+  adds: [{ scheduleRowId: 7, options: { uniqueKey: "u", runAtEpochMs: 1 } }],
   deleted: [8, 9, 5008],
   merges: [
     { jobRowId: 6, addRowIds: [10_006], requestRowId: 10_006 },
@@ -79,7 +79,7 @@ const calls = [
     {"at": 0, "options": {"idempotencyKey": "i2", "tenant": "f2", "kind": "k2"}}]', '', false)`,
   `add_all('{1}', '[{"at": 0}]', '', true)`,
   "poll('{1, 60}')",
-  "start(1, 1, 1)",
+  "start(1, 1)",
   "start_rows(1, 10, 1000)",
   `scan(1, '[]', 1, '{}', 0, '{"priority": 4, "key": "f0"}', '{"priority": 4, "key": "f2"}')`,
   `scan(1, '[{"priority": 4, "key": "f2"}]', 500)`,
@@ -104,6 +104,7 @@ const calls = [
   find({ kind: "k7" }),
   find({ batch: "b7" }),
   find({ tenant: "f2" }),
+  find({ tenant: "f2", isSchedule: true }),
   find({ tenant: "f2", skipsUnmerged: true }),
   find({ idempotencyKey: "i7" }),
   find({ uniqueKey: "u2" }),

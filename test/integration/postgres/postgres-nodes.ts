@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -100,6 +100,12 @@ export class PostgresNodes {
     }
     await eventually(() => own.includes('"started"') || child.exitCode !== null);
     if (child.exitCode !== null) throw new Error(`${name} ended at its start:\n${own}`);
+  }
+
+  /** The most resident memory that a node has had. Only Linux has it. */
+  peakBytesOf(name: string): number {
+    const status = readFileSync(`/proc/${this.#running.get(name)?.child.pid}/status`, "utf8");
+    return 1_024 * Number(/VmHWM:\s*(\d+)/.exec(status)?.[1]);
   }
 
   signal(name: string, signal: NodeJS.Signals): void {

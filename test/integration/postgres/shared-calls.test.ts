@@ -39,7 +39,7 @@ async function newPrimary(database: Database) {
   /** Ends the job of a row. @returns whether the write was committed. */
   const write = async (rowId: number, record = blankRecord("", "done")) => {
     const rows = [{ rowId, sequence: 1, record } as RowChange];
-    const ended = await demand.run({ name: "write", term, rows, merges: [], states: [] });
+    const ended = await demand.run({ name: "write", term, rows, merges: [], adds: [], states: [] });
     return ended.result !== undefined;
   };
   return { demand, id: (await demand.registration()).id, add, load, write };

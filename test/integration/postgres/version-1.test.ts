@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
-import { jobCodec, recordCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import { OutcomeSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { blankRecord } from "../../../sidecar/work/jobs/state-records.ts";
 import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
@@ -95,10 +95,9 @@ skipUnless(hasPostgres(), needsPostgres)("a database of version 1", () => {
     expect(await nodes.call("a", `GET /v1/jobs/${ids.at(-1)}`)).toMatchObject({ state: "delayed" });
   });
 
-  test("keeps the records of its schedules, and drops its holds and pauses", async () => {
+  test("drops the records of its schedules, holds and pauses", async () => {
     const { server } = await startVersion1();
-    const schedule = { ...blankRecord("id", "schedule"), schedule: "x".repeat(200), addedTimes: 7 };
-    const records = [schedule, blankRecord("id", "hold"), blankRecord("id", "pause")];
+    const records = ["schedule", "hold", "pause"].map((it) => blankRecord("id", it));
     for (const [sequence, record] of records.entries()) {
       const text =
         "insert into spillway.records select id, $1, now(), null, $2 from spillway.demands";
@@ -108,9 +107,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database of version 1", () => {
     await server.run("postgres", schemaSql());
 
     const { rows } = await server.poolOf().query("select record from spillway.records");
-    expect(rows.map(({ record }) => recordCodec.decode(record).kind)).toMatchObject([
-      { case: "schedule", value: { schedule: schedule.schedule, addedTimes: 7 } },
-    ]);
+    expect(rows).toEqual([]);
   });
 
   test("runs the rows that have waited only behind another tenant's key", async () => {

@@ -161,6 +161,7 @@ function headersOf(options: object): Record<string, string> {
 }
 
 function statusOf({ id, attempts, ...job }: Json): Json {
+  if (job.schedule?.next !== undefined) job.schedule.next = new Date(job.schedule.next);
   return { ...job, id, attempts: attempts.acquired, failedAttempts: attempts.failed };
 }
 

@@ -91,7 +91,12 @@ function testClient(client: Client, store: Store): void {
       await driver.call("counts", {});
       const close = async () => {
         // A sidecar that stops would wait for open jobs.
-        await driver.call("cancelMany", { all: true }).finally(() => driver.close());
+        try {
+          await driver.call("cancelMany", { isSchedule: true });
+          await driver.call("cancelMany", { all: true });
+        } finally {
+          await driver.close();
+        }
       };
       return { driver, nowEpochMs: Date.now, wait, sql, close };
     },

@@ -9,6 +9,11 @@ import { pythonPath } from "../../support/python.ts";
 const program = join(import.meta.dirname, "../../../clients/python/tests/scenario_driver.py");
 const dateFields = new Set(["createdAt", "since", "until"]);
 
+/** The `next` of a schedule is a date, and that of a page is a cursor. */
+function revive(this: object, name: string, value: Json): unknown {
+  return dateFields.has(name) || (name === "next" && "cron" in this) ? new Date(value) : value;
+}
+
 /** One Python process, which has the drivers of all scenarios. */
 export class PythonDrivers {
   /** The test mode's clock at the last reply. */
@@ -28,7 +33,7 @@ export class PythonDrivers {
       error: { message: `The Python driver has ended: ${log.slice(-4_000)}` },
     }));
     createInterface(this.#child.stdout).on("line", (line) => {
-      const sent = JSON.parse(line, (name, it) => (dateFields.has(name) ? new Date(it) : it));
+      const sent = JSON.parse(line, revive);
       if (sent.event === undefined) this.#replies[sent.id]?.(sent);
       else this.#setups.get(sent.demand)?.report(sent.event);
     });

@@ -154,9 +154,9 @@ async function brokenFolder(): Promise<FolderContent> {
       "lacking.yaml": stringify(capabilityManifest(atWeb("unknown-kind"))),
       "stalled-a.yaml": stringify(stalled("stalled-delivery-a")),
       "stalled-b.yaml": stringify(stalled("stalled-delivery-b")),
-      "successor.yaml": stringify(
+      "dead-schedule.yaml": stringify(
         demandManifest((it) => {
-          atWeb("successor")(it);
+          atWeb("dead-schedule")(it);
           it.spec = { store: "Postgres", selector: it.spec.selector };
         }),
       ),
@@ -291,6 +291,12 @@ async function addToOldName(): Promise<void> {
   await database.run("postgres", `${register}; select spillway.add('renamed', '{}')`);
 }
 
+/** SQL does not check the syntax of an expression. */
+async function addInvalidSchedule(): Promise<void> {
+  const add = "select spillway.add('dead-schedule', '{}', unique_key => 'k', cron => 'never')";
+  await database.run("postgres", add);
+}
+
 /** The only sidecar of a queue is killed while a job waits in its memory. */
 async function forget(): Promise<void> {
   await addTo("forgetful-0", "forgetful");
@@ -333,6 +339,7 @@ beforeAll(async () => {
   await up.ready();
   void starve().catch(() => undefined);
   await addToOldName();
+  await addInvalidSchedule();
   await lackKind();
   await post("/v1/demands/called-off/pause", {});
   await vanish();

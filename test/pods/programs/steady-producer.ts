@@ -1,7 +1,7 @@
 /**
  * Adds jobs until SIGTERM, without waiting for earlier adds. All pods share the machine's clock,
- * so they send the same idempotency keys at the same time, and again 20 s later. Each add, and each
- * reading of the schedule at the primary, is a line of JSON (test/support/queue-history.ts).
+ * so they send the same idempotency keys at the same time, and again 20 s later. Each add is a
+ * line of JSON (test/support/queue-history.ts).
  */
 import { hostname } from "node:os";
 import { call } from "./call.ts";
@@ -37,14 +37,6 @@ async function add(prefix: string, slot: number, orderingKey = ""): Promise<void
   });
 }
 
-async function readSchedule(): Promise<void> {
-  const response = await call({ path: "/v1/demands/asks" }).catch(() => undefined);
-  const { replication, schedules: [schedule] = [] } = response?.body ?? {};
-  if (replication?.role !== "primary" || schedule?.last === undefined) return;
-  const { added, skipped, last } = schedule;
-  print({ what: "schedule", atMs: Date.now(), added, skipped, lastMs: Date.parse(last) });
-}
-
 function start(task: Promise<void>): void {
   pending.add(task);
   void task.finally(() => pending.delete(task));
@@ -60,7 +52,6 @@ const timer = setInterval(() => {
   start(addShared(slot));
   if (slot % 4 === 0) start(add(pod, slot));
   if (slot % 4 === 2) start(addShared(slot - 20_000 / slotMs));
-  if (slot % 8 === 1) start(readSchedule());
 }, slotMs / 2);
 
 process.once("SIGTERM", () => {

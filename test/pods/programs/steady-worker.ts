@@ -8,13 +8,14 @@ import { call } from "./call.ts";
 interface Job {
   readonly id: string;
   readonly lease: string;
+  readonly scheduledAt?: string;
   readonly request: { readonly name?: string };
 }
 
 const heartbeatMs = 250;
 let taken = 0;
 
-async function work({ id, lease, request }: Job, slot: number): Promise<void> {
+async function work({ id, lease, request, scheduledAt }: Job, slot: number): Promise<void> {
   const fromMs = Date.now();
   taken += 1;
   const endMs = fromMs + (slot === 0 ? 8_000 : taken % 10 === 0 ? 1_000 : 50);
@@ -41,7 +42,7 @@ async function work({ id, lease, request }: Job, slot: number): Promise<void> {
   }
   const [key = "", orderingKey = ""] = (request.name ?? "").split(" ");
   const line = { what: "lease", id, key, orderingKey, fromMs, validUntilMs, isWorked: isValid };
-  process.stdout.write(`${JSON.stringify(line)}\n`);
+  process.stdout.write(`${JSON.stringify({ ...line, scheduledAt })}\n`);
 }
 
 async function pullForEver(slot: number): Promise<never> {

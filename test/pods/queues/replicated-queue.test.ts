@@ -390,7 +390,8 @@ test("the default queue keeps its promises through rollouts, forced deletions an
   const history = await eventually(
     async () => {
       const read = { ...(await readHistory(pods)), adds };
-      expect([...lostJobs(read).slice(0, 10), ...scheduleViolations(read)]).toEqual([]);
+      expect(lostJobs(read).slice(0, 10)).toEqual([]);
+      expect(scheduleViolations(read, Date.now())).toEqual([]);
       return read;
     },
     { ...waiting, intervalMs: 3_000, what: "the work on all jobs" },
@@ -400,11 +401,8 @@ test("the default queue keeps its promises through rollouts, forced deletions an
   const interrupted = historyOf(stayed).leases.filter(({ isWorked }) => !isWorked).length;
   process.stdout.write(`the worker whose node was never lost has lost ${interrupted} leases\n`);
   const ids = [...new Set(adds.flatMap(({ id }) => id ?? []))];
-  const { added, skipped } = history.schedule.at(-1) ?? {};
   const work = `${history.leases.length} leases, at most ${maxConcurrentLeases(history.leases)} at once`;
-  process.stdout.write(
-    `${ids.length} jobs, ${work}; schedule: ${added} added, ${skipped} skipped\n`,
-  );
+  process.stdout.write(`${ids.length} jobs, ${work}\n`);
   expectPromises(history);
   await eventually(() => {
     expect(producers.look(producers.pod(), ids)).toEqual({ done: ids.length });

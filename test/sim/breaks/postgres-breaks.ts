@@ -45,7 +45,7 @@ export const postgresBreaks: readonly SourceBreak[] = [
     checker: "keep",
     file: "sidecar/work/queue/paging.ts",
     from: "return uniqueKeys.last(add)?.sequence;",
-    to: "return [...store.all()].find((it) => it.uniqueKey === add.uniqueKey)?.sequence;",
+    to: "return [...this.#state.store.all()].find((it) => it.uniqueKey === add.uniqueKey)?.sequence;",
   },
   {
     name: "an-insert-forgets-the-unique-key",
@@ -60,6 +60,27 @@ export const postgresBreaks: readonly SourceBreak[] = [
     file: "sidecar/work/jobs/unique-keys.ts",
     from: "dead.isSuperseded = true;",
     to: "",
+  },
+  {
+    name: "a-change-skips-a-time-that-is-near",
+    checker: "every-time",
+    file: "sidecar/work/queue/scheduling.ts",
+    from: "const epochMs = this.#nextTime(job, addedEpochMs);",
+    to: "const epochMs = this.#nextTime(job, addedEpochMs + 2_000);",
+  },
+  {
+    name: "a-late-change-forgets-the-last-run",
+    checker: "time-once",
+    file: "sidecar/work/queue/scheduling.ts",
+    from: "Math.max(afterEpochMs, lastEpochMs)",
+    to: "afterEpochMs",
+  },
+  {
+    name: "a-schedule-ends-with-its-first-run",
+    checker: "silence",
+    file: "sidecar/work/queue/scheduling.ts",
+    from: "    this.#moveOn(job, followingEpochMs, nowMs);",
+    to: "    this.#moveOn(job, Infinity, nowMs);",
   },
 ];
 

@@ -13,7 +13,6 @@ import {
   type ResultOf,
   type Row,
   type RowChange,
-  rowIdOf,
   type RowName,
   type StateChange,
   type Statement,
@@ -22,6 +21,7 @@ import {
 } from "../../../sidecar/work/window/index.ts";
 import { demandName } from "../replication/dependencies.ts";
 import type { World } from "../world.ts";
+import type { AddOptions } from "../../../sidecar/work/core/add-options.ts";
 
 export interface NewRow {
   readonly request: Uint8Array;
@@ -34,6 +34,7 @@ export interface NewRow {
   readonly batch?: string | undefined;
   readonly uniqueKey?: string;
   readonly keeps?: boolean;
+  readonly options?: AddOptions;
 }
 
 interface StoredRow extends NewRow, RowName {
@@ -64,10 +65,14 @@ const isWaiting = ({ state }: Pick<StoredRow, "state">): boolean => waitingState
 const isDead = ({ state }: StoredRow): boolean => state === "dead";
 const isOfKey = (row: StoredRow): boolean =>
   row.uniqueKey !== undefined && !row.isSuperseded && (isOpen(row) || isDead(row));
-const keyOf = ({ key, kind = "", uniqueKey }: StoredRow): string => `${key}\n${kind}\n${uniqueKey}`;
+const isSchedule = ({ options }: StoredRow): boolean => options?.cron !== undefined;
+const keyOf = (row: StoredRow): string =>
+  `${row.key}\n${row.kind ?? ""}\n${row.uniqueKey}${isSchedule(row) ? "\n" : ""}`;
 const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, fromUs });
 
 export class DatabaseModel {
+  /** It is told of the run of each schedule. */
+  onRun: ((request: Uint8Array, timeEpochMs: number) => void) | undefined;
   readonly #world: World;
   readonly #idIssuer = new RowJobIdIssuer(demandName);
   readonly #rows = new Map<number, StoredRow>();
@@ -83,13 +88,14 @@ export class DatabaseModel {
     this.#world = world;
   }
 
-  /** The number of rows that have not ended. */
+  /** The number of rows that have not ended, and are no schedules. */
   get openRows(): number {
-    return this.#open.size;
+    return [...this.#open].filter((it) => !isSchedule(it)).length;
   }
 
   /** Inserts a row, which nobody sees until its commit. */
-  insert(given: NewRow, name = this.#nextName()): RowName & { commit(): void } {
+  insert(given: NewRow): RowName & { commit(): void } {
+    const name = this.#idIssuer.nameOf(++this.#lastId, secret);
     const { nowMs } = this.#world;
     const { delayMs = 0, deadlineMs = Infinity } = given;
     const row: StoredRow = {
@@ -219,26 +225,17 @@ export class DatabaseModel {
     return this.#term?.number === term && this.#term.serverStart === this.#serverStart;
   }
 
-  #nextName(): RowName {
-    return this.#idIssuer.nameOf(++this.#lastId, secret);
-  }
-
-  #start({ spareRows: spares, outcomes }: Statement<"start">): ResultOf<"start"> {
+  #start({ outcomes }: Statement<"start">): ResultOf<"start"> {
     const states = [...this.#states.values()].flatMap(({ sequence, record, atMs }) =>
       record === undefined ? [] : { sequence, record, ageMs: this.#world.nowMs - atMs },
     );
-    const scheduled = states.map(({ record }) =>
-      record.case === "schedule" ? rowIdOf(record.value.receiptFor) : undefined,
-    );
-    const open = [...this.#open].filter(
-      (it) => it.state === "running" || scheduled.includes(it.rowId),
-    );
+    const open = [...this.#open].filter(({ state }) => state === "running");
     const ended = [...this.#rows.values()]
       .filter(({ state }) => state === "done" || state === "dead")
       .sort((one, other) => one.stateAtMs - other.stateAtMs);
     const rows = [...open, ...ended.slice(-outcomes.maxJobs)].map((it) => this.#read(it, true));
     const read = this.#withKeyRows(rows, 0, Infinity);
-    return { ...read, states, spareRows: Array.from({ length: spares }, () => this.#nextName()) };
+    return { ...read, states };
   }
 
   #load({ lanes, knownRowIds, maxBytes }: Statement<"load">): ResultOf<"load"> {
@@ -303,8 +300,9 @@ export class DatabaseModel {
     }
   }
 
-  #write({ rows, states, merges }: Statement<"write">): ResultOf<"write"> {
+  #write({ rows, states, merges, adds }: Statement<"write">): ResultOf<"write"> {
     for (const merge of merges) this.#merge(merge);
+    for (const add of adds) this.#insertOwn(add);
     for (const state of states)
       this.#states.set(state.sequence, { ...state, atMs: this.#world.nowMs });
     const left = rows.flatMap((change) => this.#change(change) ?? []);
@@ -314,17 +312,22 @@ export class DatabaseModel {
       first.state = "ready";
       return laneOf(first);
     });
-    return { freed, spareRows: rows.filter(({ isNew }) => isNew).map(() => this.#nextName()) };
+    return { freed };
+  }
+
+  #insertOwn({ options, request }: Statement<"write">["adds"][number]): void {
+    const source = typeof request === "number" ? this.#rows.get(request) : { request };
+    if (source === undefined) throw new Error(`the schedule ${String(request)} is gone`);
+    const { priority = 4, tenant: key = "", uniqueKey = "", runAtEpochMs = Infinity } = options;
+    if (typeof request === "number") this.onRun?.(source.request, runAtEpochMs);
+    const delayMs = Math.min(0, runAtEpochMs - this.#world.nowMs);
+    this.insert({ request: source.request, priority, key, uniqueKey, options, delayMs }).commit();
   }
 
   /** @returns the row, if it has left its place in its ordering key. */
   #change(change: RowChange): StoredRow | undefined {
-    const { rowId, sequence, record, isNew, goesBack, isRedriven, isBlocked } = change;
+    const { rowId, sequence, record, goesBack, isRedriven, isBlocked } = change;
     const { nowMs } = this.#world;
-    if (isNew && record !== undefined) {
-      const { request, id: jobId } = record;
-      this.insert({ request, priority: 4, key: "" }, { rowId, jobId }).commit();
-    }
     const row = this.#rows.get(rowId);
     if (row === undefined) throw new Error(`the row ${rowId} is gone`);
     this.#countEnd(row, -1);
@@ -431,7 +434,7 @@ export class DatabaseModel {
       due_in_ms: state === "delayed" || state === "unmerged" ? row.stateAtMs - recordedAtMs : null,
       deadline_in_ms: deadlineAtMs === Infinity ? null : deadlineAtMs - recordedAtMs,
       ...{ run_at_ms: null, contract_tag: 0, idempotency_key: null },
-      ...{ kind: row.kind ?? null, batch: row.batch ?? null, options: null },
+      ...{ kind: row.kind ?? null, batch: row.batch ?? null, options: row.options ?? null },
       sequence: row.sequence ?? null,
       ordering_key: row.orderingKey ?? null,
       is_of_key: isOfKey(row),

@@ -50,13 +50,13 @@ export class PostgresPod extends CheckedPod {
       ...{ self, random, idIssuer: newIdIssuer(), options: () => options },
       others: () => ({ demands: 2, terms: 0 }),
       memory: () => undefined,
-      createQueue: (queueId, scheduledJobId) => {
+      createQueue: (queueId) => {
         const idIssuer = newIdIssuer();
         idIssuer.skip(Math.floor(random.next() * rowJobIds.offset));
         return new DemandQueue(
           { name: demandName, contract, options: windowOptions(options) },
           {
-            ...{ self, idIssuer, random, queueId, calendar, scheduledJobId },
+            ...{ self, idIssuer, random, queueId, calendar },
             digestOf: () => "",
             compareContracts,
           },

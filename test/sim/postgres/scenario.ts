@@ -2,7 +2,7 @@
  * One run of the simulation of a queue in PostgreSQL: a minute of transactions that commit out of
  * order, through rollouts and faults, and then quiet until every row has ended. The checkers are
  * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
- * Every second seed also has adds with unique keys (keyed-load.ts).
+ * Every second seed also has adds with unique keys (keyed-load.ts). A program changes schedules.
  */
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import { rowIdOf } from "../../../sidecar/work/window/index.ts";
@@ -18,6 +18,7 @@ import { World } from "../world.ts";
 import { KeyedLoad } from "./keyed-load.ts";
 import { DatabaseModel } from "./database-model.ts";
 import { databaseId, type PostgresDependencies, PostgresPod } from "./postgres-pod.ts";
+import type { ScheduleStore } from "../schedule-load.ts";
 
 const busyUntilMs = 60_000;
 /** Some jobs take 40 s, and those of one ordering key run one after the other. */
@@ -53,6 +54,8 @@ export class PostgresRun {
   readonly #pods: PostgresPod[] = [];
   readonly #workers: SimWorker[];
   readonly #keyed = new KeyedLoad(this);
+  /** Whether the primary loads each due schedule before its next time. */
+  readonly #isSteady: boolean;
   #term: Term | undefined;
 
   /** @param jobs the parts of the simulation `jobs`, which adds its own jobs. */
@@ -76,6 +79,7 @@ export class PostgresRun {
         ...(random.chance(0.3) &&
           !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
       });
+    this.#isSteady = isCalm && !extremes && seed % 3 !== 0;
     const promises = new Promises(world, options);
     promises.isExtreme = extremes !== undefined;
     promises.mayInterrupt = promises.mayCountLapses = !isCalm || promises.isExtreme;
@@ -95,6 +99,7 @@ export class PostgresRun {
     if (!jobs)
       this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
     if (seed % 2 === 0 && !jobs && !extremes) this.#repeat(1_000, () => this.#keyed.add());
+    if (!jobs && !extremes) this.#changeSchedules(new SeededRandom(seed + 1_000_003));
     this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#hurt()));
   }
 
@@ -104,18 +109,20 @@ export class PostgresRun {
     const stateOf = (id: string) => database.stateOf(rowIdOf(id) ?? 0);
     const unfinished = () =>
       promises.missing() ??
+      promises.schedules.silence(busyUntilMs) ??
       (database.openRows > 0
         ? new Violation("stuck", `${database.openRows} rows are open`)
         : undefined);
     const missing = promises.isExtreme
       ? () => missingAtExtremes(this.dependencies, stateOf)
       : unfinished;
-    // The schedule goes on adding, so the database is empty only between its times.
+    // Schedules go on adding, so the database is empty only between their times.
     while (world.nowMs < endAtMs && missing()) world.run(world.nowMs + 1_300, () => false);
     promises.checkRate();
     const violation = missing();
     if (violation !== undefined) throw violation;
     this.#keyed.check();
+    if (this.#isSteady) promises.schedules.checkEveryTime(busyUntilMs);
   }
 
   get alive(): PostgresPod[] {
@@ -176,6 +183,30 @@ export class PostgresRun {
       world.after(random.pick([1, 5_000]), () => pod?.run(watch));
       if (fate === "cancel" || random.chance(0.3)) this.#pin(row.rowId, fate === "cancel");
     });
+  }
+
+  /** Some of its transactions commit late, after a time has come. */
+  #changeSchedules(random: SeededRandom): void {
+    const { promises, database, world } = this.dependencies;
+    database.onRun = (request, timeMs) => promises.schedules.inserted(request, timeMs);
+    const store: ScheduleStore = {
+      add: (request, options, onAdded) => {
+        const { tenant: key = "", uniqueKey = "" } = options;
+        const row = database.insert({ request, priority: 4, key, uniqueKey, options });
+        world.after(random.pick([1, 3_000]), () => {
+          row.commit();
+          onAdded(row.jobId);
+        });
+      },
+      cancel: (schedule, onEnded) => {
+        const rowId = rowIdOf(schedule.id) ?? 0;
+        if (database.endOf(rowId).isCancelled) return onEnded();
+        const cancel = (sequence: number) => ({ type: "cancel", sequence }) as const;
+        for (const pod of this.alive) pod.run(() => pod.pin(rowId, cancel));
+        world.after(1_000, () => store.cancel(schedule, onEnded));
+      },
+    };
+    for (let count = 0; count < 2; count++) promises.schedules.start(store, random, busyUntilMs);
   }
 
   /** A cancellation is repeated until it is committed. */

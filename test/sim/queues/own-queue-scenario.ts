@@ -155,7 +155,12 @@ class FaultyProducer {
 
 /** Some queues are often full, and some drop an outcome almost at once. */
 function optionsOf(random: SeededRandom): DemandOptions {
-  const schedule = { name: "report", cron: "", timeZone: "UTC", request: requestOf("quick", 1) };
+  const schedule = {
+    name: "report",
+    cron: "4000",
+    timeZone: "UTC",
+    request: requestOf("quick", 1),
+  };
   return queueOptions({
     desiredProviders: 3,
     maxProviders: 3,

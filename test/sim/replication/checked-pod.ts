@@ -5,25 +5,16 @@ import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { QueuePodEffect, QueuePodInput } from "../../../sidecar/work/replication/index.ts";
 import type { CallInput } from "../../support/demand-rig.ts";
 import { SimSidecar } from "../sim-sidecar.ts";
-import type { Promises } from "./checkers.ts";
-import { demandName, type Dependencies, firstTimeNumber, periodMs } from "./dependencies.ts";
+import { maxSkewMs, type Promises } from "./checkers.ts";
+import { demandName, type Dependencies } from "./dependencies.ts";
+import { periodicTimes } from "../schedule-load.ts";
 
-/** A schedule on a wall clock that is wrong by up to 2 s. Its request names the due time. */
-export function skewedSchedule({ world, random }: Dependencies) {
-  const skewMs = random.integer(-2_000, 2_000);
-  const timeOf = (epochMs: number): number => Math.floor(epochMs / periodMs);
-  const calendar = {
-    nowEpochMs: () => Math.max(0, world.nowMs + skewMs),
-    nextEpochMs: (_: unknown, afterEpochMs: number) => (timeOf(afterEpochMs) + 1) * periodMs,
-  };
-  const schedule = {
-    ...{ name: "report", cron: "*/10 * * * * *", timeZone: "UTC" },
-    get request(): Uint8Array {
-      const number = firstTimeNumber + timeOf(calendar.nowEpochMs());
-      return Uint8Array.of(number >> 8, number);
-    },
-  };
-  return { calendar, schedules: [schedule] };
+/** The manifest's schedule, and a wall clock that is a little wrong. */
+export function skewedSchedule({ world, random, promises }: Dependencies) {
+  const skewMs = random.integer(-maxSkewMs, maxSkewMs);
+  const nowEpochMs = () => Math.max(0, world.nowMs + skewMs);
+  const calendar = { nowEpochMs, nextEpochMs: periodicTimes };
+  return { calendar, schedules: promises.schedules.manifest() };
 }
 
 export abstract class CheckedPod extends SimSidecar {

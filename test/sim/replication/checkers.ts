@@ -5,6 +5,7 @@ import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts
 import type { JobInfo } from "../../../sidecar/work/core/job.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
+import { ScheduleLoad } from "../schedule-load.ts";
 
 /** One piece of work. It may be added several times, with one idempotency key or (id, number). */
 export interface Job {
@@ -40,7 +41,11 @@ export interface Call {
 
 type JobIdIssuer = ReadonlySet<string | undefined>;
 
+/** The wall clock of a pod is wrong by at most this. */
+export const maxSkewMs = 2_000;
+
 export class Promises {
+  readonly schedules: ScheduleLoad;
   readonly jobs: Job[] = [];
   readonly counts = { adds: 0, runs: 0, interrupted: 0, longestAddMs: 0 };
   /** How often the queue was lost. */
@@ -57,7 +62,7 @@ export class Promises {
   isExtreme = false;
   readonly #world: World;
   readonly #options: DemandOptions;
-  readonly #times = new Map<number, Job>();
+  readonly #runs = new Map<string, Job>();
   readonly #grantsMs: number[] = [];
   readonly #grantCounts = new Map<string | undefined, number>();
   readonly #calls = new Set<Call>();
@@ -73,6 +78,7 @@ export class Promises {
   constructor(world: World, options: DemandOptions) {
     this.#world = world;
     this.#options = options;
+    this.schedules = new ScheduleLoad(world, 10_000, maxSkewMs);
   }
 
   newJob(keys: Pick<Job, "tenant" | "idempotencyKey" | "orderingKey" | "producerId">): Job {
@@ -88,24 +94,18 @@ export class Promises {
     return job;
   }
 
-  /** The job of one time of the schedule. */
-  jobOfTime(time: number): Job {
+  /** The job of a schedule's run. */
+  jobOfRun(run: PulledJob): Job {
+    this.schedules.ran(run);
     const noKeys = { idempotencyKey: undefined, orderingKey: undefined, producerId: undefined };
-    const job = this.#times.get(time) ?? this.newJob({ ...noKeys, tenant: undefined });
-    this.#times.set(time, job);
+    const job = this.#runs.get(run.id) ?? this.newJob({ ...noKeys, tenant: undefined });
+    this.#runs.set(run.id, job);
     return job;
-  }
-
-  /** For a run in which nothing gives the schedule a reason to skip a time. */
-  checkTimes(lastTime: number): void {
-    for (let time = 1; time <= lastTime; time++) {
-      if (!this.#times.has(time))
-        throw new Violation("every-time", `time ${String(time)} added no job`);
-    }
   }
 
   queueLost(): void {
     this.losses += 1;
+    this.schedules.queueLost();
     this.#firstJob = this.jobs.length;
     this.#lateGrants.clear();
   }
@@ -287,9 +287,7 @@ export class Promises {
 
   #expectJobId(job: Job, id: string): void {
     job.id ??= id;
-    if (job.id === id) return;
-    const checker = [...this.#times.values()].includes(job) ? "time-once" : "one-id";
-    this.#expect(false, checker, job, "has two job ids");
+    this.#expect(job.id === id, "one-id", job, "has two job ids");
   }
 
   #expect(isKept: boolean, checker: string, job: Job, what: string): void {

@@ -52,10 +52,6 @@ export const maxFillMessageMs = 2_000;
 
 export const demandName = "mails";
 
-/** The schedule's period. Its jobs have the numbers of their times, above `firstTimeNumber`. */
-export const periodMs = 10_000;
-export const firstTimeNumber = 0x8000;
-
 export const contract: WorkContract = {
   request: "sim.Request",
   response: "sim.Response",

@@ -11,7 +11,10 @@ import { Promises } from "./checkers.ts";
 import { extremeOptions, missingAtExtremes } from "./extremes.ts";
 import { ScaledDemand } from "./scaled-demand.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
-import { maxFillMessageMs, periodMs, type Dependencies } from "./dependencies.ts";
+import { maxFillMessageMs, type Dependencies } from "./dependencies.ts";
+import type { ScheduleStore } from "../schedule-load.ts";
+import type { CallInput } from "../../support/demand-rig.ts";
+import type { DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 
 type Facts = { readonly weather: Weather } & SimDemand["counts"] & Promises["counts"];
 
@@ -87,8 +90,14 @@ function run(
   // With long gaps between adds, faults meet a queue that is hibernating.
   const maxGapMs = seed % 7 === 3 ? 10_000 : 2_000;
   world.after(2_000, () => addJobs(dependencies, demand, maxGapMs));
+  // A program's schedule is an unfinished job, so a queue that has one never ends cleanly.
+  const hasSchedules = Pods === SimDemand && !extremes;
+  if (hasSchedules) world.after(2_000, () => changeSchedules(dependencies, demand, seed));
   const findMissing = () =>
-    extremes ? missingAtExtremes(dependencies, (id) => demand.stateOf(id)) : promises.missing();
+    extremes
+      ? missingAtExtremes(dependencies, (id) => demand.stateOf(id))
+      : (promises.missing() ??
+        (hasSchedules ? promises.schedules.silence(busyUntilMs) : undefined));
   let violation: SimResult["violation"];
   try {
     world.run(busyUntilMs, () => false);
@@ -96,10 +105,10 @@ function run(
       (weather === "rollouts" || world.nowMs >= calmAtMs) && findMissing() === undefined;
     while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
     promises.checkRate();
-    // A time is skipped while the job before it waits, as under a limit or behind a burst.
+    // A run is replaced if it waits until the next time, as under a limit or behind a burst.
     const isLimited = hasShortJobs || (options.rateLimit ?? options.maxRunning) !== undefined;
     const isSteady = weather === "rollouts" && !(demand instanceof ScaledDemand);
-    if (isSteady && !isLimited && !extremes) promises.checkTimes(busyUntilMs / periodMs - 1);
+    if (isSteady && !isLimited && !extremes) promises.schedules.checkEveryTime(busyUntilMs);
     const missing = findMissing();
     if (missing !== undefined) throw missing;
   } catch (error) {
@@ -113,6 +122,44 @@ function run(
 function sliceOf(seed: number, weather: Weather): Dependencies["slice"] {
   if (seed % 3 === 0) return { records: undefined, ms: 0 };
   return weather === "many" ? { records: 1, ms: seed % 3 === 1 ? 40 : 5 } : { records: 8, ms: 1 };
+}
+
+/** Adds go to any pod, and cancels to the primary. A call without a reply is repeated. */
+function changeSchedules({ world, promises }: Dependencies, demand: SimDemand, seed: number): void {
+  const random = new SeededRandom(seed + 1_000_003);
+  const repeat = (inputOf: (isRepeat: boolean) => CallInput, onDone: (id: string) => void) => {
+    let isDone = false;
+    const send = (isRepeat: boolean): void => {
+      if (isDone) return;
+      const input = inputOf(isRepeat);
+      const pods = input.type === "add" ? demand.staying() : demand.primary();
+      const pod = pods.length === 0 ? undefined : random.pick(pods);
+      const onReply = (reply: DemandReply): void => {
+        if (isDone || (reply.kind !== "added" && reply.kind !== "slice")) return;
+        isDone = true;
+        world.after(1, () => onDone(reply.kind === "added" ? reply.id : ""));
+      };
+      pod?.run(() => pod.call(input, onReply));
+      world.after(3_000, () => send(true));
+    };
+    send(false);
+  };
+  let lastNumber = 0;
+  const store: ScheduleStore = {
+    add: (request, options, onAdded) => {
+      const origin = { producerId: "schedules", number: ++lastNumber, confirmedThrough: 0 };
+      repeat((isRepeat) => {
+        const caller = { origin: { ...origin, isRepeat }, withoutOutcome: true };
+        return { type: "add", request, options, caller };
+      }, onAdded);
+    },
+    cancel: ({ uniqueKey, tenant }, onEnded) => {
+      const filter = { uniqueKey, tenant, isSchedule: true };
+      const bulk = { action: "cancel", filter, all: true } as const;
+      repeat(() => ({ type: "bulk", bulk }), onEnded);
+    },
+  };
+  for (let count = 0; count < 2; count++) promises.schedules.start(store, random, busyUntilMs);
 }
 
 /** A third of the adds repeat a recent idempotency key or (id, number), at any pod. */

@@ -76,6 +76,11 @@ export class SimDemand {
     return running.filter((it) => !it.worker && it.isSelectedProducer);
   }
 
+  /** The pod of the primary, if there is one. */
+  primary(): SimPod[] {
+    return [...this.pods.values()].filter(({ id }) => id === this.term?.primary.nodeId);
+  }
+
   /** The state of a job at the primary. */
   stateOf(id: string): string | undefined {
     const queue = this.pods.get(this.term?.primary.nodeId ?? "")?.engine.queue;

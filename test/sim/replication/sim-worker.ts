@@ -12,8 +12,9 @@ import { CapabilityPool } from "../../../sidecar/work/worker/capability-pool.ts"
 import { poolOptions } from "../../support/engine-options.ts";
 import { SimSidecar } from "../sim-sidecar.ts";
 import { Violation } from "../work/observed.ts";
-import { contract, demandName, firstTimeNumber, type Dependencies } from "./dependencies.ts";
+import { contract, demandName, type Dependencies } from "./dependencies.ts";
 import { Ticker } from "./ticker.ts";
+import { isRun } from "../schedule-load.ts";
 
 const usualOptions = poolOptions({ concurrency: 3 });
 const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
@@ -110,8 +111,8 @@ export class SimWorker extends SimSidecar {
     }
     const { lease, request } = pulled;
     const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
-    const isScheduled = number >= firstTimeNumber;
-    const job = isScheduled ? promises.jobOfTime(number - firstTimeNumber) : promises.jobs[number];
+    const isScheduled = isRun(pulled);
+    const job = isScheduled ? promises.jobOfRun(pulled) : promises.jobs[number];
     if (job === undefined) throw new Error("a worker got a request that nobody added");
     world.note(() => `${this.id} runs job ${String(job.number)}`);
     promises.runBegan(job, pulled);

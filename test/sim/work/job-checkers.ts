@@ -27,7 +27,8 @@ export class OneOutcome implements Watcher {
       const dead = deadTaken(effect);
       if (dead?.action === "redrive") this.#redriven(demand, dead.sequences);
       if (effect.type === "reply" && effect.reply.kind === "added" && effect.reply.created) {
-        this.#openOf(demand).add(effect.reply.sequence);
+        const { sequence } = effect.reply;
+        if (demand.queue.job(sequence)?.schedule === undefined) this.#openOf(demand).add(sequence);
       } else if (effect.type === "outcome") {
         const { sequence } = effect;
         if (ended.has(sequence)) {

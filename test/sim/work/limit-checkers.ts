@@ -11,6 +11,7 @@ import {
   type Watcher,
 } from "./observed.ts";
 import type { SimNode } from "./sim-node.ts";
+import { isRun } from "../schedule-load.ts";
 
 /** maxProviders is exact: never more links admitted, whatever arrives when. */
 export class WorkerBound implements Watcher {
@@ -172,8 +173,11 @@ export class Bounds implements Watcher {
     const { queue, deadLetter, retention } = demand.options;
     const snapshot = demand.queue.snapshot(nowMs);
     const { counts } = snapshot;
-    this.#most(demand.id, "pending jobs", snapshot.pendingJobs, queue.maxJobs);
-    this.#most(demand.id, "pending bytes", snapshot.pendingBytes, queue.maxBytes);
+    const isFull = snapshot.pendingJobs > queue.maxJobs || snapshot.pendingBytes > queue.maxBytes;
+    const runs = isFull ? openRuns(demand, nowMs) : [];
+    const runBytes = runs.reduce((sum, { request }) => sum + (request?.length ?? 0), 0);
+    this.#most(demand.id, "pending jobs", snapshot.pendingJobs - runs.length, queue.maxJobs);
+    this.#most(demand.id, "pending bytes", snapshot.pendingBytes - runBytes, queue.maxBytes);
     this.#most(demand.id, "waiting adds", snapshot.waiters, queue.maxWaiters);
     // What a turn ended can be read until the next one.
     const fresh = turn.effects.filter((effect) => effect.type === "outcome").length;
@@ -223,4 +227,10 @@ export class WorkBound implements Watcher {
   ended(node: SimNode, lease: string): void {
     this.#working.get(node)?.delete(lease);
   }
+}
+
+/** The runs of schedules are never refused, so they may exceed the limits. */
+function openRuns({ queue }: ObservedDemand, nowMs: number) {
+  const { jobs } = queue.list({ isSchedule: false }, { limit: Infinity, after: 0 }, nowMs);
+  return jobs.filter(({ id, request, outcome }) => !outcome && request && isRun({ id, request }));
 }

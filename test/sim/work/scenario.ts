@@ -13,6 +13,7 @@ import { ClosedLast, OneAnswer, RecordedFirst, StartedFirst } from "./channel-ch
 import { type CapabilityTurn, type DemandTurn, Violation, type Watcher } from "./observed.ts";
 import type { TurnHabits } from "./sim-pump.ts";
 import type { WorkerHabits } from "./worker-app.ts";
+import { OwnSchedules } from "./own-schedules.ts";
 
 /** What a run was like. */
 interface WorkFacts {
@@ -69,12 +70,13 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
   const { watchers, ledger, outcomes, work } = workCheckers();
   const slots = new FewestRunning(ledger);
   const turns = new TurnCount();
+  const schedules = new OwnSchedules(world);
   const maxDelayMs = random.pick([2, 10, 60]);
   const cluster = new Cluster({
     world,
     random: random.fork(),
     turns: turnHabits(random),
-    watchers: [...watchers, slots, turns],
+    watchers: [...watchers, slots, turns, schedules],
     log: work,
     weather: { minDelayMs: 0.2, maxDelayMs, maxNoticeMs: 3_000 },
   });
@@ -90,6 +92,7 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
       });
     }
     scheduleFaults({ world, random: random.fork(), cluster, places, faultsUntilMs, facts: faults });
+    schedules.start(cluster, new SeededRandom(seed + 2_000_003), faultsUntilMs);
     world.run(faultsUntilMs, () => false);
     let open: readonly string[] = [];
     let progressUntilMs = faultsUntilMs + progressTimeMs;
@@ -100,9 +103,12 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
       if (open.some((it) => !still.includes(it))) progressUntilMs = world.nowMs + progressTimeMs;
       open = still;
       const unanswered = cluster.openCalls(world.nowMs - longestCallMs);
-      if (open.length === 0 && unanswered === 0 && world.nowMs > faultsUntilMs + 5_000) break;
+      const isIdle = open.length + unanswered === 0 && world.nowMs > faultsUntilMs + 5_000;
+      if (isIdle && schedules.silence(cluster, faultsUntilMs) === undefined) break;
     }
     checkLiveness(outcomes, cluster, world.nowMs);
+    const silence = schedules.silence(cluster, faultsUntilMs);
+    if (silence !== undefined) throw silence;
   } catch (error) {
     violation = violationOf(error, world);
   }

@@ -24,6 +24,7 @@ import { compareContracts, type SidecarComponents, SimSidecar } from "../sim-sid
 import { type DeadTaken, takenBySlice } from "./demand-effects.ts";
 import type { ObservedCapability, ObservedDemand, Watcher } from "./observed.ts";
 import { SimPump, type TurnHabits } from "./sim-pump.ts";
+import { periodicTimes } from "../schedule-load.ts";
 
 /**
  * Two versions of one contract that understand each other, as in the middle of a rollout: each
@@ -38,9 +39,6 @@ function contractOf({ incarnation }: WorkPeer): WorkContract {
     descriptorSet: new Uint8Array([version]),
   };
 }
-
-/** The period of every schedule, whatever its expression. */
-const schedulePeriodMs = 4_000;
 
 /** A Demand of which the node has its own queue. */
 export interface DemandSpec {
@@ -133,11 +131,7 @@ export class SimNode extends SimSidecar {
   #observe({ name, options }: DemandSpec, issuer: JobIdIssuer): ObservedDemand {
     const { self } = this;
     const random = this.#components.random.fork();
-    const calendar = {
-      nowEpochMs: () => this.world.nowMs,
-      nextEpochMs: (_: unknown, afterEpochMs: number) =>
-        (Math.floor(afterEpochMs / schedulePeriodMs) + 1) * schedulePeriodMs,
-    };
+    const calendar = { nowEpochMs: () => this.world.nowMs, nextEpochMs: periodicTimes };
     const queue = new WatchedQueue(
       { name, contract: contractOf(self), options },
       {

@@ -131,6 +131,13 @@ const attempts: readonly Situation[] = [
     reproducedBy: "pods",
   },
   {
+    name: "dead-schedule",
+    what: "SQL has given a schedule an invalid cron expression or time zone, so it adds no runs.",
+    says: { status: ["SCHEDULES_DEAD", "has dead schedules"] },
+    next: "`spillway jobs -n NAMESPACE DEMAND --schedules --state dead` lists them. Add each again with valid values, or discard it.",
+    reproducedBy: "folder",
+  },
+  {
     name: "unknown-kind",
     what: "No worker has the code for a kind, so its jobs come back again and again.",
     says: { status: ["KIND_UNKNOWN", "have no code for"], alert: "SpillwayKindUnknown" },

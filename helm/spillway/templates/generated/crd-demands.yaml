@@ -545,7 +545,7 @@ spec:
                 schedules:
                   maxItems: 32
                   type: array
-                  description: Each adds a job at the times of a cron expression. A time is skipped while the job before it waits for its first attempt or runs, and replaces one that waits for a retry. Of missed times only the last one is added.
+                  description: Each adds a run at the times of a cron expression. Runs never overlap, and at most one waits. Missed times add one run, with the latest of them.
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, b.name == a.name))
                       message: has a name twice. Give each its own name.

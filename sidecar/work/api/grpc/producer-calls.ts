@@ -101,6 +101,7 @@ export class ProducerCalls {
       batch,
       request,
       tenant: job.tenant,
+      schedule: job.schedule,
       attempts: job.acquired,
       failedAttempts: job.failed,
       progress: progress?.text,

@@ -62,6 +62,16 @@ const ifExists = {
     "With `keep`, a job that has the unique key and waits or runs is left as it is, and the " +
     "call returns its id. Default: `replace`.",
 } as const;
+const cron = {
+  ...key,
+  description:
+    "With a unique key, the job is a schedule. It never runs, but adds a run at each time of " +
+    "this expression, for example `0 9 * * 1`. It takes no delay, deadline or idempotency key.",
+} as const;
+const timeZone = {
+  ...key,
+  description: "The IANA time zone of the expression, for example Europe/Berlin. Default: UTC.",
+} as const;
 const kind = {
   type: "string",
   maxLength: kindForm.maxLength,
@@ -104,6 +114,8 @@ export const addHeadersSchema = {
     "spillway-tenant": keyHeader(tenant),
     "spillway-unique-key": keyHeader(unique),
     "spillway-if-exists": ifExists,
+    "spillway-cron": cron,
+    "spillway-time-zone": timeZone,
     "spillway-kind": kind,
     "spillway-max-attempts": maxAttempts,
     traceparent,
@@ -129,6 +141,8 @@ export const addOptionsSchema = {
     tenant,
     uniqueKey: unique,
     ifExists,
+    cron,
+    timeZone,
     kind,
     maxAttempts,
     traceparent,
@@ -147,6 +161,8 @@ export interface AddOptionsInput {
   readonly tenant?: string | undefined;
   readonly uniqueKey?: string | undefined;
   readonly ifExists?: "replace" | "keep" | undefined;
+  readonly cron?: string | undefined;
+  readonly timeZone?: string | undefined;
   readonly kind?: string | undefined;
   readonly maxAttempts?: number | undefined;
   readonly traceparent?: string | undefined;
@@ -162,6 +178,8 @@ export interface AddHeaders {
   readonly "spillway-tenant"?: string;
   readonly "spillway-unique-key"?: string;
   readonly "spillway-if-exists"?: "replace" | "keep";
+  readonly "spillway-cron"?: string;
+  readonly "spillway-time-zone"?: string;
   readonly "spillway-kind"?: string;
   readonly "spillway-max-attempts"?: number;
   readonly traceparent?: string;
@@ -182,6 +200,8 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
     tenant: decodeKeyHeader(headers["spillway-tenant"]),
     uniqueKey: decodeKeyHeader(headers["spillway-unique-key"]),
     ifExists: headers["spillway-if-exists"],
+    cron: headers["spillway-cron"],
+    timeZone: headers["spillway-time-zone"],
     kind: headers["spillway-kind"],
     maxAttempts: headers["spillway-max-attempts"],
     traceparent: headers.traceparent,
@@ -198,6 +218,8 @@ const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, stri
   tenant: "Spillway-Tenant",
   uniqueKey: "Spillway-Unique-Key",
   ifExists: "Spillway-If-Exists",
+  cron: "Spillway-Cron",
+  timeZone: "Spillway-Time-Zone",
   kind: "Spillway-Kind",
   maxAttempts: "Spillway-Max-Attempts",
   traceparent: "traceparent",
@@ -252,6 +274,8 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     tenant: input.tenant,
     uniqueKey: input.uniqueKey,
     keepExisting: input.ifExists === "keep" || undefined,
+    cron: input.cron,
+    timeZone: input.timeZone,
     kind: input.kind,
     maxAttempts: input.maxAttempts,
     traceparent: validTraceparent(input.traceparent),

@@ -16,7 +16,7 @@ import { afterOtherRequests } from "../../../http/server/request-batching.ts";
 import { refusal, type Result } from "../../../refusals/refusal.ts";
 import { jobStates } from "../../core/job.ts";
 import { noJobs, totalOf } from "../../jobs/kinds.ts";
-import { maxFilterIds } from "../../jobs/job-filter.ts";
+import { maxFilterIds } from "../../core/field-validation.ts";
 import type { Bulk, BulkSlice, WorkService } from "../../service/work-service.ts";
 import { bulkCall, sliceOf } from "../../wire/call-messages.ts";
 import { parseWait } from "./add-options.ts";

@@ -29,24 +29,13 @@ const time = { ...text, format: "date-time" } as const;
 
 const scheduleSchema = {
   type: "object",
-  required: ["name", "cron", "timeZone", "added", "skipped"],
+  required: ["name", "cron", "timeZone", "doneRuns"],
   properties: {
     name: text,
     cron: text,
     timeZone: text,
-    added: { ...number, description: "The times that added a job." },
-    skipped: {
-      ...number,
-      description:
-        "The times that added none, because the job before was waiting or running, or a later " +
-        "time was due too. After more than 100 missed times in a row, this is a lower bound.",
-    },
-    last: {
-      ...time,
-      description: "The last time that was added or skipped, or a later change of the expression.",
-    },
     next: time,
-    jobId: { ...text, description: "The id of its latest job." },
+    doneRuns: { ...number, description: "Its runs that were done under the current primary." },
   },
 } as const;
 
@@ -186,7 +175,8 @@ const demandSchema = {
         properties: { name: text, ready: number, running: number },
       },
     },
-    schedules: { type: "array", items: scheduleSchema },
+    schedules: { type: "array", description: "Those of the manifest.", items: scheduleSchema },
+    deadSchedules: { ...number, description: "The dead schedules that no valid add has followed." },
     recent: {
       type: "object",
       description:

@@ -20,6 +20,12 @@ export const filterFields = {
   idempotencyKey: { ...key, description: "Only jobs that an add with this key has made." },
   uniqueKey: { ...key, description: "Only jobs with this unique key." },
   orderingKey: { ...key, description: "Only jobs with this ordering key." },
+  isSchedule: {
+    type: "boolean",
+    description:
+      "Only schedules that are open or dead, or with false only other jobs. Without it, a cancel " +
+      "skips schedules, unless it has `ids` or `uniqueKey`.",
+  },
   code: {
     ...text,
     minLength: 1,
@@ -42,11 +48,11 @@ export interface FilterInput extends Omit<JobFilter, "olderThanMs"> {
 
 /** Ignores other fields. Refusal: INVALID_ARGUMENT. */
 export function parseFilter(input: FilterInput): Result<JobFilter> {
-  const { state, kind, batch, code, ids } = input;
+  const { state, kind, batch, isSchedule, code, ids } = input;
   const { tenant, idempotencyKey, uniqueKey, orderingKey } = input;
   const keys = { tenant, idempotencyKey, uniqueKey, orderingKey };
   const olderThan = parseDurationField(input.olderThan, "olderThan");
   if (!olderThan.ok) return olderThan;
   const olderThanMs = olderThan.value;
-  return { ok: true, value: { state, kind, batch, ...keys, code, olderThanMs, ids } };
+  return { ok: true, value: { state, kind, batch, ...keys, isSchedule, code, olderThanMs, ids } };
 }

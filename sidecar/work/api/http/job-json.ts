@@ -14,6 +14,7 @@ import type {
   ClockReadings,
   WorkService,
 } from "../../service/work-service.ts";
+import type { Schedule } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
 
 /**
  * The limit of a job's JSON. Escaping makes a control character six times as large. Beyond this
@@ -63,6 +64,7 @@ function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): obj
     batch,
     batches: job.batches?.length ? job.batches : undefined,
     tenant,
+    schedule: job.schedule && scheduleJson(job.schedule),
     attempts: { acquired, failed },
     priority,
     createdAt:
@@ -80,6 +82,11 @@ function jobJson(job: JobInfo, contracts: Contracts, clocks: ClockReadings): obj
     ...(request === undefined ? {} : requestJson(request, demand, contracts)),
     lastAttempts: lastAttempts?.map((attempt) => attemptJson(attempt, clocks)),
   };
+}
+
+function scheduleJson({ uniqueKey, cron, timeZone, nextEpochMs }: Schedule): object {
+  const next = nextEpochMs === undefined ? undefined : new Date(nextEpochMs).toJSON();
+  return { uniqueKey, cron, timeZone, next };
 }
 
 function dateOf(atMs: number, { nowMs, nowEpochMs }: ClockReadings): string {

@@ -122,6 +122,17 @@ export const jobSchema = {
       },
     },
     tenant: { type: "string", description: "Only in a list." },
+    schedule: {
+      type: "object",
+      description: "Only for a schedule that is open or dead.",
+      required: ["uniqueKey", "cron", "timeZone"],
+      properties: {
+        uniqueKey: { type: "string" },
+        cron: { type: "string" },
+        timeZone: { type: "string" },
+        next: { type: "string", format: "date-time", description: "A dead one has none." },
+      },
+    },
     attempts: {
       type: "object",
       required: ["acquired", "failed"],

@@ -109,7 +109,9 @@ create or replace function spillway.add(
   max_attempts int default null,
   unique_key text default null,
   if_exists text default null,
-  delay interval default null
+  delay interval default null,
+  cron text default null,
+  time_zone text default null
 ) returns text language plpgsql as $$
 declare
   target spillway.demands;
@@ -157,18 +159,30 @@ begin
   elsif num_nonnulls(unique_key, ordering_key) = 2 then
     perform spillway.refuse('INVALID_ARGUMENT', 'A job cannot have both unique_key and '
       'ordering_key. Leave out ordering_key: jobs of one unique key run one at a time too.');
+  elsif time_zone is not null and cron is null then
+    perform spillway.refuse('INVALID_ARGUMENT', 'time_zone is that of cron. Give both, or neither.');
+  elsif cron is not null and unique_key is null then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      'cron needs a unique_key, by which the schedule is changed and cancelled.');
+  elsif cron is not null and starts_with(unique_key collate "C", 'spec.schedules/') then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      'unique_key begins with spec.schedules/, as only the manifest''s schedules may.');
+  elsif cron is not null and num_nonnulls(delay, run_at, deadline_at, idempotency_key) > 0 then
+    perform spillway.refuse('INVALID_ARGUMENT',
+      'A schedule takes no delay, run_at, deadline_at or idempotency_key. Leave them out.');
   elsif deadline_at <= job.ready_at or deadline_at > job.ready_at + interval '168 hours' then
     perform spillway.refuse('INVALID_ARGUMENT', format('deadline_at is %s. It must be after %s, '
       'when the job can start, and by at most 7 days.', deadline_at, job.ready_at));
   end if;
   perform spillway.check_key(k.name, k.key) from (values
     ('tenant', tenant), ('ordering_key', ordering_key), ('unique_key', unique_key),
-    ('idempotency_key', idempotency_key)) k (name, key)
+    ('idempotency_key', idempotency_key), ('cron', cron), ('time_zone', time_zone)) k (name, key)
   where k.key is not null;
   job.demand := target.id;
   job.priority := coalesce(priority, 4);
   job.run_at := run_at;
-  job.deadline_at := coalesce(deadline_at, job.ready_at + target.default_deadline);
+  job.deadline_at := case when cron is null
+    then coalesce(deadline_at, job.ready_at + target.default_deadline) end;
   job.tenant := coalesce(tenant, '');
   job.ordering_key := ordering_key;
   job.idempotency_key := idempotency_key;
@@ -177,8 +191,8 @@ begin
   job.kind := kind;
   -- Tracing never fails an add. The sidecar of the worker checks the rest of the format.
   if traceparent collate "C" !~ '^[!-~]{1,128}$' then traceparent := null; end if;
-  job.options := nullif(jsonb_strip_nulls(
-    jsonb_build_object('traceparent', traceparent, 'maxAttempts', max_attempts)), '{}');
+  job.options := nullif(jsonb_strip_nulls(jsonb_build_object('traceparent', traceparent,
+    'maxAttempts', max_attempts, 'cron', cron, 'timeZone', time_zone)), '{}');
   if idempotency_key is not null then job.digest := encode(sha256(job.request), 'base64'); end if;
   job := spillway.insert_job(job);
   if job.row_id is null then
@@ -224,7 +238,8 @@ begin
       case when unique_key is not null then t when ready_at > t then ready_at end, t,
       case when num_nonnulls(receipt, o ->> 'idempotencyKey', unique_key) > 0 then t end,
       run_at, ready_at,
-      coalesce(t + spillway.ms((o ->> 'deadlineMs')::float8), ready_at + deadlines[at + 1]),
+      case when o -> 'cron' is null
+        then coalesce(t + spillway.ms((o ->> 'deadlineMs')::float8), ready_at + deadlines[at + 1]) end,
       tag, coalesce((o ->> 'priority')::int, 4), coalesce(o ->> 'tenant', ''),
       o ->> 'orderingKey', o ->> 'idempotencyKey', unique_key, (o ->> 'keepExisting')::boolean,
       digest, receipt, o ->> 'kind',

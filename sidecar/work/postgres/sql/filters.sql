@@ -119,6 +119,8 @@ begin
           and (filter ->> 'idempotencyKey' is null or idempotency_key = filter ->> 'idempotencyKey')
           and (filter ->> 'uniqueKey' is null or unique_key = filter ->> 'uniqueKey')
           and (filter ->> 'orderingKey' is null or ordering_key = filter ->> 'orderingKey')
+          and (filter ->> 'isSchedule' is null or (filter ->> 'isSchedule')::boolean
+            = (options -> 'cron' is not null and (state < 'done' or state = 'dead')))
           and (filter ->> 'key' is null
             or filter ->> 'key' in (tenant, ordering_key, idempotency_key, unique_key))
           and (filter ->> 'code' is null or code = filter ->> 'code'

@@ -17,16 +17,17 @@ declare
 begin
   for key in select named.*, ceil(most_adds::float8 / count(*) over ()) as adds
     from unnest(row_ids) with ordinality wanted (row_id, rank), lateral (
-      select unique_key, tenant, coalesce(kind, '') as kind from spillway.jobs
-      where row_id = wanted.row_id limit 1
-    ) named group by 1, 2, 3 order by min(rank)
+      select unique_key, tenant, coalesce(kind, '') as kind, options -> 'cron' is null as is_plain
+      from spillway.jobs where row_id = wanted.row_id limit 1
+    ) named group by 1, 2, 3, 4 order by min(rank)
   loop
     last_job := null;
     for r in select job.*
       from unnest('{ready, delayed, blocked, running, dead}'::spillway.state[]) s, lateral (
         select * from spillway.loaded
         where demand = d and unique_key = key.unique_key and tenant = key.tenant
-          and coalesce(kind, '') = key.kind and state = s and position > 0 offset 0) job
+          and coalesce(kind, '') = key.kind and (options -> 'cron' is null) = key.is_plain
+          and state = s and position > 0 offset 0) job
       order by state <> 'dead', position
     loop
       return next r;
@@ -35,7 +36,8 @@ begin
     end loop;
     for r in select * from spillway.loaded
       where demand = d and unique_key = key.unique_key and tenant = key.tenant
-        and coalesce(kind, '') = key.kind and state = 'unmerged' order by position limit key.adds
+        and coalesce(kind, '') = key.kind and (options -> 'cron' is null) = key.is_plain
+        and state = 'unmerged' order by position limit key.adds
     loop
       if last_job.state = 'running' or last_job.released_at > r.added_at then
         r.running_row_id := last_job.row_id;

@@ -144,6 +144,8 @@ begin
   return jsonb_build_object(
     'done', (select count(*) from spillway.jobs where demand = d and state = 'done'),
     'dead', (select count(*) from spillway.jobs where demand = d and state = 'dead'),
+    'deadSchedules', (select count(*) from spillway.jobs
+      where demand = d and state = 'dead' and options -> 'cron' is not null and position is not null),
     'cancelled', (select count(*) from spillway.jobs where demand = d and state = 'cancelled'),
     'expired', (select count(*) from spillway.jobs where demand = d and state = 'expired'),
     'failures', (select coalesce(jsonb_agg(g), '[]') from (

@@ -10,16 +10,11 @@ begin
   return r;
 end $$;
 
-create or replace function spillway.spare_rows(count int) returns jsonb language sql
-return (select coalesce(jsonb_agg(jsonb_build_array(
-  nextval('spillway.row_ids'), encode(spillway.new_secret(), 'hex'))), '[]')
-  from generate_series(1, count));
-
--- The records of tenants, pauses and schedules, and spare row ids.
-create or replace function spillway.start(d int, held bigint, spare int) returns jsonb language plpgsql as $$
+-- The records of tenants and pauses.
+create or replace function spillway.start(d int, held bigint) returns jsonb language plpgsql as $$
 begin
   perform spillway.fence(d, held, false);
-  return jsonb_build_object('spareRows', spillway.spare_rows(spare), 'states', (
+  return jsonb_build_object('states', (
     select coalesce(jsonb_agg(jsonb_build_object('sequence', sequence,
       'ageMs', spillway.in_ms(clock_timestamp() - recorded_at),
       'record', encode(record, 'base64'))), '[]')
@@ -30,8 +25,6 @@ create or replace function spillway.start_rows(d int, outcomes int, max_bytes in
 returns setof spillway.loaded language plpgsql as $$
 begin
   return query select * from spillway.loaded where demand = d and state = 'running';
-  return query select l.* from spillway.records r
-    join spillway.loaded l on l.row_id = any (array[r.job]) where r.demand = d and l.state < 'running';
   return query select l.* from (
     select row_id, state_at, sum(size) over (order by state_at desc, row_id) as total from (
       (select row_id, state_at, size from spillway.loaded where demand = d and state = 'done'
@@ -162,7 +155,7 @@ begin
 end $$;
 
 -- Commits the changes of several Demands. `terms`, `rares` and the result have one element for each.
--- One of `rares` is null, or has the lists `added` and `deleted` of rows, `merges` and `states`. The
+-- One of `rares` is null, or has the lists `deleted` of rows, `adds`, `merges` and `states`. The
 -- other arrays have one element for each changed row, whose record is a part of `records`.
 create or replace function spillway.write(demands int[], terms bigint[], row_ids bigint[], states spillway.state[],
   sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
@@ -178,7 +171,7 @@ begin
   perform set_config('lock_timeout', lock_ms::text, true);
   for at in 1 .. cardinality(demands) loop
     perform spillway.fence(demands[at], terms[at], cardinality(row_ids) > 0 or rares[at] is not null);
-    if rares[at] is not null then results[at] := spillway.write_rare(demands[at], rares[at]); end if;
+    if rares[at] is not null then perform spillway.write_rare(demands[at], rares[at]); end if;
   end loop;
   if cardinality(row_ids) = 0 then return to_jsonb(results); end if;
   for own in with updated as (
@@ -227,8 +220,7 @@ begin
       perform spillway.count_ends(own.demand, own.batches, own.olds, own.news);
     end if;
     continue when own.keys is null;
-    results[own.at] := results[own.at]
-      || jsonb_build_object('freed', spillway.free_keys(own.demand, own.tenants, own.keys));
+    results[own.at] := jsonb_build_object('freed', spillway.free_keys(own.demand, own.tenants, own.keys));
   end loop;
   -- The sweep may delete a dead row while the window has it for the sake of its unique key.
   if changed < cardinality(row_ids) - cardinality(array_positions(moves, 'superseded')) then
@@ -258,7 +250,28 @@ begin
   return result;
 end $$;
 
-create or replace function spillway.write_rare(d int, rare jsonb) returns jsonb language plpgsql as $$
+-- Inserts the manifest's schedules, and the runs of all schedules. A run counts as ready since its
+-- time, so it keeps the place that its schedule had in the lane.
+create or replace function spillway.write_adds(d int, adds jsonb) returns void language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  deadline interval := (select default_deadline from spillway.demands where id = d);
+begin
+  insert into spillway.jobs (row_id, position, demand, secret, state, state_at, recorded_at, added_at,
+    ready_at, run_at, deadline_at, priority, tenant, unique_key, kind, options, contract_tag, request)
+  select a.id, a.id, d, spillway.new_secret(), 'unmerged', t, t, t,
+    least(t, a.run_at), a.run_at, case when a.run_at is not null then t + deadline end,
+    coalesce(s.priority, 4), coalesce(s.tenant, ''), a.options ->> 'uniqueKey', a.options ->> 'kind',
+    nullif(a.options - array['priority', 'runAtEpochMs', 'tenant', 'kind', 'uniqueKey'], '{}'),
+    case when a.request is null then s.contract_tag else 0 end,
+    coalesce(decode(a.request, 'base64'), s.request)
+  from (select *, nextval('spillway.row_ids') as id,
+      to_timestamp((options ->> 'runAtEpochMs')::float8 / 1000) as run_at
+    from jsonb_to_recordset(adds) as given ("scheduleRowId" bigint, options jsonb, request text)) a
+    left join lateral (select * from spillway.jobs where row_id = a."scheduleRowId" limit 1) s on true;
+end $$;
+
+create or replace function spillway.write_rare(d int, rare jsonb) returns void language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   tenants text[];
@@ -269,15 +282,8 @@ declare
   changed bigint;
   deleted bigint[] := array(select jsonb_array_elements_text(rare -> 'deleted')::bigint);
 begin
-  insert into spillway.jobs
-    (row_id, demand, secret, state, priority, tenant, ready_at, recorded_at, run_at, deadline_at,
-      kind, contract_tag, request)
-  select a."rowId", d, decode(a.secret, 'hex'), 'ready', a.priority, '', t, t,
-    to_timestamp(a."runAtEpochMs" / 1000), t + spillway.ms(a."deadlineMs"), a.kind, 0,
-    decode(a.request, 'base64')
-  from jsonb_to_recordset(rare -> 'added') as a ("rowId" bigint, secret text, priority int,
-    "runAtEpochMs" float8, "deadlineMs" float8, kind text, request text);
   perform spillway.write_merges(rare -> 'merges');
+  if rare -> 'adds' <> '[]' then perform spillway.write_adds(d, rare -> 'adds'); end if;
   -- A discarded job counts as dead, also if it is discarded before its death was written.
   select array_agg(batch) filter (where batch is not null), array_agg(state) filter (where batch is not null),
     array_agg('dead'::spillway.state) filter (where batch is not null), array_agg(tenant), array_agg(ordering_key)
@@ -290,10 +296,9 @@ begin
     delete from spillway.records where demand = d and sequence = changed;
   end loop;
   insert into spillway.records
-  select d, s.sequence, t, s.job, decode(s.record, 'base64')
-  from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, job bigint, record text)
+  select d, s.sequence, t, decode(s.record, 'base64')
+  from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, record text)
   where s.record is not null;
-  return jsonb_build_object('spareRows', spillway.spare_rows(jsonb_array_length(rare -> 'added')));
 end $$;
 
 -- Makes up to `most` due rows of one `unserved_kind` ready, the urgent first. Returns their number.

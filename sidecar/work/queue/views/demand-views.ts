@@ -9,7 +9,6 @@ import type { JobStore } from "../../jobs/job-store.ts";
 import { oneLine } from "../../core/one-line.ts";
 import { formatFullRefusals } from "../queue-full.ts";
 import { isRecent } from "../../core/recent-errors.ts";
-import type { ScheduleStatus } from "../../jobs/schedules.ts";
 import type { DemandSnapshot } from "../../core/snapshot.ts";
 import { busiestTenants } from "./tenant-views.ts";
 
@@ -19,7 +18,7 @@ const maxCodeLength = 64;
 /** Scans all workers and their running jobs. The host adds what the queue does not know. */
 export function demandReport(state: DemandState, nowMs: number): DemandReport {
   const { store, options, runnableSinceMs } = state;
-  const schedules = state.schedules.statuses().map(scheduleReport);
+  const { deadSchedules } = store.ready.uniqueKeys;
   const failing = failingOf(state, { pendingJobs: store.pendingJobs }, nowMs);
   return withoutEmptyLists({
     name: state.name,
@@ -42,7 +41,8 @@ export function demandReport(state: DemandState, nowMs: number): DemandReport {
     ...(state.removed && { droppedInSeconds: Math.max(0, state.removedUntilMs - nowMs) / 1_000 }),
     limited: store.limiter.limited(nowMs),
     busiestTenants: busiestTenants(state),
-    schedules,
+    schedules: state.scheduling.report(),
+    ...(deadSchedules > 0 && { deadSchedules }),
     paused: state.isPaused,
     pauses: state.pauses.report(),
     ...store.kinds.report(nowMs),
@@ -76,11 +76,6 @@ export function demandSnapshot(state: DemandState, waiters: number, nowMs: numbe
 function workerReport(state: DemandState, { nodeId, channelId, leased, rttMs }: DemandWorker) {
   const channel = channelId === undefined ? undefined : state.channels.get(channelId);
   return { id: nodeId, running: leased.size, credit: channel ? creditOf(channel) : 0, rttMs };
-}
-
-function scheduleReport({ lastEpochMs, nextEpochMs, ...status }: ScheduleStatus) {
-  const [last, next] = [lastEpochMs, nextEpochMs].map((ms) => new Date(ms).toJSON() ?? undefined);
-  return { ...status, last: status.added + status.skipped > 0 ? last : undefined, next };
 }
 
 function longestProgress(state: DemandState, nowMs: number): DemandReport["progress"] {

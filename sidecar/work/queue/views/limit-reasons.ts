@@ -1,12 +1,10 @@
-/** The part of a job's explanation that comes from fairness, limits, keys and schedules. */
+/** The part of a job's explanation that comes from fairness, limits and keys. */
 import type { DemandState } from "../demand-state.ts";
 import { type Job, laneOf } from "../../core/job.ts";
 import type { ReachedLimit } from "../../jobs/tenants/limiter.ts";
 
 export type LimitReason =
   | ReachedLimit
-  /** A schedule has added the job, and skips its times until the job has ended or failed. */
-  | { readonly code: "SCHEDULED"; readonly schedule: string; readonly skipped: number }
   /** An earlier job with the same unique key has not ended. */
   | { readonly code: "UNIQUE_KEY_BLOCKED"; readonly jobId: string }
   /** The tenant has jobs of a higher priority, so this one gets one of its `oneIn` grants. */
@@ -16,7 +14,7 @@ export type LimitReason =
 
 /** @param job must be open. */
 export function limitReasons(state: DemandState, job: Job, nowMs: number): LimitReason[] {
-  const { store, schedules } = state;
+  const { store } = state;
   const { tenant } = laneOf(job);
   const reasons: LimitReason[] = job.state === "ready" ? store.limiter.reached(tenant, nowMs) : [];
   const first = store.ready.uniqueKeys.first(job) ?? job;
@@ -28,9 +26,6 @@ export function limitReasons(state: DemandState, job: Job, nowMs: number): Limit
     const otherTenants = store.fairness.waitingTenants - 1;
     const { running } = tenant;
     if (otherTenants > 0) reasons.push({ code: "TAKING_TURNS", otherTenants, running });
-  }
-  for (const { name: schedule, skipped, jobId } of schedules.statuses()) {
-    if (jobId === job.id) reasons.push({ code: "SCHEDULED", schedule, skipped });
   }
   return reasons;
 }

@@ -117,18 +117,16 @@ describe("the ops listener", () => {
     const { node, server, call, withToken } = opsServer();
     const id = "s3cret";
     const ageSeconds = 1;
-    const schedule = { name: "a", cron: "* * * * *", timeZone: "UTC", added: 1, skipped: 0 };
     const reports = node.work.demands().map((it) => ({
       ...it,
       lastDead: { jobId: id, code: "BAD", ageSeconds },
       progress: { jobId: id, text: "half", runningSeconds: 1, ageSeconds },
-      schedules: [{ ...schedule, jobId: id }],
       busiestTenants: [{ name: id, ready: 1, running: 0 }],
       stalledBatches: [{ id: `1.${id}.0.send`, open: 1, idleSeconds: 600 }],
     }));
     vi.spyOn(node.work, "demands").mockReturnValue(reports);
     await server.listen({ host: "127.0.0.1", port: 0 });
-    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(5);
+    expect((await call("/v1/demands", withToken)).body.match(/s3cret/g)).toHaveLength(4);
     const { body } = await call("/v1/demands");
     expect([body.includes("BAD"), body.includes(id)]).toEqual([true, false]);
   });

@@ -473,7 +473,7 @@ const served = { counts: { ...none, ready: 7 }, workers: [{ id: "p", running: 0,
 
 test("a replicated queue shows its primary's numbers, and forwarders are not a problem", () => {
   const limited = { jobs: 5, by: ["rateLimit.demand"] };
-  const times = { added: 3, skipped: 1, next: "2027-01-02T00:00:00.000Z" };
+  const times = { doneRuns: 3, next: "2027-01-02T00:00:00.000Z" };
   const schedules = [{ name: "nightly", cron: "@daily", timeZone: "UTC", ...times }];
   const { text, problems } = replicated(
     [
@@ -488,9 +488,7 @@ test("a replicated queue shows its primary's numbers, and forwarders are not a p
   expect(text).toMatch(
     /7 ready .* 1 of 1 workers {2}primary a-0, backup b-0 {2}5 held back by rateLimit.demand\n/,
   );
-  expect(text).toContain(
-    "thumbs/nightly  @daily UTC  next 2027-01-02T00:00:00Z  last -  3 added  1 skipped",
-  );
+  expect(text).toContain("thumbs/nightly  @daily UTC  next 2027-01-02T00:00:00Z\n");
 });
 
 test.each([

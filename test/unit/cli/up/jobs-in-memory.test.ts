@@ -15,3 +15,17 @@ test("a queue is not taken for empty in the middle of a switchover", () => {
   const last = { demands: ["mails"], sidecars: [[report], [report]], deadOfClosed: new Map() };
   expect(jobsInMemoryMessage(last)).toContain("mails");
 });
+
+test("the manifest's schedules are not jobs that end with spillway up", () => {
+  const counts = { ready: 0, delayed: 1, running: 0, dead: 0 };
+  const messageOf = (schedules: readonly object[]) => {
+    const report = { name: "mails", counts, schedules } as DemandReport;
+    return jobsInMemoryMessage({
+      demands: ["mails"],
+      sidecars: [[report]],
+      deadOfClosed: new Map(),
+    });
+  };
+  expect(messageOf([{ name: "nightly" }])).toBeUndefined();
+  expect(messageOf([])).toContain("mails");
+});

@@ -9,7 +9,6 @@ import {
   type LeaseLine,
   lostJobs,
   overlappingLeases,
-  type ScheduleLine,
   scheduleViolations,
 } from "../../../support/queue-history.ts";
 
@@ -23,13 +22,12 @@ function lease(id: string, fromMs: number, more: Partial<LeaseLine> = {}): Lease
   return { what: "lease", id, key: id, orderingKey: "", isWorked: true, ...times, ...more };
 }
 
-function reading(minute: number, added: number, skipped: number, lateMs = 1_000): ScheduleLine {
-  const lastMs = minute * 60_000;
-  return { what: "schedule", atMs: lastMs + lateMs, added, skipped, lastMs };
+function run(id: string, minute: number): LeaseLine {
+  const scheduledAt = new Date(minute * 60_000).toISOString();
+  return lease(id, minute * 60_000, { key: "schedule", scheduledAt });
 }
 
 const ordered = { orderingKey: "o" };
-const scheduled = { key: "schedule" };
 
 const correct: readonly HistoryLine[] = [
   add("a", { id: "a" }),
@@ -39,10 +37,8 @@ const correct: readonly HistoryLine[] = [
   lease("a", 1_000, ordered),
   lease("b", 1_100, ordered),
   lease("c", 1_150),
-  reading(1, 1, 0),
-  reading(3, 2, 1),
-  lease("s1", 60_000, scheduled),
-  lease("s2", 180_000, scheduled),
+  run("s1", 1),
+  run("s2", 3),
 ];
 
 function violationsOf(lines: readonly HistoryLine[]): string[] {
@@ -53,7 +49,7 @@ function violationsOf(lines: readonly HistoryLine[]): string[] {
     ...jobsOutOfOrder(history),
     ...overlappingLeases(history, 2),
     ...excessGrants(history, { perSecond: 1, burst: 2, slots: 3 }),
-    ...scheduleViolations(history),
+    ...scheduleViolations(history, 200_000),
   ];
 }
 
@@ -74,15 +70,12 @@ test.each<[string, readonly HistoryLine[], string]>([
   ["two leases of a job", [lease("c", 1_220)], "c had two valid leases"],
   ["too many leases", [lease("d", 1_160)], "3 leases were valid at once"],
   ["too many grants", tooFast, "rate limit was exceeded"],
-  ["a time that is not counted", [reading(4, 2, 1)], "counts 3 times until 240000"],
-  ["a time that is counted twice", [reading(4, 2, 3)], "counts 5 times until 240000"],
-  ["a time that adds two jobs", [lease("s3", 181_000, scheduled)], "2 jobs, and 3 ran"],
-  ["a time whose job is lost", [reading(4, 3, 1)], "3 jobs, and 2 ran"],
-  ["a schedule that has stopped", [reading(3, 2, 1, 61_000)], "stopped"],
+  ["a time that adds two jobs", [run("s3", 3)], "two jobs for 180000"],
 ])("the checkers find %s", (_name, added, words) => {
   expect(violationsOf([...correct, ...added])).toEqual([expect.stringContaining(words)]);
 });
 
-test("a schedule that never ran is a violation", () => {
-  expect(scheduleViolations(historyOf([]))).toHaveLength(1);
+test("a schedule that has stopped, or never ran, is a violation", () => {
+  expect(scheduleViolations(historyOf(correct), 240_000)).toHaveLength(1);
+  expect(scheduleViolations(historyOf([]), 240_000)).toHaveLength(1);
 });

@@ -43,8 +43,8 @@ update spillway.jobs set state = 'ready' where state = 'blocked' and row_id in (
 create index if not exists by_tenant on spillway.jobs (demand, tenant, state) where octet_length(tenant) > 0;
 drop function if exists spillway.count_waiting;
 
--- A record was a spillway.queues.v1.Job, and is now a Record. Holds and pauses are dropped. A schedule,
--- whose field `state` says so, gets the tag of the field 9, and its length as a varint of two bytes.
-delete from spillway.records where position(decode('1208', 'hex') || 'schedule'::bytea in record) = 0;
-update spillway.records set record = set_byte(set_byte(decode('4a0000', 'hex'),
-  1, (length(record) & 127) | 128), 2, length(record) >> 7) || record;
+-- A record was a spillway.queues.v1.Job, and is now a Record. Holds and pauses are dropped. Schedules
+-- are jobs now, and the next primary adds those of the manifest.
+delete from spillway.records;
+alter table spillway.records drop column job;
+drop function if exists spillway.start, spillway.spare_rows, spillway.write_rare;

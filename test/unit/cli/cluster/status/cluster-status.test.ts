@@ -141,6 +141,20 @@ test("status shows where a terminating pod's jobs are, and which would be lost",
   expect(told()).toMatch(facts("stopping", "7,999", "thumbs"));
 });
 
+test("a pod that stops with only the manifest's schedules has no unfinished jobs", () => {
+  const schedules = [{ name: "nightly", cron: "@daily", timeZone: "UTC", doneRuns: 0 }];
+  const demands = [{ ...busyDemand, counts: { ...none, delayed: 1 }, isStopping: true, schedules }];
+  const pods = [pod("web-1", { report: report({ demands }) })];
+  expect(clusterStatus(observed({ pods })).pods[0]?.stopping).toBeUndefined();
+});
+
+test("a dead schedule is a problem", () => {
+  const pods = [
+    pod("web-1", { report: report({ demands: [{ ...busyDemand, deadSchedules: 1 }] }) }),
+  ];
+  expect(clusterStatus(observed({ pods })).problemCodes).toContain("SCHEDULES_DEAD");
+});
+
 test("a blocked port is the only problem of the workers that it keeps from a queue", () => {
   const { request, response } = demandManifest().spec.contract;
   const idle = { name: "thumber", running: 0, slots: 1, demands: [], notDelivering: "no response" };

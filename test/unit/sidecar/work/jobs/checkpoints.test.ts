@@ -110,7 +110,10 @@ describe("a checkpoint", () => {
     queue.worker.save("a");
     queue.worker.fail(undefined, { delayMs: 600_000 });
     queue.rig.elapse(180_000);
-    expect(queue.rig.list()).toMatchObject([{ state: "delayed" }]);
+    expect(queue.rig.list({ isSchedule: false })).toMatchObject([
+      { state: "delayed" },
+      { state: "ready" },
+    ]);
   });
 
   test("is refused if it is too large, also beside the largest request", () => {

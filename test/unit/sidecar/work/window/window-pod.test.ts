@@ -15,7 +15,7 @@ import { SeededRandom } from "../../../../support/seeded-random.ts";
 
 const self = { nodeId: "web-0", incarnation: 1 };
 const other = { nodeId: "web-1", incarnation: 1 };
-const started = { rows: [], keyRows: [], states: [], spareRows: [] };
+const started = { rows: [], keyRows: [], states: [] };
 
 function claimed(primary = self, remainingMs = 5_000) {
   const number = primary === self ? 7 : 8;

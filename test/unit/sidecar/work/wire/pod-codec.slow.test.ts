@@ -22,17 +22,7 @@ const numbers = [
   Infinity,
   NaN,
 ];
-const states = [
-  "ready",
-  "running",
-  "delayed",
-  "done",
-  "dead",
-  "receipt",
-  "hold",
-  "key",
-  "schedule",
-];
+const states = ["ready", "running", "delayed", "done", "dead", "receipt", "hold", "key"];
 const error = { code: "BAD", message: "it failed", retryable: true };
 
 /** Every place in a message that holds a value. */

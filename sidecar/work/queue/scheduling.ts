@@ -1,0 +1,227 @@
+/**
+ * A schedule is a delayed job with `cron` and a unique key, which is never granted. At each of its
+ * times it adds a *run* and is delayed again. Both happen in one tick, and the changes of a tick
+ * are committed together, so the next primary neither skips nor repeats a time. A job that adds its
+ * successor would be simpler, but a cancel or a plain add could then end the chain silently.
+ *
+ * **Runs** are plain adds with the schedule's request and keys, so ../jobs/unique-keys.ts has their
+ * rules. They ignore the limits on capacity, because a schedule has at most two. Missed times add
+ * one run, with the latest of them. A queue that is shutting down leaves that to its successor.
+ *
+ * **Changes.** An add with the same key replaces the request and the rule. The next time stays if
+ * the rule is the same or the time has come, so a change skips nothing. A new rule counts from the
+ * add, but never from before the last run, so a transaction that commits late repeats nothing.
+ *
+ * **Wrong clocks.** The delay is on the monotonic clock, and no run is added before the wall clock
+ * has reached its time. If that is far away when the delay ends, one of the two clocks that were
+ * read was wrong, and nobody can tell which. The time is then computed again.
+ *
+ * **The manifest.** Each primary adds its schedules again, which changes nothing if they exist. One
+ * that has left the manifest ends at its next time, so that nobody has to find its row.
+ */
+import { manifestKeyPrefix } from "../../../runtime/pure/job-key.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import { isSchedule, type Job, type Replacement } from "../core/job.ts";
+import { maxDelayMs } from "../core/limits.ts";
+import type { DemandComponents } from "../core/ports.ts";
+import type { DemandOptions, Schedule } from "../jobs/demand-options.ts";
+import type { JobStore } from "../jobs/job-store.ts";
+import type { Settler } from "./settlement.ts";
+
+/** The queue stands still while it computes their times. */
+const maxRunsPerTick = 100;
+
+/** A wall clock that is behind by at most this is waited for. Vixie cron has the same threshold. */
+const maxSkewMs = 5 * 60_000;
+
+/** An add that the queue makes itself. */
+export interface OwnAdd extends Pick<Job, "request" | "contractTag"> {
+  readonly options: AddOptions;
+  /** Only for a run: the sequence of its schedule. */
+  readonly sequence?: number;
+}
+
+/** The parts of a `DemandState` that schedules need. */
+interface QueueState {
+  readonly store: JobStore;
+  readonly settler: Settler;
+  readonly options: DemandOptions;
+  readonly components: DemandComponents;
+  readonly isEnding: boolean;
+}
+
+export class Scheduling {
+  /** If it is set, the store inserts the adds with its next write. See ../window/window.ts. */
+  unwrittenAdds: OwnAdd[] | undefined;
+  readonly #state: QueueState;
+  /** The manifest's schedules, as they were last added. */
+  #added: readonly Schedule[] | undefined;
+  /** The runs that were done here, by the unique key of a schedule of the manifest. */
+  #doneRuns = new Map<string | undefined, number>();
+
+  constructor(state: QueueState) {
+    this.#state = state;
+  }
+
+  /** Whether `run` has something to do. */
+  get isDue(): boolean {
+    const { store, options, isEnding, components } = this.#state;
+    if (isEnding || components.calendar === undefined) return false;
+    const hasNew = options.schedules !== this.#added && (options.schedules?.length ?? 0) > 0;
+    return hasNew || store.ready.dueSchedules.size > 0;
+  }
+
+  /** Adds the manifest's schedules if they have changed, and the runs that are due. */
+  run(accept: (add: OwnAdd) => void, nowMs: number): void {
+    if (!this.isDue) return;
+    const add = (it: OwnAdd): unknown => this.unwrittenAdds?.push(it) ?? accept(it);
+    const { options, store, settler } = this.#state;
+    if (options.schedules !== this.#added) this.#addManifest(add);
+    let count = 0;
+    for (const job of store.ready.dueSchedules) {
+      if (++count > maxRunsPerTick) break;
+      if (job.uniqueKey?.startsWith(manifestKeyPrefix) && !this.isInManifest(job)) {
+        const message = "the manifest no longer has the schedule";
+        settler.withdraw(job, "cancelled", { code: "CANCELLED", message }, nowMs);
+      } else this.#addRun(job, add, nowMs);
+    }
+  }
+
+  /** Gives a job that was just added its first time, if it is a schedule. */
+  start(job: Job, addedAtMs: number, nowMs: number): void {
+    if (!isSchedule(job) || job.outcome !== undefined) return;
+    const epochMs = this.#nextTime(job, this.#nowEpochMs - (nowMs - addedAtMs));
+    this.#moveOn(job, epochMs, nowMs);
+  }
+
+  /** Like `JobStore.replace`, but a schedule gets its time from its rule. */
+  replace(
+    job: Job,
+    replacement: Replacement,
+    times: { readonly addedAtMs: number; readonly readyAtMs: number },
+    nowMs: number,
+  ): void {
+    const { store } = this.#state;
+    if (!isSchedule(job)) return store.replace(job, replacement, times.readyAtMs, nowMs);
+    const { times: known, state, delayedUntilMs } = job;
+    const old = ruleOf(job);
+    // The timer stays with the time, because either may come from a wrong clock.
+    store.replace(job, replacement, state === "delayed" ? delayedUntilMs : nowMs, nowMs);
+    const { cron, timeZone } = ruleOf(job);
+    if (cron === old.cron && timeZone === old.timeZone) return;
+    const addedEpochMs = this.#nowEpochMs - (nowMs - times.addedAtMs);
+    const epochMs = this.#nextTime(job, addedEpochMs);
+    const hasCome = known !== undefined && known.nextEpochMs <= addedEpochMs;
+    if (!hasCome || epochMs === Infinity) this.#moveOn(job, epochMs, nowMs);
+  }
+
+  /** Lets a schedule that is being woken add one more run. It then finds its next time again. */
+  runNow(job: Job): void {
+    if (job.times === undefined) return;
+    const nextEpochMs = Math.min(job.times.nextEpochMs, Math.floor(this.#nowEpochMs));
+    job.times = { ...job.times, nextEpochMs };
+  }
+
+  /** Whether a job is a schedule that the manifest has, and that no program may end. */
+  isInManifest(job: Job): boolean {
+    const isIt = (it: Schedule): boolean => keyOf(it) === job.uniqueKey && it.kind === job.kind;
+    return isSchedule(job) && this.#state.options.schedules?.some(isIt) === true;
+  }
+
+  countDone({ uniqueKey, tenant }: Job): void {
+    const count = tenant === undefined ? this.#doneRuns.get(uniqueKey) : undefined;
+    if (count !== undefined) this.#doneRuns.set(uniqueKey, count + 1);
+  }
+
+  /** The manifest's schedules. Their jobs may be rows that are not loaded, so it reads none. */
+  report(): NonNullable<DemandReport["schedules"]> {
+    const { options, components } = this.#state;
+    const { calendar } = components;
+    if (calendar === undefined) return [];
+    return (options.schedules ?? []).map((it) => {
+      const { name, cron, timeZone } = it;
+      const next = new Date(calendar.nextEpochMs(it, this.#nowEpochMs)).toJSON() ?? undefined;
+      return { name, cron, timeZone, next, doneRuns: this.#doneRuns.get(keyOf(it)) ?? 0 };
+    });
+  }
+
+  get #nowEpochMs(): number {
+    return this.#state.components.calendar?.nowEpochMs() ?? 0;
+  }
+
+  #addManifest(add: (it: OwnAdd) => void): void {
+    this.#added = this.#state.options.schedules;
+    const earlierRuns = this.#doneRuns;
+    this.#doneRuns = new Map();
+    for (const schedule of this.#added ?? []) {
+      const { request, kind, cron, timeZone } = schedule;
+      const uniqueKey = keyOf(schedule);
+      this.#doneRuns.set(uniqueKey, earlierRuns.get(uniqueKey) ?? 0);
+      add({ request, contractTag: 0, options: { uniqueKey, kind, cron, timeZone } });
+    }
+  }
+
+  #addRun(job: Job, add: (it: OwnAdd) => void, nowMs: number): void {
+    const nowEpochMs = this.#nowEpochMs;
+    const dueEpochMs = job.times?.nextEpochMs ?? Infinity;
+    const followingEpochMs = this.#nextTime(job, nowEpochMs);
+    if (dueEpochMs > nowEpochMs || followingEpochMs === Infinity) {
+      const isNear = dueEpochMs - nowEpochMs <= maxSkewMs && followingEpochMs !== Infinity;
+      return this.#moveOn(job, isNear ? dueEpochMs : followingEpochMs, nowMs);
+    }
+    const runAtEpochMs = this.#lastTimeUntil(job, dueEpochMs, nowEpochMs);
+    const { sequence, request, contractTag } = job;
+    const { kind, uniqueKey, tenant, priority, maxAttempts } = job.options ?? {};
+    const options = { runAtEpochMs, kind, uniqueKey, tenant, priority, maxAttempts };
+    add({ sequence, request, contractTag, options });
+    job.times = { nextEpochMs: followingEpochMs, lastEpochMs: runAtEpochMs };
+    this.#moveOn(job, followingEpochMs, nowMs);
+  }
+
+  /** The latest time from `dueEpochMs` up to now. A gap may be years long, so it is bisected. */
+  #lastTimeUntil(job: Job, dueEpochMs: number, nowEpochMs: number): number {
+    const rule = ruleOf(job);
+    const next = (afterEpochMs: number): number =>
+      this.#state.components.calendar?.nextEpochMs(rule, afterEpochMs) ?? Infinity;
+    let last = dueEpochMs;
+    let upper = nowEpochMs;
+    for (let steps = 0; steps < 64 && next(last) <= nowEpochMs; steps++) {
+      const middle = (last + upper) / 2;
+      const time = next(middle);
+      if (time <= nowEpochMs) last = time;
+      else upper = middle;
+    }
+    return last;
+  }
+
+  /** The first time that follows both this one and the last run, unless that is from the future. */
+  #nextTime(job: Job, afterEpochMs: number): number {
+    const { lastEpochMs = -Infinity } = job.times ?? {};
+    const isTrusted = lastEpochMs <= this.#nowEpochMs + maxSkewMs;
+    const fromEpochMs = isTrusted ? Math.max(afterEpochMs, lastEpochMs) : afterEpochMs;
+    return this.#state.components.calendar?.nextEpochMs(ruleOf(job), fromEpochMs) ?? Infinity;
+  }
+
+  /** Delays a schedule until its next time. Without one, its rule is invalid, and it is dead. */
+  #moveOn(job: Job, nextEpochMs: number, nowMs: number): void {
+    const { store, settler } = this.#state;
+    // The dead schedule that this one follows is no problem any more, and cannot be redriven.
+    store.supersedeDead(job);
+    if (nextEpochMs === Infinity) {
+      const message = "the cron expression or the time zone is invalid, or its time never comes";
+      return settler.withdraw(job, "dead", { code: "INVALID_PAYLOAD", message }, nowMs);
+    }
+    job.times = { ...job.times, nextEpochMs };
+    const delayMs = Math.ceil(nextEpochMs - this.#nowEpochMs);
+    store.postpone(job, nowMs + Math.max(1, Math.min(delayMs, maxDelayMs)));
+  }
+}
+
+function keyOf({ name }: Schedule): string {
+  return manifestKeyPrefix + name;
+}
+
+function ruleOf({ options }: Job) {
+  return { cron: options?.cron ?? "", timeZone: options?.timeZone ?? "UTC" };
+}
