@@ -64,6 +64,7 @@ export type {
   ListJobsOptions,
   RedriveOptions,
   RedriveResult,
+  Schedule,
 } from "./work/admin.ts";
 export type {
   EraseOptions,

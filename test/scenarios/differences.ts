@@ -30,6 +30,10 @@ export const differences = {
         "2,000 tenants have delayed jobs, they take turns in that, in the order of their names.",
     },
     {
+      subject: "schedules",
+      text: "One that is due waits behind its tenant's backlog or pause.",
+    },
+    {
       subject: "a kind without a worker",
       text:
         "Once workers have given back 100 jobs of a kind and run none, each job that they give " +
@@ -122,10 +126,17 @@ export const differences = {
       text: "They are checked and recorded, but no job expires.",
     },
     {
+      subject: "schedules",
+      lacks: "cron",
+      text:
+        "They are recorded, but their expressions and zones are not read, so they have no next " +
+        'time. One adds a run only at `redrive_many(state="delayed", is_schedule=True)`.',
+    },
+    {
       subject: "the Demand's settings",
       lacks: "manifests",
       text:
-        "No manifest is read, so any name is a Demand, and there are no limits, no schedules and " +
+        "No manifest is read, so any name is a Demand, and there are no limits and " +
         "no backoff. A job that has failed is `ready` for the next run, unless its error has a " +
         "delay. To limit the attempts of all jobs, set the environment's `max_attempts`.",
     },

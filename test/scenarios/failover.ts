@@ -63,24 +63,6 @@ failover.scenario("a worker's pause goes on for the rest of its time", async (qu
 });
 
 failover.scenario(
-  "a schedule adds the last time that it missed, and none while its job waits",
-  { spec: { schedules: [{ name: "tidy", cron: "@hourly", request: '{"result":7}' }] } },
-  async (queue) => {
-    await queue.pause();
-    for (const hours of [3, 0, 2]) {
-      await queue.restart(hours * hourMs);
-      await queue.wait(200);
-      expect(await queue.counts()).toEqual({ ready: 1 });
-    }
-    const [id = ""] = await queue.ids();
-    await queue.resume();
-    expect(await queue.result(id)).toEqual({ result: 7 });
-    await queue.restart(hourMs);
-    await queue.until(() => queue.events("started").length === 2);
-  },
-);
-
-failover.scenario(
   "a primary that was replaced stores no result and starts no job, and the next one does",
   { needs: ["sql"], concurrency: 2 },
   async (queue) => {

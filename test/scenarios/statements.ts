@@ -94,7 +94,7 @@ rule("a statement is refused in an old term, and after a restart of the server",
   const term = await bare.claim();
   const id = await bare.add("ordering_key => 'account'");
   const codesIn = async (held: number) => [
-    await refusalOf(bare.call("start", held, 0)),
+    await refusalOf(bare.call("start", held)),
     await refusalOf(bare.call("block", held, [id], 9)),
     await refusalOf(bare.write(held, [])),
     await refusalOf(bare.write(held, [], [], {})),
@@ -359,10 +359,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
   const text = `select spillway.write($1, $2, $3, '{done, done}', ${"null, ".repeat(11)} $4)`;
   const pause = { states: [{ sequence: 1, record: "" }] };
   const [{ write }] = await queue.sql(text, demands, terms, [ids[0], ids[2]], [null, pause]);
-  expect(write).toMatchObject([
-    { freed: [{ key: "f0" }] },
-    { freed: [{ key: "f1" }], spareRows: [] },
-  ]);
+  expect(write).toMatchObject([{ freed: [{ key: "f0" }] }, { freed: [{ key: "f1" }] }]);
   const records = "select demand from spillway.records where demand = any ($1)";
   expect(await queue.sql(records, demands)).toEqual([{ demand: demands[1] }]);
 });

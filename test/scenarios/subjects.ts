@@ -21,6 +21,7 @@ import { outcomes } from "./outcomes.ts";
 import { retention } from "./retention.ts";
 import { room } from "./room.ts";
 import { runScenario, type Target } from "./rig/scenario.ts";
+import { schedules } from "./schedules.ts";
 import { slots } from "./slots.ts";
 import { statements } from "./statements.ts";
 import { steps } from "./steps.ts";
@@ -40,6 +41,7 @@ export const subjects = [
   tenants,
   erasure,
   times,
+  schedules,
   filters,
   keyScopes,
   changes,

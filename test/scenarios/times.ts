@@ -1,4 +1,4 @@
-/** Delays, deadlines, the delays of retries, and schedules. */
+/** Delays, deadlines, and the delays of retries. */
 import { expect } from "vitest";
 import type { JobState } from "../../sidecar/work/core/job.ts";
 import type { Queue } from "./rig/queue.ts";
@@ -83,23 +83,5 @@ times.scenario(
   async (queue) => {
     await queue.seen("started", await queue.add({ hang: true }, { maxAttempts: 1 }));
     await expectChange(queue, 2_000, ["running", "dead"]);
-  },
-);
-
-times.scenario(
-  "a schedule adds a job at its time",
-  {
-    needs: ["clock"],
-    spec: {
-      schedules: [{ name: "tidy", kind: "tidy", cron: "* * * * *", request: '{"result":7}' }],
-    },
-  },
-  async (queue) => {
-    const dueEpochMs = Math.ceil(queue.nowEpochMs / 60_000) * 60_000;
-    await queue.wait(dueEpochMs - queue.nowEpochMs + 200);
-    const scheduledAt = new Date(dueEpochMs).toISOString();
-    expect(queue.events("started")).toMatchObject([{ kind: "tidy", scheduledAt }]);
-    const [id = ""] = await queue.ids({ kind: "tidy" });
-    expect(await queue.result(id)).toEqual({ result: 7 });
   },
 );

@@ -18,3 +18,14 @@ def test_a_unique_key_reaches_the_database_with_its_options(
     mails.add_in_transaction(connection, "a", unique_key="u", if_exists=given, delay_seconds=2)
     _, parameters = connection.cursor().__enter__().execute.call_args.args
     assert parameters[-3:] == ["u", sent, 2_000]
+
+
+def test_a_schedule_reaches_the_database_with_its_rule(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SPILLWAY_SOCKET", "/nowhere")
+    connection = MagicMock(["cursor"])
+    mails = spillway.Demand("mails")
+    mails.add_in_transaction(connection, "a", unique_key="u", cron="@daily", time_zone="Asia/Tokyo")
+    statement, parameters = connection.cursor().__enter__().execute.call_args.args
+    sent = statement % tuple(parameters)
+    assert "cron => @daily::" in sent
+    assert "time_zone => Asia/Tokyo::" in sent

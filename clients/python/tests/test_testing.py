@@ -316,3 +316,29 @@ def test_a_job_polls_until_a_time_after_its_add(environment: Environment) -> Non
 
     environment.workers.append(worker_of(MAIL, poll))
     assert (mails.add(None).result(), environment.added(mails)[0].attempts) == (1, 1_001)
+
+
+def test_a_schedule_adds_a_run_only_at_a_redrive(environment: Environment) -> None:
+    environment.workers.append(worker_of(MAIL, str.upper))
+    mails.add("a", unique_key="daily", cron="0 9 * * *", time_zone="Europe/Berlin", tenant="acme")
+    environment.advance(7 * 86_400)
+    [schedule] = environment.added(mails)
+    mails.redrive_many(state="delayed", is_schedule=True)
+    environment.run()
+    _, run = environment.added(mails)
+    assert (schedule.state, schedule.options.get("cron")) == ("delayed", "0 9 * * *")
+    assert run.options == {"unique_key": "daily", "tenant": "acme"}
+    assert mails.result(run.id) == "A"
+
+
+def test_no_wait_for_the_result_of_a_schedule_hangs(environment: Environment) -> None:
+    daily: spillway.AddOptions = {"unique_key": "daily", "cron": "@daily"}
+    with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
+        mails.add_and_wait("a", **daily)
+    assert environment.added(mails) == []
+    handle = mails.add("a", **daily)
+    for it in (handle, mails.add_in_transaction(Mock(["cursor"]), "a", **daily)):
+        with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
+            it.result()
+    with pytest.raises(TimeoutError):
+        mails.result(handle.id)

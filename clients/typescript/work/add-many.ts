@@ -5,6 +5,7 @@ import { apiLimits } from "../../../sidecar/http/limits.ts";
 import { brandError } from "../error-brand.ts";
 import { JobError, type Refusal } from "./job-error.ts";
 import type { JobHandle } from "./job-handle.ts";
+import type { JobOptions } from "./job-options.ts";
 import type { Submission } from "./producer.ts";
 
 /** A request of `addMany` that has no job, or may have none. */
@@ -87,18 +88,18 @@ const notSent = { code: "NOT_SENT", message: "It was not sent, because an earlie
 export async function addMany<Req, Res>(
   requests: Iterable<Req> | AsyncIterable<Req>,
   add: (request: Req, index: number) => Submission,
-  handleOf: (id: string) => JobHandle<Res>,
+  handleOf: (id: string, options: JobOptions) => JobHandle<Res>,
 ): Promise<JobHandle<Res>[]> {
   const jobs: (JobHandle<Res> | undefined)[] = [];
   const failed: FailedAdd<Req>[] = [];
   const pending = { count: 0, bytes: 0, wake: (): void => undefined };
   const response = () => new Promise<void>((resolve) => (pending.wake = resolve));
   const start = (request: Req, index: number): void => {
-    const { accepted, sizeBytes } = add(request, index);
+    const { accepted, sizeBytes, options } = add(request, index);
     pending.count += 1;
     pending.bytes += sizeBytes;
     void accepted.then((id: string | Refusal) => {
-      if (typeof id === "string") jobs[index] = handleOf(id);
+      if (typeof id === "string") jobs[index] = handleOf(id, options);
       else failed.push({ index, request, error: new JobError(id) });
       pending.count -= 1;
       pending.bytes -= sizeBytes;

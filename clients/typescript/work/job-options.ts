@@ -1,7 +1,11 @@
 /** The options of a job, and the checks that come before it is sent. */
 import { types } from "node:util";
 import type { Add } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { validateKey, validateKind } from "../../../runtime/pure/job-key.ts";
+import {
+  validateKey,
+  validateKind,
+  validateScheduleOptions,
+} from "../../../runtime/pure/job-key.ts";
 import type { OptionTypes } from "../option-types.ts";
 import type { SystemError } from "./outcome.ts";
 import { validatePayloadSize } from "./work-backend.ts";
@@ -29,6 +33,14 @@ export interface JobOptions {
    * and changes nothing. @default "replace"
    */
   readonly ifExists?: "keep" | "replace";
+  /**
+   * With `uniqueKey`, the job is a schedule. It never runs and has no result, but adds a run at
+   * each time of this expression, such as `0 9 * * 1`. Another add with the key changes it. It
+   * takes no `delayMs`, `runAt`, `deadlineMs` or `idempotencyKey`.
+   */
+  readonly cron?: string;
+  /** The IANA time zone of `cron`, such as `Europe/Berlin`. @default "UTC" */
+  readonly timeZone?: string;
   /** 0 to 9, and 9 is the most urgent. @default 4 */
   readonly priority?: number;
   /** The job does not start before this time has passed. At most 366 days. */
@@ -41,8 +53,11 @@ export interface JobOptions {
   readonly traceparent?: string;
 }
 
-/** The options of a job in a batch. It needs no key against repeats, and may have none. */
-export type BatchJobOptions = Omit<JobOptions, "idempotencyKey" | "uniqueKey" | "ifExists">;
+/** The options of a job in a batch. It has no key against repeats, and is no schedule. */
+export type BatchJobOptions = Omit<
+  JobOptions,
+  "idempotencyKey" | "uniqueKey" | "ifExists" | "cron" | "timeZone"
+>;
 
 /** One page of the requests of a batch. */
 export interface BatchPage<Req, Cursor> {
@@ -69,6 +84,8 @@ export const jobOptionTypes: OptionTypes<JobOptions> = {
   orderingKey: "string",
   tenant: "string",
   uniqueKey: "string",
+  cron: "string",
+  timeZone: "string",
   priority: "number",
   delayMs: "number",
   runAt: "unchecked",
@@ -88,6 +105,7 @@ export function validateAdd(request: Uint8Array, options: JobOptions): SystemErr
     validateKey("tenant", options.tenant) ??
     validateKey("uniqueKey", options.uniqueKey) ??
     validateIfExists(options) ??
+    validateSchedule(options) ??
     validateKind(options.kind) ??
     validateUint32("maxAttempts", options.maxAttempts, "a whole number from 1 to 100") ??
     validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
@@ -115,6 +133,8 @@ export function addMessage(request: Uint8Array, options: JobOptions): Add {
       orderingKey: options.orderingKey,
       tenant: options.tenant,
       uniqueKey: options.uniqueKey,
+      cron: options.cron,
+      timeZone: options.timeZone,
       priority: options.priority,
       delayMs: roundUp(options.delayMs),
       runAtEpochMs: options.runAt?.getTime(),
@@ -135,6 +155,11 @@ function validateIfExists({ ifExists, uniqueKey }: JobOptions): string | undefin
   }
   const needsKey = "ifExists needs a uniqueKey, by which the existing job is found.";
   return uniqueKey === undefined ? needsKey : undefined;
+}
+
+function validateSchedule(options: JobOptions): string | undefined {
+  if ((options.cron ?? options.timeZone) === undefined) return undefined;
+  return validateScheduleOptions({ ...options, runAtEpochMs: options.runAt });
 }
 
 function validateMs(name: string, ms: number | undefined, allowed: string): string | undefined {

@@ -12,7 +12,7 @@ export const addBystander = `do $$ begin
   from unnest(enum_range(null::spillway.state)) state, unnest(array['', 'account']) key;
   update spillway.jobs set idempotency_key = 'same', receipt = 'same', kind = null where row_id = 1;
   insert into spillway.records
-    select -1, row_id, 'epoch', row_id, 'no record' from spillway.jobs where demand = -1;
+    select -1, row_id, 'epoch', 'no record' from spillway.jobs where demand = -1;
   insert into spillway.batches (demand, id, moved_at, is_sealed)
     values (-1, 'send', 'epoch', false), (-1, 'saved', 'epoch', true);
 end $$`;

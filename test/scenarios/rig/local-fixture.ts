@@ -45,7 +45,7 @@ export class LocalFixture implements Fixture {
   readonly sql: Fixture["sql"];
   readonly #time: VirtualTime;
   readonly #setup: DriverSetup;
-  readonly #resources: WorkResources;
+  readonly #resourcesOf: (spec: Json) => WorkResources;
   readonly #random = new SeededRandom(1);
   readonly #realNow = Date.now;
   readonly #queries = vi.spyOn(Connection.prototype, "queryLate");
@@ -53,13 +53,17 @@ export class LocalFixture implements Fixture {
   readonly #sqlErrors: unknown[] = [];
   /** Only the statements of a scenario may end a term. */
   readonly #mayBeFenced: boolean;
+  #resources: WorkResources;
+  #wallClockShiftMs = 0;
   #isCutOff = false;
   #running: { readonly node: Node; readonly driver: Driver };
 
   private constructor(setup: DriverSetup, scenario: Scenario, database?: LocalDatabase) {
     this.#time = database?.time ?? new VirtualTime();
     this.#setup = setup;
-    this.#resources = resourcesOf(scenario, database === undefined ? "Memory" : "Postgres");
+    const store = database === undefined ? "Memory" : "Postgres";
+    this.#resourcesOf = (spec) => resourcesOf({ ...scenario, spec }, store);
+    this.#resources = this.#resourcesOf(scenario.spec);
     this.#mayBeFenced = scenario.needs.includes("sql");
     this.sql = database?.query;
     // All scenarios begin 2 s before a full minute, so none depends on those before it.
@@ -92,6 +96,15 @@ export class LocalFixture implements Fixture {
     await this.#awaitPrimary();
   }
 
+  shiftWallClock(byMs: number): void {
+    this.#wallClockShiftMs += byMs;
+  }
+
+  apply(spec: Json): void {
+    this.#resources = this.#resourcesOf(spec);
+    this.#running.node.configure(this.#resources, []);
+  }
+
   async close(): Promise<void> {
     try {
       await this.#kill();
@@ -105,7 +118,8 @@ export class LocalFixture implements Fixture {
   #start() {
     const time = this.#time;
     this.#isCutOff = false;
-    const clocks = { clock: time, wallClock: time, timers: time };
+    const wallClock = { nowEpochMs: () => time.nowEpochMs() + this.#wallClockShiftMs };
+    const clocks = { clock: time, wallClock, timers: time };
     // Each backoff is nearly the longest, but each term still gets sequences of its own.
     const random = { next: () => 1 - (1 - this.#random.next()) / 1e6 };
     const node = createLoneNode({ ...clocks, onQueueRan: time.stir, onIncompatible() {} }, random);

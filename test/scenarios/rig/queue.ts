@@ -29,11 +29,14 @@ export interface Fixture {
   wait(durationMs: number): Promise<void>;
   sql?: (text: string, values: unknown[]) => Promise<Json[]>;
   restart?: (downMs: number) => Promise<void>;
+  shiftWallClock?: (byMs: number) => void;
+  apply?: (spec: Json) => void;
   close(): Promise<void>;
 }
 
 const pollMs = 50;
 const maxPolls = 1_200;
+const needsLocalNode = "The scenario must need `clock`, and `cron` or `manifests`.";
 
 /** The Demand of one scenario, which has one worker. */
 export class Queue {
@@ -181,6 +184,18 @@ export class Queue {
   restart(downMs = 0): Promise<void> {
     if (this.#fixture.restart === undefined) throw new Error("The scenario must need `restart`.");
     return this.#fixture.restart(downMs);
+  }
+
+  /** Sets the node's wall clock forward or back. Its timers, and all other clocks, stay. */
+  shiftWallClock(byMs: number): void {
+    if (this.#fixture.shiftWallClock === undefined) throw new Error(needsLocalNode);
+    this.#fixture.shiftWallClock(byMs);
+  }
+
+  /** Replaces the fields of the Demand's manifest. */
+  apply(spec: Json): void {
+    if (this.#fixture.apply === undefined) throw new Error(needsLocalNode);
+    this.#fixture.apply(spec);
   }
 
   #method<Name extends keyof Demand & string>(name: Name): Demand<Task>[Name] {

@@ -39,6 +39,7 @@ from spillway._jobs import (
     JobStatus,
     Outcome,
     RedriveResult,
+    Schedule,
 )
 from spillway._tenants import (
     AsyncTenant,
@@ -83,6 +84,7 @@ __all__ = [
     "RedriveResult",
     "RejectError",
     "RetryableError",
+    "Schedule",
     "SpillwayError",
     "StepError",
     "Tenant",

@@ -9,6 +9,13 @@ from spillway._errors import SpillwayError, check_option, check_text, check_whol
 from spillway._stream import MAX_COMMAND_BYTES
 from spillway.app.v1 import work_pb2 as pb
 
+NO_RESULT = "A schedule never runs, so it has no result. Do not wait for one: its runs have them."
+
+_TEXT_OPTIONS = ("tenant", "kind", "cron", "time_zone", "traceparent")
+_NOT_IN_SCHEDULE = ("delay_seconds", "run_at", "deadline_seconds", "idempotency_key")
+# Source: runtime/pure/job-key.ts.
+_MANIFEST_KEY_PREFIX = "spec.schedules/"
+
 
 class AddOptions(TypedDict, total=False):
     """The keyword arguments of an add. None is the same as leaving one out."""
@@ -30,6 +37,12 @@ class AddOptions(TypedDict, total=False):
     if_exists: Literal["keep", "replace"] | None
     """With `keep`, an add gets the handle of the job with its `unique_key` that waits or runs, and
     changes nothing. Default: `replace`."""
+    cron: str | None
+    """With `unique_key`, the job is a schedule. It never runs and has no result, but adds a run at
+    each time of this expression, such as `0 9 * * 1`. Another add with the key changes it. It takes
+    no delay, `run_at`, deadline, `idempotency_key` or `watch`."""
+    time_zone: str | None
+    """The IANA time zone of `cron`, such as `Europe/Berlin`. Default: UTC."""
     priority: int | None
     """From 0 to 9, and 9 is the most urgent. Default: 4."""
     delay_seconds: float | None
@@ -58,7 +71,7 @@ def check_add_options(options: Mapping[str, object]) -> None:
                 check_whole(name, value, 0, 9)
             elif name == "max_attempts":
                 check_whole(name, value, 1, 100)
-            elif name.endswith("_key") or name in ("tenant", "kind", "traceparent"):
+            elif name.endswith("_key") or name in _TEXT_OPTIONS:
                 check_text(name, value)
             elif name == "if_exists":
                 check_option(name, value, value in ("keep", "replace"), "keep or replace")
@@ -89,7 +102,10 @@ def encode_add(
     """Raises `SpillwayError` if no queue would accept the job."""
     check_add_options(options)
     payload = encode_request(contract, request)
+    if options.get("watch") and options.get("cron") is not None:
+        raise SpillwayError("INVALID_ARGUMENT", NO_RESULT)
     try:
+        _check_schedule(options)
         if options.get("if_exists") and options.get("unique_key") is None:
             raise ValueError("if_exists needs a unique_key, by which the existing job is found")
         delay, deadline = options.get("delay_seconds"), options.get("deadline_seconds")
@@ -98,6 +114,8 @@ def encode_add(
             ordering_key=options.get("ordering_key"),
             tenant=options.get("tenant"),
             unique_key=options.get("unique_key"),
+            cron=options.get("cron"),
+            time_zone=options.get("time_zone"),
             kind=options.get("kind"),
             max_attempts=options.get("max_attempts"),
             priority=options.get("priority"),
@@ -122,6 +140,19 @@ def encode_add(
             f"{MAX_COMMAND_BYTES}. Send less, for example a link to the data.",
         )
     return add
+
+
+def _check_schedule(options: AddOptions) -> None:
+    """It does not parse the expression or the time zone."""
+    if options.get("cron") is None:
+        if options.get("time_zone") is not None:
+            raise ValueError("time_zone is that of cron. Give both, or neither")
+    elif (key := options.get("unique_key")) is None:
+        raise ValueError("cron needs a unique_key, by which the schedule is changed and cancelled")
+    elif key.startswith(_MANIFEST_KEY_PREFIX):
+        raise ValueError(f"only a manifest's schedule has a key with {_MANIFEST_KEY_PREFIX} first")
+    elif name := next((it for it in _NOT_IN_SCHEDULE if options.get(it) is not None), None):
+        raise ValueError(f"a schedule takes no {name}. Leave it out")
 
 
 def _epoch_ms(run_at: datetime | None) -> int | None:

@@ -55,6 +55,9 @@ class JobFilter(TypedDict, total=False):
     """Without `kind`, it selects jobs of all kinds. Without `state`, also ended ones."""
     ordering_key: str | None
     """Like `idempotency_key` and `unique_key`, it must not be empty."""
+    is_schedule: bool | None
+    """Whether the job is a schedule that is open or dead. A run is none. Without this field, a
+    cancel skips schedules, unless it has `ids` or `unique_key`."""
     code: str | None
     """The code of the job's error, or of its last attempt's."""
     older_than_seconds: float | None
@@ -167,6 +170,9 @@ def _encode_filter(filter: Mapping[str, Any], *, changes: bool) -> pb.JobFilter:
                 check_option(name, value, not changes, "a value, or be left out")
             elif name == "all":
                 check_option(name, value, isinstance(value, bool), "True or False")
+            elif name == "is_schedule":
+                check_option(name, value, isinstance(value, bool), "True or False")
+                sent.is_schedule = value
             elif name == "older_than_seconds":
                 check_seconds(name, value)
                 sent.older_than_ms = value * 1000

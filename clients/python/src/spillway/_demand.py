@@ -9,7 +9,13 @@ from contextvars import copy_context
 from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack, cast
 
 from spillway._add_many import ManyAdds
-from spillway._add_options import AddOptions, check_add_options, encode_add, pop_traceparent
+from spillway._add_options import (
+    NO_RESULT,
+    AddOptions,
+    check_add_options,
+    encode_add,
+    pop_traceparent,
+)
 from spillway._admin import Admin, JobFilter, OnProgress
 from spillway._connections import Connection, select_id, select_id_async
 from spillway._contract import Contract, JsonContract, Request, Result
@@ -42,10 +48,13 @@ class _JobHandle(Generic[Result]):
         producer: Producer | None,
         id: str,
         entry: Entry | None = None,
+        *,
+        is_schedule: bool = False,
     ) -> None:
         """Only a Demand makes a handle. @private."""
         self._demand, self._own_producer, self._id = demand, producer, id
         self._entry = entry if entry and entry.is_watched else None
+        self._is_schedule = entry.is_schedule if entry else is_schedule
 
     @property
     def _producer(self) -> Producer:
@@ -64,6 +73,9 @@ class _JobHandle(Generic[Result]):
 
     def _watch(self) -> Entry:
         """Returns the entry that gets the outcome. A forked child watches on its own stream."""
+        if self._is_schedule:
+            self._entry = Entry(None)
+            self._entry.end = SpillwayError("INVALID_ARGUMENT", NO_RESULT)
         if self._entry and self._entry.has_ended():
             return self._entry
         if self._producer.is_inherited():
@@ -89,7 +101,8 @@ class JobHandle(_JobHandle[Result]):
         Raises:
             WorkerError: The worker rejected the job, or its last attempt failed.
             SpillwayError: For example `CANCELLED`, `DEADLINE_EXCEEDED` or `QUEUE_LOST`. It is
-                `OUTCOME_DROPPED` if the wait began after the Demand's `retention`.
+                `OUTCOME_DROPPED` if the wait began after the Demand's `retention`, and
+                `INVALID_ARGUMENT` for a schedule, which has no result.
             TimeoutError: The job continues, and you can wait again.
         """
         return self.outcome(timeout).result()
@@ -176,7 +189,8 @@ class _Demand(Generic[Request, Result]):
             socket: The path of the sidecar's socket. Default: `SPILLWAY_SOCKET`.
             on_outcome: Gets the outcome of each add, one at a time, in a thread, and in a fresh
                 copy of the present `contextvars`. If it is asynchronous, it runs in the event loop
-                that uses an `AsyncDemand`, or else in one of its own.
+                that uses an `AsyncDemand`, or else in one of its own. It gets neither the end of
+                a schedule nor the outcomes of its runs.
         """
         check_connection(name, contract, socket)
         contract = contract or JsonContract(name)
@@ -345,7 +359,7 @@ class _Demand(Generic[Request, Result]):
 
     def _entry(self, request: Request, options: AddOptions, traceparent: str | None) -> Entry:
         add = encode_add(self._contract, request, options, traceparent)
-        if self._on_outcome:
+        if self._on_outcome and not add.options.HasField("cron"):
             add.without_outcome = False
         return Entry(add, len(add.request), options if _Demand._stand_in else None)
 
@@ -404,7 +418,7 @@ class Demand(_Demand[Request, Result]):
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.id is None:
                 traced.id = select_id(connection, STATEMENT, parameters)
-        return JobHandle(self, None, traced.id)
+        return JobHandle(self, None, traced.id, is_schedule=bool(options.get("cron")))
 
     def add_and_wait(
         self, request: Request, *, timeout: float | None = None, **options: Unpack[AddOptions]
@@ -463,6 +477,8 @@ class Demand(_Demand[Request, Result]):
 
     def result(self, id: str, timeout: float | None = None) -> Result:
         """Waits like `JobHandle.result` for a job of this Demand, whichever pod has added it.
+
+        A schedule has no result, so a wait for its id lasts until it ends.
 
         Raises:
             SpillwayError: Also `UNKNOWN_JOB`, for any text that is not such a job's id.
@@ -596,7 +612,7 @@ class Demand(_Demand[Request, Result]):
         """Tries the dead jobs again that match the filter. It works like `cancel_many`.
 
         They keep their saved steps, unless `restart` is True. With `state="delayed"`, it starts the
-        jobs that wait for a retry.
+        jobs that wait for a retry, or with `is_schedule=True` lets schedules add a run now.
         """
         return run(Admin(self._call).redrive(filter, limit, on_progress, restart))
 
@@ -659,7 +675,7 @@ class AsyncDemand(_Demand[Request, Result]):
         with self._adding_row(connection, request, options) as (parameters, traced):
             if traced.id is None:
                 traced.id = await select_id_async(connection, STATEMENT, parameters)
-        return AsyncJobHandle(self, None, traced.id)
+        return AsyncJobHandle(self, None, traced.id, is_schedule=bool(options.get("cron")))
 
     async def add_and_wait(self, request: Request, **options: Unpack[AddOptions]) -> Result:
         """Adds a job and returns its result. Limit the call with `asyncio.timeout`."""

@@ -59,6 +59,23 @@ class JobBatch:
 
 
 @dataclass(frozen=True)
+class Schedule:
+    """The rule of a job that was added with `cron`.
+
+    Attributes:
+        unique_key: An add with this key changes the schedule. A cancel with it also ends its runs.
+        cron: As in its last add.
+        time_zone: As in its last add, or UTC.
+        next: Its next time, in UTC. It is None if the schedule is dead, and in a test environment.
+    """
+
+    unique_key: str
+    cron: str
+    time_zone: str
+    next: datetime | None
+
+
+@dataclass(frozen=True)
 class JobStatus(Generic[Request, Result]):
     """A job at the moment of its lookup or its list.
 
@@ -70,6 +87,7 @@ class JobStatus(Generic[Request, Result]):
         batch_id: The batch that has added it.
         batches: Those that it has begun as a parent, also once it has ended. A list has none.
         tenant: Only a list has it.
+        schedule: Only for a schedule that is open or dead. Its runs have none.
         created_at: When it was added, in UTC.
         attempts: The attempts that have begun since it was added or last redriven.
         failed_attempts: How many of them have failed since the last one that saved something new.
@@ -86,6 +104,7 @@ class JobStatus(Generic[Request, Result]):
     batch_id: str | None
     batches: tuple[JobBatch, ...]
     tenant: str | None
+    schedule: Schedule | None
     created_at: datetime
     attempts: int
     failed_attempts: int
@@ -196,6 +215,7 @@ def read_status(
         batch_id=job.batch or None,
         batches=tuple(JobBatch(it.name, it.demand, it.id) for it in job.batches),
         tenant=job.tenant or None,
+        schedule=_read_schedule(job.schedule) if job.HasField("schedule") else None,
         created_at=datetime.fromtimestamp(job.created_epoch_ms / 1000, UTC),
         attempts=job.attempts,
         failed_attempts=job.failed_attempts,
@@ -204,6 +224,11 @@ def read_status(
         failure=failure,
         outcome=outcome,
     )
+
+
+def _read_schedule(sent: pb.Schedule) -> Schedule:
+    time = datetime.fromtimestamp(sent.next_epoch_ms / 1000, UTC) if sent.next_epoch_ms else None
+    return Schedule(sent.unique_key, sent.cron, sent.time_zone, time)
 
 
 def read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome[Result]:

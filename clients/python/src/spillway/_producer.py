@@ -88,6 +88,7 @@ class Entry:
         self.may_be_shared = add is not None and bool(
             add.options.idempotency_key or add.options.unique_key
         )
+        self.is_schedule = add is not None and add.options.HasField("cron")
         self.id = ""
         self.end: pb.Outcome | SpillwayError | None = None
         self.waiters: list[threading.Event | asyncio.Future[None]] = []
@@ -182,7 +183,7 @@ class Producer(Stream):
         with self.lock:
             if self._is_closed:
                 raise closed_error()
-            entry.goes_to_handler = self._handler is not None
+            entry.goes_to_handler = self._handler is not None and not entry.is_schedule
             self._unanswered[self._register(entry)] = entry
             self._backlog.append(entry)
 
@@ -580,7 +581,7 @@ class Producer(Stream):
 def _error_of(refusal: Refusal) -> SpillwayError:
     # The sidecar names the options as JSON does.
     message = re.sub(r"(?<=[a-z])Key\b", "_key", refusal.message)
-    error = SpillwayError(refusal.code, message)
+    error = SpillwayError(refusal.code, message.replace("timeZone", "time_zone"))
     error.retry_after_seconds = refusal.retry_after_ms / 1000 or None
     return error
 

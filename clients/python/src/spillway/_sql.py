@@ -21,6 +21,7 @@ STATEMENT = """select spillway.add(
     (%s::float operator(pg_catalog.*) interval '1 ms'),
   %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text,
   kind => %s::pg_catalog.text, max_attempts => %s::int,
+  cron => %s::pg_catalog.text, time_zone => %s::pg_catalog.text,
   unique_key => %s::pg_catalog.text, if_exists => %s::pg_catalog.text,
   delay => %s::float operator(pg_catalog.*) interval '1 ms') as id"""
 
@@ -34,6 +35,8 @@ _FIELDS = (
     "traceparent",
     "kind",
     "max_attempts",
+    "cron",
+    "time_zone",
     "unique_key",
     "if_exists",
     "delay_ms",

@@ -18,6 +18,8 @@ _FORMS = {
     "batch": (r"[1-4]\.[-\w]+\.\d+\.[ -~]+", "the id of a batch"),
     "code": _KEY,
     "reason": _KEY,
+    "cron": _KEY,
+    "time_zone": _KEY,
 }
 _STATES = {
     "count": tuple(pb.JobCounts.DESCRIPTOR.fields_by_name),

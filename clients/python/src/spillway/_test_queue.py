@@ -42,7 +42,7 @@ class AddedJob:
         options: The options of the add that were not None, except for `watch`.
         batch_id: The batch that has added it, or None.
         state: One of the states of `JobStatus`. It is `ready` while it waits for a run, and
-            `delayed` while it waits for the clock.
+            `delayed` while it waits for the clock. A schedule stays `delayed`.
         attempts: The attempts that have begun. Each end of a sleep begins one.
         outcome: None until the job has finished.
     """
@@ -69,6 +69,13 @@ class AddedJob:
         self._failed_attempts = self._all_failures = 0
         self._pauses = 0
         self._is_discarded = self._is_retry = self._is_sleep = self._is_woken = False
+        self._goes_to_handler = self.batch_id is None and "cron" not in self.options
+
+    def _is_schedule(self) -> bool:
+        return "cron" in self.options and self.outcome is None
+
+    def _waits_for_clock(self) -> bool:
+        return self.state == "delayed" and not self._is_schedule()
 
     def _tenant(self) -> _TenantKey:
         return self._demand.name, self._add.options.tenant
@@ -92,7 +99,7 @@ class AddedJob:
         error, self._failed_epoch_ms = self.outcome.error, now_epoch_ms
         self._failure = None if error is None else {"code": error.code, "message": error.message}
         handler, context = self._demand._on_outcome, self._demand._context.copy()
-        if handler is None or self.batch_id is not None or self._run > 1:
+        if handler is None or not self._goes_to_handler or self._run > 1:
             return None
         returned = context.run(handler, self.outcome)
         return await_in(context, returned) if inspect.isawaitable(returned) else None
@@ -115,6 +122,8 @@ class AddedJob:
 
     def _status(self, *, is_listed: bool) -> pb.JobStatus:
         has_request = self.state == "dead" or (is_listed and self.outcome is None)
+        options = self._add.options
+        rule = {"cron": options.cron, "time_zone": options.time_zone or "UTC"}
         return pb.JobStatus(
             id=self.id,
             state=self.state,
@@ -122,6 +131,7 @@ class AddedJob:
             batch=self.batch_id,
             batches=None if is_listed else self._batches(),
             tenant=self._add.options.tenant if is_listed else None,
+            schedule={"unique_key": options.unique_key, **rule} if self._is_schedule() else None,
             created_epoch_ms=self._created_epoch_ms,
             attempts=self.attempts,
             failed_attempts=self._failed_attempts,
@@ -159,6 +169,8 @@ class Queues:
         request = demand._contract.decode_request(add.request)
         job = AddedJob(entry.id, request, options, demand, entry, add, now_epoch_ms, batch_id)
         job._wait(now_epoch_ms, round(delay_seconds * 1000))
+        if job._is_schedule():
+            job.state = "delayed"
         return job
 
     def find(self, name: str, job_id: str) -> AddedJob | None:
@@ -167,7 +179,7 @@ class Queues:
 
     def next_wake_epoch_ms(self) -> float:
         """Returns the first end of a delay or of a tenant's pause, or infinity."""
-        wakes = [it._wake_epoch_ms for it in self.jobs if it.state == "delayed"]
+        wakes = [it._wake_epoch_ms for it in self.jobs if it._waits_for_clock()]
         return min([*wakes, *map(end_of, self.tenant_pauses.values())], default=math.inf)
 
     def move_clock(self, epoch_ms: float) -> None:
@@ -177,7 +189,7 @@ class Queues:
             if end_of(pause) <= self.now_epoch_ms:
                 del self.tenant_pauses[tenant]
         for job in self.jobs:
-            if job.state == "delayed" and job._wake_epoch_ms <= self.now_epoch_ms:
+            if job._waits_for_clock() and job._wake_epoch_ms <= self.now_epoch_ms:
                 job.state = "ready"
 
     def held_back_by(self, tenant: _TenantKey) -> list[str]:
@@ -245,6 +257,7 @@ class Queues:
             "idempotency_key": job._add.options.idempotency_key,
             "unique_key": job._add.options.unique_key,
             "ordering_key": job._add.options.ordering_key,
+            "is_schedule": job._is_schedule(),
             "code": job._failure and job._failure["code"],
         }
         return (
@@ -277,10 +290,13 @@ class Queues:
             self._seal(name, bulk.filter.batch)
         jobs = [it for it in self.jobs if self._matches(it, name, bulk.filter)]
         if action == "cancel":
+            ends_schedules = not {"is_schedule", "unique_key", "ids"}.isdisjoint(fields)
             jobs = [it for it in jobs if it.outcome is None]
+            jobs = [it for it in jobs if ends_schedules or not it._is_schedule()]
         elif action in ("redrive", "discard"):
             wakes = bulk.filter.state == "delayed"
-            jobs = [it for it in jobs if (it._is_retry if wakes else it.state == "dead")]
+            if not (wakes and bulk.filter.is_schedule):
+                jobs = [it for it in jobs if (it._is_retry if wakes else it.state == "dead")]
         jobs = jobs[: bulk.limit] if bulk.HasField("limit") else jobs
         counts = Counter(it.state for it in jobs)
         if action == "erase":
@@ -288,6 +304,8 @@ class Queues:
         for job in jobs:
             if action == "cancel":
                 self._cancel(job)
+            elif action == "redrive" and job._is_schedule():
+                self._add_run(job)
             elif action == "redrive" and job.state == "delayed":
                 job._wait(self.now_epoch_ms, 0)
             elif action == "redrive":
@@ -295,6 +313,17 @@ class Queues:
             elif action == "discard":
                 job._is_discarded = True
         return pb.BulkSlice(counts=pb.JobCounts(**counts))
+
+    def _add_run(self, schedule: AddedJob) -> None:
+        options = schedule.options.copy()
+        options.pop("cron")
+        options.pop("time_zone", None)
+        add = pb.Add(request=schedule._add.request, options=schedule._add.options)
+        for name in ("cron", "time_zone", "traceparent"):
+            add.options.ClearField(name)
+        add.options.run_at_epoch_ms = self.now_epoch_ms
+        self.jobs.append(run := self.new_job(schedule._demand, Entry(add, options=options)))
+        run._goes_to_handler = False
 
     def _check_tenants(self, name: str, bulk: pb.Bulk) -> None:
         """Refuses a key that a named tenant has, on an open job or on one that would change."""
