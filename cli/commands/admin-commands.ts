@@ -1,5 +1,6 @@
 /** The commands `cancel`, `redrive`, `discard`, `pause` and `resume`. */
 import { type Command, Option } from "commander";
+import type { ChangeResult, JobDetail } from "../console/api.ts";
 import { cancelParent, changeJobsById } from "../console/job-changes.ts";
 import { demandOfJobId } from "../console/job-ids.ts";
 import { readJob } from "../console/job-views.ts";
@@ -22,15 +23,17 @@ import { formatJson, type JsonFlag, printResult } from "./command-output.ts";
 
 const changes = {
   cancel: {
-    description: "Cancel the open jobs that match, or one job.",
+    description:
+      "Cancel the open jobs that match, or one job. Only --schedules, --unique-key or an id ends " +
+      "a schedule.",
     states: ["ready", "delayed", "running"],
     stateHelp: "only jobs in this state",
     done: "cancelled",
   },
   redrive: {
-    description: "Try dead jobs again, or run those now that wait for a retry.",
+    description: "Try dead jobs again, or run a schedule or the jobs that wait for a retry now.",
     states: ["dead", "delayed"],
-    stateHelp: "delayed: the jobs that wait for a retry (default: dead)",
+    stateHelp: "delayed: the jobs that wait for a retry, or with --schedules those (default: dead)",
     done: "redriven",
   },
   discard: {
@@ -43,7 +46,11 @@ const changes = {
 
 type Action = keyof typeof changes;
 
-interface ChangeFlags extends JsonFlag, BulkFilter {
+export interface FilterFlags extends Omit<BulkFilter, "isSchedule"> {
+  readonly schedules?: boolean;
+}
+
+interface ChangeFlags extends JsonFlag, FilterFlags {
   readonly all?: true;
   readonly limit?: number;
   readonly dryRun?: true;
@@ -84,6 +91,8 @@ export function addFilterOptions(command: Command): Command {
     .option("--idempotency-key <key>", "only jobs with this idempotency key")
     .option("--unique-key <key>", "only jobs with this unique key")
     .option("--ordering-key <key>", "only jobs with this ordering key")
+    .option("--schedules", "only schedules")
+    .option("--no-schedules", "only jobs that are not schedules")
     .option("--code <code>", "only jobs whose last error has this code")
     .option("--older-than <duration>", "only jobs at least this old, such as 1h");
 }
@@ -120,11 +129,11 @@ function changeCommand(program: Command, { host, onDone }: CommandContext, actio
 }
 
 /** Picks the filter from the flags of a command. */
-export function filterOf(flags: BulkFilter): BulkFilter {
-  const { state, kind, batch, code, olderThan } = flags;
+export function filterOf(flags: FilterFlags): BulkFilter {
+  const { state, kind, batch, code, olderThan, schedules: isSchedule } = flags;
   const { tenant, idempotencyKey, uniqueKey, orderingKey } = flags;
   const keys = { tenant, idempotencyKey, uniqueKey, orderingKey };
-  return { state, kind, batch, ...keys, code, olderThan };
+  return { state, kind, batch, ...keys, isSchedule, code, olderThan };
 }
 
 function flagProblem(action: Action, flags: ChangeFlags, isJobId: boolean): string | undefined {
@@ -148,6 +157,11 @@ const onlyRetries = "Of these, a redrive runs only those that wait for a retry."
 const stepsStayDone =
   "If a failed step has ended a job, it runs again, unless another step has followed it.";
 
+const runsGoOn =
+  "A cancelled schedule adds no more runs. Those that exist go on: cancel them by --unique-key.";
+
+const runsNow = "Each schedule adds a run now, and goes on.";
+
 type BulkCall<T> = (endpoints: readonly SidecarEndpoint[], onProgress: OnProgress) => Promise<T>;
 
 async function changeMatching(change: Change, demand: string): Promise<Output> {
@@ -165,7 +179,8 @@ async function changeMatching(change: Change, demand: string): Promise<Output> {
     const covered = flags.state ? [flags.state] : [...byDefault];
     const matching = covered.reduce((sum, state) => sum + counts[state], 0);
     // A count cannot tell a retry from a sleep or a producer's delay.
-    const note = action === "redrive" && flags.state === "delayed" ? [onlyRetries] : [];
+    const isOfRetries = action === "redrive" && flags.state === "delayed" && !flags.schedules;
+    const note = isOfRetries ? [onlyRetries] : [];
     const found = `found ${jobsText(matching)} of ${demand}, and changed nothing`;
     return { body: { matching }, lines: [found, ...note], good: true };
   }
@@ -173,8 +188,10 @@ async function changeMatching(change: Change, demand: string): Promise<Output> {
   const { changed, skipped, isFull, problem } = outcome;
   const problems = problem === undefined ? [] : [problem];
   const keepsSteps = action === "redrive" && !restart && flags.state !== "delayed";
+  const onSchedules = action === "cancel" ? runsGoOn : flags.state === "delayed" && runsNow;
   const lines = [
     `${done} ${jobsText(changed)} of ${demand}`,
+    ...(flags.schedules && changed > 0 && onSchedules ? [onSchedules] : []),
     ...(keepsSteps && changed > 0 ? [stepsStayDone] : []),
     ...(skipped > 0 ? [`${skipped} skipped, because their unique keys have newer requests.`] : []),
     ...(isFull ? ["The queue is full. Run the command again when it has room."] : []),
@@ -205,7 +222,8 @@ async function changeJobById({ action, flags, target, host }: Change, id: string
     }
     if (action === "redrive" && !flags.restart) return await redriveJobById(source, id);
     // The checkpoint ends with the job, so it is read first.
-    const batches = action === "cancel" ? await awaitedBatches(source, id) : [];
+    const read = action === "cancel" ? await readJob(source, id).catch(() => undefined) : undefined;
+    const batches = awaitedBatches(read);
     const request = { action: flags.restart ? "restart" : action, ids: [id] } as const;
     const { changed, problems } = await changeJobsById(source, request);
     const offers = batches.map(
@@ -213,7 +231,8 @@ async function changeJobById({ action, flags, target, host }: Change, id: string
         `Its batch goes on. spillway cancel ${argumentOf(target)} ${demand} --batch ${quoted(id)} cancels it.`,
     );
     const body = { changed, problems, ...(batches.length > 0 && { batches }) };
-    const lines = [`${done} ${changed} of 1 job`, ...problems, ...offers];
+    const notes = changed === 1 && read?.job?.schedule !== undefined ? [runsGoOn] : [];
+    const lines = [`${done} ${changed} of 1 job`, ...problems, ...notes, ...offers];
     return { body, lines, good: changed === 1 };
   } finally {
     await source.close();
@@ -226,7 +245,10 @@ async function changeJobById({ action, flags, target, host }: Change, id: string
  */
 async function redriveJobById(source: ConsoleSource, id: string): Promise<Output> {
   const job = await readJob(source, id).catch(() => undefined);
-  let body = await changeJobsById(source, { action: "redrive", ids: [id] });
+  let body: ChangeResult =
+    job?.state === "dead" && job.scheduleNote !== undefined
+      ? { changed: 0, problems: [job.scheduleNote] }
+      : await changeJobsById(source, { action: "redrive", ids: [id] });
   if (body.changed === 1 && job?.waits !== undefined) {
     const problem =
       `A worker looks at it now, but unless its code has changed, ${job.waits}. ` +
@@ -235,13 +257,16 @@ async function redriveJobById(source: ConsoleSource, id: string): Promise<Output
   }
   const good = body.changed === 1;
   const warning = good ? job?.redriveWarning : undefined;
-  const lines = [`redriven ${body.changed} of 1 job`, ...(warning ? [warning] : body.problems)];
+  const isRunNow = good && job?.job?.schedule !== undefined;
+  const title = isRunNow
+    ? "the schedule adds a run now, and goes on"
+    : `redriven ${body.changed} of 1 job`;
+  const lines = [title, ...(warning ? [warning] : body.problems)];
   return { body: { ...body, warning }, lines, good };
 }
 
 /** The batches whose end the job has not seen. If it cannot be read, its cancel says why. */
-async function awaitedBatches(source: ConsoleSource, id: string) {
-  const job = await readJob(source, id).catch(() => undefined);
+function awaitedBatches(job: JobDetail | undefined) {
   return (job?.checkpoint?.steps ?? []).flatMap((it) =>
     it.type === "batch" && it.isAwaited ? { demand: it.demand, id: it.id } : [],
   );

@@ -1,7 +1,7 @@
 /** `spillway jobs`: lists jobs, the newest first. */
 import { type Command, Option } from "commander";
 import { parseDuration } from "../../runtime/index.ts";
-import { addFilterOptions, filterOf } from "./admin-commands.ts";
+import { addFilterOptions, type FilterFlags, filterOf } from "./admin-commands.ts";
 import { formatSeconds } from "../../runtime/pure/duration-format.ts";
 import type { ClusterFlags } from "./cluster-flags.ts";
 import type { CommandContext } from "./command-context.ts";
@@ -11,12 +11,14 @@ import { type ListPosition, listStart } from "../console/merge-jobs.ts";
 import { findQueues, type Queues } from "../console/query-queues.ts";
 import { openSource } from "../console/source.ts";
 import { exitCode, parseCount, reportingErrors } from "../exit-code.ts";
-import { formatSection, jobStates, oneLine } from "../inspect/index.ts";
+import { formatSchedule, formatSection, jobStates, oneLine } from "../inspect/index.ts";
 import { printable } from "../printable.ts";
 import { addTargetOptions, takeTarget } from "../target.ts";
 
-interface JobsFlags extends ClusterFlags, Omit<JobFilter, "demand"> {
-  readonly olderThan?: string;
+interface JobsFlags
+  extends ClusterFlags,
+    FilterFlags,
+    Pick<JobFilter, "key" | "worker" | "search"> {
   readonly limit: number;
   readonly json?: true;
 }
@@ -99,6 +101,7 @@ function format({ jobs, hasMore, problems }: JobsOutput, nowMs: number): string 
   const labels = (["tenant", "kind", "batch"] as const).filter((name) =>
     jobs.some((it) => it[name]),
   );
+  const hasSchedules = jobs.some((it) => it.schedule);
   const rows = jobs.map((job) =>
     [
       job.id,
@@ -109,6 +112,7 @@ function format({ jobs, hasMore, problems }: JobsOutput, nowMs: number): string 
       String(job.attemptCount),
       job.worker ?? "-",
       job.idempotencyKey ?? job.orderingKey ?? job.uniqueKey ?? "-",
+      ...(hasSchedules ? [job.schedule ? formatSchedule(job.schedule) : "-"] : []),
       job.preview ?? "-",
       [job.code, job.message].filter(Boolean).join(": "),
     ].map(oneLine),
@@ -122,6 +126,7 @@ function format({ jobs, hasMore, problems }: JobsOutput, nowMs: number): string 
     "ATTEMPTS",
     "WORKER",
     "KEY",
+    ...(hasSchedules ? ["SCHEDULE"] : []),
     "REQUEST",
     "ERROR",
   ];

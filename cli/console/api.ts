@@ -24,7 +24,7 @@ export interface Reads {
   };
   readonly jobs: { query: JobFilter & { readonly cursor?: string }; response: JobList };
   /** It looks at every job of the Demand, so the page reads it only before a change. */
-  readonly counts: { query: BulkFilter; response: MatchCounts };
+  readonly counts: { query: BulkFilter & { readonly action?: JobAction }; response: MatchCounts };
   /** It responds when the change has ended, or after a second. */
   readonly progress: { query: { readonly id: string }; response: ChangeResult };
   /** Says whether the text of the search box is a job id. It asks no pod. */
@@ -300,7 +300,7 @@ export type JobFilter = Omit<JobQuery, "cursor" | "limit">;
 
 /** The fields by which a queue counts and changes jobs. */
 export interface BulkFilter
-  extends Pick<JobFilter, "state" | "kind" | "batch" | "tenant" | "code"> {
+  extends Pick<JobFilter, "state" | "kind" | "batch" | "tenant" | "code" | "isSchedule"> {
   readonly demand: string;
 }
 
@@ -334,6 +334,8 @@ export interface JobDetail extends Coverage {
   readonly waits?: string;
   /** Only if a saved failure has made it dead. */
   readonly redriveWarning?: string;
+  /** Only for a schedule: what a redrive and a cancel do to it. */
+  readonly scheduleNote?: string;
 }
 
 export interface CheckpointView {

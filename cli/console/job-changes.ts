@@ -9,7 +9,7 @@ import {
   setTenantPaused,
   type SidecarEndpoint,
 } from "../inspect/index.ts";
-import type { BulkFilter, ChangeResult, Changes, MatchCounts } from "./api.ts";
+import type { ChangeResult, Changes, MatchCounts, Reads } from "./api.ts";
 import { failureOf } from "./failure.ts";
 import { demandOfJobId, notAJobId } from "./job-ids.ts";
 import { queueFilterOf, readJob } from "./job-views.ts";
@@ -21,7 +21,10 @@ type ByIds = Changes["change-jobs"];
 
 /** The bulk call of each action, and which jobs it changes. */
 const bulkCalls = {
-  cancel: { action: "cancel", rule: "Only a ready, delayed or running job can be cancelled" },
+  cancel: {
+    action: "cancel",
+    rule: "Only a ready, delayed or running job can be cancelled, and no schedule of the manifest",
+  },
   discard: { action: "discard", rule: "Only a dead job can be discarded" },
   redrive: { action: "redrive", rule: "Only a dead job can be tried again" },
   restart: { action: "redrive", rule: "Only a dead job can be restarted" },
@@ -109,9 +112,9 @@ export async function cancelParent(
 
 export async function countMatching(
   source: ConsoleSource,
-  { demand, ...filter }: BulkFilter,
+  { demand, action, ...filter }: Reads["counts"]["query"],
 ): Promise<MatchCounts> {
-  const request = { demand, filter: queueFilterOf(filter) };
+  const request = { demand, action, filter: queueFilterOf(filter) };
   return { counts: await countJobs(await endpointsOf(source, demand), request) };
 }
 

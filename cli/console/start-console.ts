@@ -44,6 +44,7 @@ const jobsQuery = z.object({
   code: optional(text),
   worker: optional(text),
   search: optional(text),
+  isSchedule: optional(z.stringbool()),
   cursor: optional(text),
 });
 const tenantsQuery = z.object({
@@ -60,7 +61,9 @@ const bulkFilter = z.strictObject({
   batch: text.optional(),
   tenant: text.optional(),
   code: text.optional(),
+  isSchedule: z.boolean().or(z.stringbool()).optional(),
 });
+const action = z.enum(["cancel", "redrive", "restart", "discard"]);
 
 /** @throws If the target cannot be read at the start. Later, the page shows that and recovers. */
 export async function startConsole(
@@ -100,7 +103,9 @@ function readRoutes(
       readTenantDetail(source, { demand, tenant: name }),
     ),
     jobs: jobsRoute(source),
-    counts: route(bulkFilter, (filter) => countMatching(source, filter)),
+    counts: route(bulkFilter.extend({ action: action.optional() }), (query) =>
+      countMatching(source, query),
+    ),
     progress: route(z.object({ id: text }), ({ id }) => long.progress(id)),
     search: route(z.object({ text: z.string() }), async (query) => ({
       isJobId: demandOfJobId(query.text) !== undefined,
@@ -114,7 +119,6 @@ function readRoutes(
 }
 
 function changeRoutes(source: ConsoleSource, long: LongChanges): Routes["changes"] {
-  const action = z.enum(["cancel", "redrive", "restart", "discard"]);
   const ids = z.array(text.max(256)).min(1).max(pageJobs);
   const handle = text.refine((it) => it !== "all", "Leave it out to end all").optional();
   return {

@@ -7,6 +7,7 @@
  */
 import { z } from "zod";
 import { type Batch, BatchSchema } from "../../proto/gen/spillway/app/v1/work_pb.ts";
+import { manifestKeyPrefix } from "../../runtime/pure/job-key.ts";
 import type { JobCounts } from "../../sidecar/reports/demand-report.ts";
 import type { JobQuery } from "../../sidecar/reports/inspection.ts";
 import type { Plain } from "../../sidecar/reports/plain-message.ts";
@@ -17,11 +18,13 @@ import { queryString } from "./queue-reports.ts";
 import { readJson } from "./read-json.ts";
 import type { OpsRequest, SidecarEndpoint } from "./sidecar-endpoint.ts";
 import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
+import { fetchDemands } from "./sidecar-report.ts";
 
 type Keys = "tenant" | "idempotencyKey" | "uniqueKey" | "orderingKey";
 
 /** Selects the jobs that match all given fields. */
-export interface BulkFilter extends Pick<JobQuery, "state" | "kind" | "batch" | "code" | Keys> {
+export interface BulkFilter
+  extends Pick<JobQuery, "state" | "kind" | "batch" | "code" | "isSchedule" | Keys> {
   /** A duration, such as `1h`. */
   readonly olderThan?: string | undefined;
 }
@@ -123,13 +126,39 @@ interface TenantPauseChange extends TenantName {
 
 export type BatchCounts = Omit<Plain<Batch>, "isKnown" | "isSaved" | "cursor">;
 
-/** Counts the jobs that match a filter, by state. */
+/** Counts the jobs that match a filter, by state. For a cancel, it omits those that one skips. */
 export async function countJobs(
   endpoints: Endpoints,
-  { demand, filter }: { readonly demand: string; readonly filter: BulkFilter },
+  request: Pick<BulkRequest, "demand" | "filter"> & { readonly action?: string | undefined },
   onProgress?: OnProgress,
 ): Promise<JobCounts> {
+  const { demand, action, filter } = request;
   const queue = new QueueCaller(endpoints, demand);
+  if (action !== "cancel") return countAll(queue, filter, onProgress);
+  if (!(filter.isSchedule ?? filter.uniqueKey !== undefined)) {
+    return countAll(queue, { ...filter, isSchedule: false }, onProgress);
+  }
+  const sum = { ...(await countAll(queue, filter, onProgress)) };
+  for (const uniqueKey of filter.tenant ? [] : await manifestKeys(endpoints, demand)) {
+    if (uniqueKey !== (filter.uniqueKey ?? uniqueKey)) continue;
+    const skipped = await countAll(queue, { ...filter, tenant: "", uniqueKey, isSchedule: true });
+    for (const state of jobStates) sum[state] = Math.max(0, sum[state] - skipped[state]);
+  }
+  return sum;
+}
+
+/** The unique keys of the manifest's schedules. Only the primary reports them. */
+async function manifestKeys(endpoints: Endpoints, demand: string): Promise<string[]> {
+  for (const endpoint of endpoints) {
+    const reports = await fetchDemands(endpoint);
+    const own = reports.ok ? reports.entries.find(({ name }) => name === demand) : undefined;
+    if (own === undefined || (own.replication?.role ?? "primary") !== "primary") continue;
+    return (own.schedules ?? []).map(({ name }) => manifestKeyPrefix + name);
+  }
+  return [];
+}
+
+async function countAll(queue: QueueCaller, filter: BulkFilter, onProgress?: OnProgress) {
   const sum = { ready: 0, delayed: 0, running: 0, done: 0, dead: 0, cancelled: 0, expired: 0 };
   let cursor: string | undefined;
   do {

@@ -1,6 +1,7 @@
 /** `spillway explain`: asks the job's queue why the job is not moving. */
 import { ExplainedSchema } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
+import { manifestKeyPrefix } from "../../runtime/pure/job-key.ts";
 import type { JobState, ListedAttempt, ListedJob } from "../../sidecar/reports/inspection.ts";
 import { parseBatchId } from "../../sidecar/work/core/batch-id.ts";
 import { jobStates } from "../../sidecar/work/core/job.ts";
@@ -20,7 +21,7 @@ import { fetchJob } from "./queue-reports.ts";
 import { readJson } from "./read-json.ts";
 import { type OpsResult, type SidecarEndpoint, withNames } from "./sidecar-endpoint.ts";
 import { parseProblem, throwIfBadInput } from "./sidecar-problem.ts";
-import { oneLine } from "./status-text.ts";
+import { formatSchedule, oneLine } from "./status-text.ts";
 
 /** The known facts about a job, with the names of pods in place of node ids. */
 interface FoundJob {
@@ -32,6 +33,8 @@ interface FoundJob {
   /** The saved sleeps and batches that it waits for, which a redrive does not end. */
   readonly waits?: string | undefined;
   readonly redriveWarning?: string | undefined;
+  /** Only for a schedule: what a redrive and a cancel do to it, as sentences. */
+  readonly scheduleNote?: string | undefined;
   /** Why `job` is absent, as a sentence. */
   readonly withheld?: string;
 }
@@ -96,9 +99,16 @@ export async function explainJob(
   const isSleeping =
     details.job?.isSleeping === true || explained.reasons.some(({ code }) => code === "SLEEPING");
   const waits = isSleeping ? describeWaits(checkpoint, Date.now()) : undefined;
-  const reasons = explained.reasons.map((it) =>
-    it.code === "SLEEPING" ? { ...it, message: waits ?? it.message } : it,
-  );
+  // The queue knows only when it looks at the job again, which may be earlier.
+  const nextMs = details.job?.schedule?.nextEpochMs;
+  const better: Record<string, string | undefined> = {
+    SLEEPING: waits,
+    DELAYED: nextMs ? `it waits until ${new Date(nextMs).toISOString()}` : undefined,
+  };
+  const reasons = explained.reasons.map((it) => ({
+    ...it,
+    message: better[it.code] ?? it.message,
+  }));
   const found: FoundJob = {
     state: explained.state,
     reasons: reasons.map(({ code, message }) => ({ code, text: withNames(message, pods) })),
@@ -107,12 +117,14 @@ export async function explainJob(
     unsavedStep: details.job && unsavedStepOf(details.job, checkpoint),
     waits,
     redriveWarning: details.job && redriveWarningOf(details.job, checkpoint),
+    scheduleNote: details.job && scheduleNoteOf(details.job),
   };
   const { job, withheld } = found;
   const body = {
     ...explained,
     reasons,
     attempts: job?.attempts,
+    schedule: job?.schedule,
     ...inputOf(job),
     checkpoint,
     withheld,
@@ -150,6 +162,17 @@ async function fetchDetails(
   return { job: { ...named(fetched.value), attempts: fetched.value.attempts.map(named) } };
 }
 
+function scheduleNoteOf({ schedule, state }: ListedJob): string | undefined {
+  if (schedule === undefined) return undefined;
+  if (state === "dead") {
+    return "This schedule adds no runs. Add it again with a valid cron expression and time zone.";
+  }
+  const ending = schedule.uniqueKey.startsWith(manifestKeyPrefix)
+    ? "To end it, remove it from spec.schedules of the Demand."
+    : "A cancel by its id ends only the schedule. One by its unique key also ends its runs.";
+  return `This schedule adds a run at each of its times, and a redrive adds one now. ${ending}`;
+}
+
 function inputOf(job: ListedJob | undefined): Record<string, string | undefined> {
   const { idempotencyKey, orderingKey, tenant, uniqueKey, preview: request } = job ?? {};
   const { kind, batch } = job ?? {};
@@ -158,11 +181,13 @@ function inputOf(job: ListedJob | undefined): Record<string, string | undefined>
 }
 
 function formatFound(id: string, found: FoundJob): string {
-  const { state, reasons, job, checkpoint, redriveWarning, withheld } = found;
+  const { state, reasons, job, checkpoint, redriveWarning, scheduleNote, withheld } = found;
   const attempts = job?.attempts.flatMap(formatAttempt) ?? [];
   const lines = [
     `${id} is ${state}`,
     ...reasons.map(({ text }) => `  ${text}`),
+    ...(job?.schedule === undefined ? [] : [`schedule  ${formatSchedule(job.schedule)}`]),
+    ...(scheduleNote === undefined ? [] : [`  ${scheduleNote}`]),
     ...(checkpoint === undefined ? [] : formatProgress(checkpoint)),
     ...(redriveWarning === undefined ? [] : [redriveWarning]),
     ...(attempts.length === 0 ? [] : ["attempts", ...attempts]),

@@ -72,6 +72,7 @@ export { fetchVersion, type SidecarVersion } from "./sidecar-version.ts";
 export { parseCheckpoint, type SavedProgress, type SavedStep } from "./steps.ts";
 export {
   type StatusSections,
+  formatSchedule,
   formatSection,
   formatStatus,
   formatTenant,

@@ -1,4 +1,5 @@
 /** The text output of `spillway status`, for both a folder and a cluster. */
+import type { ListedJob } from "../../sidecar/reports/inspection.ts";
 import type { ReplicationStatus } from "./replication-status.ts";
 import type { ReportedProgress } from "./sidecar-report.ts";
 import type { TierStatus } from "./tier-status.ts";
@@ -43,9 +44,6 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
       `${name}/${it.name}`,
       `${it.cron} ${it.timeZone}`,
       `next ${formatTime(it.next)}`,
-      `last ${formatTime(it.last)}`,
-      `${it.added} added`,
-      `${it.skipped} skipped`,
     ]),
   );
   const capabilities = work.capabilities.map(({ name, running, slots, ...joined }) => [
@@ -128,6 +126,13 @@ function formatReplication({ state, primary, backup, database }: ReplicationStat
     return `primary ${primary}, in PostgreSQL${ageSeconds > 15 ? `, counted ${ageSeconds} s ago` : ""}`;
   }
   return `primary ${primary}, ${state === "alone" ? "no backup" : `backup ${backup}`}`;
+}
+
+/** Such as `0 9 * * 1 UTC, next 2027-01-04T09:00:00Z`. A dead schedule has no next time. */
+export function formatSchedule(schedule: NonNullable<ListedJob["schedule"]>): string {
+  const { cron, timeZone, nextEpochMs } = schedule;
+  if (nextEpochMs === undefined) return `${cron} ${timeZone}`;
+  return `${cron} ${timeZone}, next ${formatTime(new Date(nextEpochMs).toJSON())}`;
 }
 
 function formatTime(time: string | undefined): string {

@@ -1,6 +1,6 @@
 /** Makes a summary of each resource, and a list of problems, from the sidecars' reports. No I/O. */
 import type { CapabilityReport } from "../../sidecar/reports/capability-report.ts";
-import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
+import { type DemandReport, unfinishedJobsOf } from "../../sidecar/reports/demand-report.ts";
 import { validateKind } from "../../runtime/pure/job-key.ts";
 import { type Problem, problem } from "./problem.ts";
 import {
@@ -219,6 +219,7 @@ function queueProblems(queue: DemandReport, context: QueueContext): Problem[] {
     ...batchProblems(queue, target),
     ...failingProblems(queue, target),
     ...deadProblems(queue, target),
+    ...scheduleProblems(queue, target),
   ];
 }
 
@@ -234,8 +235,9 @@ function workerProblems(queue: DemandReport, isExplained: boolean): Problem[] {
   return [problem("WORKERS_MISSING", `The Demand ${name} has ${found}`)];
 }
 
-function removalProblems({ name, counts, droppedInSeconds }: DemandReport): Problem[] {
-  const jobs = counts.ready + counts.delayed + counts.running + counts.dead;
+function removalProblems(queue: DemandReport): Problem[] {
+  const { name, counts, droppedInSeconds } = queue;
+  const jobs = unfinishedJobsOf(queue) + counts.dead;
   if (jobs === 0 || droppedInSeconds === undefined) return [];
   const text =
     `The Demand ${name} was removed, or its selector changed. Its unfinished jobs ` +
@@ -445,6 +447,15 @@ function failingProblems({ name, failing }: DemandReport, target: string): Probl
     `. spillway jobs ${target} ${name} --state delayed shows why. After you have corrected it, ` +
     `spillway redrive ${target} ${name} --state delayed --all runs them now`;
   return [problem("ATTEMPTS_FAILING", shellSafe.test(name) ? text + commands : text)];
+}
+
+function scheduleProblems({ name, deadSchedules }: DemandReport, target: string): Problem[] {
+  if (!deadSchedules) return [];
+  const text = `The Demand ${name} has dead schedules, which add no runs: ${deadSchedules}`;
+  const commands =
+    `. spillway jobs ${target} ${name} --schedules --state dead lists them. Add each again with ` +
+    "a valid cron expression and time zone, or discard it";
+  return [problem("SCHEDULES_DEAD", shellSafe.test(name) ? text + commands : text)];
 }
 
 /**

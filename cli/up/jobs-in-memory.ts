@@ -1,5 +1,5 @@
 /** What `up` says at its end about the jobs that were only in memory. No I/O. */
-import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
+import { type DemandReport, unfinishedJobsOf } from "../../sidecar/reports/demand-report.ts";
 import { queueOf } from "../inspect/index.ts";
 
 export interface LastReports {
@@ -26,14 +26,14 @@ export function jobsInMemoryMessage(last: LastReports): string | undefined {
 
 function formatJobs(demand: string, { sidecars, deadOfClosed }: LastReports): string {
   const reports = sidecars.flatMap((it) => it ?? []).filter(({ name }) => name === demand);
-  const counts = queueOf(reports)?.counts;
-  const dead = counts?.dead ?? deadOfClosed.get(demand);
+  const queue = queueOf(reports);
+  const dead = queue?.counts.dead ?? deadOfClosed.get(demand);
   if (dead === undefined) {
     // In a switchover no pod reports counts. A queue that has closed has no backup any more.
     const isSwitchover = reports.some(({ replication }) => replication?.role === "backup");
     return isSwitchover || sidecars.includes(undefined) ? "number unknown" : "";
   }
-  const unfinished = counts === undefined ? 0 : counts.ready + counts.delayed + counts.running;
+  const unfinished = queue === undefined ? 0 : unfinishedJobsOf(queue);
   return [
     ...(unfinished > 0 ? [`${unfinished} unfinished`] : []),
     ...(dead > 0 ? [`${dead} dead`] : []),

@@ -2,6 +2,7 @@
  * Builds the status of a namespace from its pods, the status that the operator wrote into each
  * resource, and live numbers from the sidecars that responded. No I/O.
  */
+import { unfinishedJobsOf } from "../../../sidecar/reports/demand-report.ts";
 import {
   type CapabilityStatus,
   codeOfLoss,
@@ -270,8 +271,9 @@ function phaseOf(pod: Pod): string {
 /** Describes where a terminating pod's jobs are. Empty if it has none or is not terminating. */
 function describeStopping(report: SidecarReport | undefined): string {
   if (report?.ok !== true) return "";
-  const texts = report.demands.flatMap(({ name, isStopping, counts, replication }) => {
-    const unfinished = counts.ready + counts.delayed + counts.running;
+  const texts = report.demands.flatMap((demand) => {
+    const { name, isStopping, replication } = demand;
+    const unfinished = unfinishedJobsOf(demand);
     if (!isStopping || unfinished === 0) return [];
     if (replication?.backup !== undefined) return `${replication.backup} takes over ${name}`;
     const text = `only this pod has ${unfinished.toLocaleString("en")} unfinished jobs of ${name}`;

@@ -23,6 +23,7 @@ export function takeToken(): void {
 export function queryString(fields: object): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(fields)) {
+    if (typeof value === "boolean") query.set(name, String(value));
     if (typeof value === "string" && value !== "") query.set(name, value);
   }
   return query.size === 0 ? "" : `?${query}`;

@@ -60,9 +60,9 @@ export const statesOf: Readonly<Record<JobAction, readonly JobState[]>> = {
 type OnEnd = Pick<Action, "onEnd">;
 
 /** The texts of an action on `count` jobs. @param which Such as " with the code X". */
-function describe(action: keyof typeof wording, count: number, which = "") {
+function describe(action: keyof typeof wording, count: number, which = "", noun = "job") {
   const { question, consequence, past } = wording[action];
-  const jobs = countOf(count, "job");
+  const jobs = countOf(count, noun);
   return {
     question: question(jobs + which),
     consequence,
@@ -72,9 +72,27 @@ function describe(action: keyof typeof wording, count: number, which = "") {
   };
 }
 
+/** The texts that differ if an action is only on schedules. */
+function describeSchedules(action: keyof typeof wording, count: number, which = "") {
+  const texts = describe(action, count, which, "schedule");
+  if (action === "cancel") return { ...texts, consequence: `${runsGoOn} This cannot be undone.` };
+  if (action !== "run") return texts;
+  const consequence = "It adds a run now, and goes on at its times.";
+  return { ...texts, consequence, report: (changed: number) => `Runs added: ${changed}.` };
+}
+
+const runsGoOn = "A cancelled schedule adds no more runs, but a run that exists goes on.";
+
 /** The report of a change without a limit, whose count moves until it runs. */
 function reportOf(action: keyof typeof wording): Action["report"] {
   return (changed) => `${wording[action].past} ${countOf(changed, "job")}.`;
+}
+
+/** A redrive does not repair a dead schedule, and only the manifest ends its own. */
+function canChange(action: JobAction, { state, schedule }: Pick<ListedJob, "state" | "schedule">) {
+  if (!statesOf[action].includes(state)) return false;
+  if (schedule === undefined || action === "discard") return true;
+  return action === "cancel" && !schedule.uniqueKey.startsWith("spec.schedules/");
 }
 
 /** The buttons for what can be done to these jobs. Each counts the jobs that it would change. */
@@ -82,20 +100,24 @@ export function JobButtons(
   props: OnEnd & {
     readonly jobs: readonly Pick<
       ListedJob,
-      "id" | "state" | "waitsForRetry" | "isSleeping" | "checkpointBytes"
+      "id" | "state" | "waitsForRetry" | "isSleeping" | "checkpointBytes" | "schedule"
     >[];
     /** Only the page of one job has read its checkpoint. */
     readonly detail?: Pick<JobDetail, "waits" | "redriveWarning">;
   },
 ) {
   const { jobs, detail, onEnd } = props;
-  const coveredBy = (action: JobAction) => jobs.filter((it) => statesOf[action].includes(it.state));
+  const coveredBy = (action: JobAction) => jobs.filter((it) => canChange(action, it));
   const button = (kind: keyof typeof wording, chosen: typeof jobs) => {
     const ids = chosen.map((it) => it.id);
     if (ids.length === 0) return null;
     const run = () => change("change-jobs", { action: kind, ids });
-    const texts = describe(kind, ids.length);
-    const consequence = (kind === "redrive" && detail?.redriveWarning) || texts.consequence;
+    const schedules = chosen.filter((it) => it.schedule !== undefined).length;
+    const texts = (schedules === ids.length ? describeSchedules : describe)(kind, ids.length);
+    const isMixed = kind === "cancel" && schedules > 0 && schedules < ids.length;
+    const consequence = isMixed
+      ? `${texts.consequence} The selection has ${countOf(schedules, "schedule")}. ${runsGoOn}`
+      : (kind === "redrive" && detail?.redriveWarning) || texts.consequence;
     return <ActionButton action={{ ...texts, consequence, run, onEnd }}>{texts.verb}</ActionButton>;
   };
   const maySleepOn = detail
@@ -161,18 +183,22 @@ export function ChangeMatching(
   const { action, filter, onEnd } = props;
   const { demand: _demand, batch, ...others } = filter;
   const isWholeBatch =
-    action === "cancel" && batch !== undefined && Object.values(others).every((it) => !it);
+    action === "cancel" &&
+    batch !== undefined &&
+    Object.values(others).every((it) => it === undefined);
   const prepare = async (): Promise<Action | Report> => {
-    const counted = await read("counts", filter);
+    const counted = await read("counts", { ...filter, action });
     if (!counted.ok) return { text: "Nothing was changed.", problems: [counted.failure.message] };
     const { counts } = counted.value;
     const count = statesOf[action].reduce((sum, state) => sum + counts[state], 0);
     if (count === 0 && !isWholeBatch) return { text: "No such job was found.", problems: [] };
-    const texts = describe(action, count, ` of ${describeFilter(filter)}`);
+    const which = ` of ${describeFilter(filter)}`;
+    const texts = (filter.isSchedule ? describeSchedules : describe)(action, count, which);
+    const skips = action === "cancel" && !filter.isSchedule ? " Schedules go on." : "";
     const limit = isWholeBatch ? undefined : count;
     return {
       ...texts,
-      consequence: isWholeBatch ? batchConsequence : texts.consequence,
+      consequence: isWholeBatch ? batchConsequence : texts.consequence + skips,
       report: isWholeBatch ? reportOf("cancel") : texts.report,
       run: (onProgress) => change("change-matching", { ...filter, action, limit }, onProgress),
       onEnd,

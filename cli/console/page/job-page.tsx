@@ -19,12 +19,14 @@ export function JobPage({ id }: { readonly id: string }) {
           <div class="card explanation">
             <State
               state={detail.state}
+              schedule={detail.job?.schedule}
               isSleeping={detail.reasons.some(({ code }) => code === "SLEEPING")}
             />
             <div>
               {detail.reasons.map(({ code, text }) => (
                 <p title={code}>{withLocalTimes(text, detail.readAtMs)}</p>
               ))}
+              {detail.scheduleNote !== undefined && <p class="muted">{detail.scheduleNote}</p>}
             </div>
             {detail.job !== undefined && (
               <Buttons {...detail} job={detail.job} onChange={reading.reload} />
@@ -64,7 +66,8 @@ function Buttons({ job, reasons, checkpoint, onChange, ...detail }: DetailProps)
 
 /** It leaves out the labels and keys that the job does not have. */
 function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: number }) {
-  const { demand, kind, batch, tenant } = job;
+  const { demand, kind, batch, tenant, schedule } = job;
+  const nextMs = schedule?.nextEpochMs;
   const { name, parent } = parseBatchId(batch ?? "") ?? {};
   const listLink = (text: string | undefined, filter: JobFilter) =>
     text && <Link href={paths.jobs({ demand, ...filter })}>{text}</Link>;
@@ -75,6 +78,9 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
     ["Kind", listLink(kind, { kind })],
     ["Batch", listLink(name, { batch })],
     ["Parent", parent && <Link href={paths.job(parent)}>{shortJobId(parent)}</Link>],
+    ["Times", schedule && <code>{schedule.cron}</code>],
+    ["Time zone", schedule?.timeZone],
+    ["Next", nextMs && <Time atMs={nextMs} nowMs={nowMs} />],
     ["Added", <Time atMs={job.createdAtMs} nowMs={nowMs} />],
     ["Priority", job.priority],
     ["Idempotency key", keyLink(job.idempotencyKey)],
@@ -91,9 +97,11 @@ function Details({ job, checkpoint, unsavedStep, readAtMs: nowMs, onChange }: De
       {(checkpoint ?? unsavedStep) !== undefined && (
         <Steps of={checkpoint} unsaved={unsavedStep} nowMs={nowMs} onChange={onChange} />
       )}
-      <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
-        <Timeline {...job} />
-      </Section>
+      {job.schedule === undefined && (
+        <Section title="Attempts" aside={<p class="footnote">{attemptsNote}</p>}>
+          <Timeline {...job} />
+        </Section>
+      )}
       <Section title="Request and result">
         <Payloads key={`${job.state} ${checkpoint?.steps?.length}`} id={job.id} />
       </Section>

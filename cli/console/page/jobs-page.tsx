@@ -37,7 +37,9 @@ export function JobsPage({ query }: { readonly query: URLSearchParams }) {
   const given = Object.fromEntries([...query].filter(([, value]) => value !== ""));
   const { demand, kind, batch, tenant, key, code, worker, search, cursor } = given;
   const state = states.find((it) => it === query.get("state"));
-  const filter: JobFilter = { demand, state, kind, batch, tenant, key, code, worker, search };
+  const isSchedule = [true, false].find((it) => String(it) === query.get("isSchedule"));
+  const fields = { demand, kind, batch, tenant, key, code, worker, search };
+  const filter: JobFilter = { ...fields, state, isSchedule };
   const address = paths.jobs({ ...filter, cursor });
   // Only the first page can get new rows.
   const reading = useRead("jobs", { ...filter, cursor }, cursor === undefined ? 5_000 : undefined);
@@ -132,10 +134,25 @@ function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?:
         onSubmit={(event) => navigate(paths.jobs({ ...takeFields(event), state: filter.state }))}
       >
         {(["demand", "kind", "worker"] as const).map(menu)}
+        <ScheduleMenu chosen={String(filter.isSchedule ?? "")} />
         {(["search", "key", "tenant", "batch", "code"] as const).map(field)}
         <button type="submit">Filter</button>
       </form>
     </>
+  );
+}
+
+function ScheduleMenu({ chosen }: { readonly chosen: string }) {
+  return (
+    <Field label="Schedules">
+      <select key={chosen} name="isSchedule">
+        {Object.entries({ "": "Shown", true: "Only", false: "Hidden" }).map(([value, label]) => (
+          <option key={value} value={value} selected={value === chosen}>
+            {label}
+          </option>
+        ))}
+      </select>
+    </Field>
   );
 }
 
@@ -305,12 +322,32 @@ export function jobColumns(
     ...(jobs.some(({ tenant }) => tenant) ? [] : ["Tenant"]),
     ...(jobs.some(({ kind }) => kind) ? [] : ["Kind"]),
     ...(jobs.some(keyOf) ? [] : ["Key"]),
+    ...(jobs.some(({ schedule }) => schedule) ? [] : ["Schedule"]),
+    // A schedule never runs, so these would be empty.
+    ...(jobs.every(({ schedule }) => schedule) ? ["Attempts", "Last worker"] : []),
   ];
   return allColumns(nowMs).filter(({ title }) => !unused.includes(title));
 }
 
 function keyOf({ idempotencyKey, orderingKey, uniqueKey }: ListedJob): string | undefined {
   return idempotencyKey ?? orderingKey ?? uniqueKey;
+}
+
+function ScheduleCell(props: { readonly of: ListedJob["schedule"]; readonly nowMs: number }) {
+  if (props.of === undefined) return <None />;
+  const { cron, timeZone, nextEpochMs } = props.of;
+  return (
+    <>
+      <span class="clip medium" title={`${cron} ${timeZone}`}>
+        <code>{cron}</code> {timeZone}
+      </span>
+      {nextEpochMs !== undefined && (
+        <span class="muted">
+          next <Time atMs={nextEpochMs} nowMs={props.nowMs} />
+        </span>
+      )}
+    </>
+  );
 }
 
 function allColumns(nowMs: number): readonly Column<ListedJob>[] {
@@ -323,7 +360,7 @@ function allColumns(nowMs: number): readonly Column<ListedJob>[] {
         </Link>
       ),
     },
-    { title: "State", cell: (it) => <State state={it.state} isSleeping={it.isSleeping} /> },
+    { title: "State", cell: (it) => <State {...it} /> },
     { title: "Demand", cell: ({ demand }) => demand },
     {
       title: "Tenant",
@@ -343,6 +380,7 @@ function allColumns(nowMs: number): readonly Column<ListedJob>[] {
         );
       },
     },
+    { title: "Schedule", cell: ({ schedule }) => <ScheduleCell of={schedule} nowMs={nowMs} /> },
     {
       title: "Request",
       cell: ({ preview }) =>

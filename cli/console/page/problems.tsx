@@ -10,6 +10,9 @@ const nextSteps: Readonly<Record<string, string>> = {
   ATTEMPTS_FAILING:
     "Correct the cause. The jobs then run at their next retry, or you can run them now.",
   JOBS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
+  SCHEDULES_DEAD:
+    "They are among its dead jobs. Add each again with a valid cron expression and time zone, " +
+    "or discard it.",
   NO_WORKER: "Start a worker that a Capability with the same contract selects.",
   WORKERS_MISSING: "Start more workers, or lower desiredProviders.",
   QUEUE_FULL: "Start more workers, or raise queue.maxJobs and queue.maxBytes.",
@@ -25,6 +28,7 @@ const nextSteps: Readonly<Record<string, string>> = {
 /** Their texts name a command, where the console has a button or a link. */
 const forTerminal = [
   "JOBS_DEAD",
+  "SCHEDULES_DEAD",
   "ATTEMPTS_FAILING",
   "DEMAND_PAUSED",
   "KIND_UNKNOWN",

@@ -117,26 +117,33 @@ export function Limited({ limited, demand }: DemandDetail) {
   );
 }
 
-export function Schedules({ schedules, readAtMs }: DemandDetail) {
+export function Schedules({ demand, schedules, readAtMs }: DemandDetail) {
   if (schedules.length === 0) return null;
-  const time = (at: string | undefined) =>
-    at === undefined ? <None /> : <Time atMs={Date.parse(at)} nowMs={readAtMs} />;
+  const jobsOf = (name: string) =>
+    paths.jobs({ demand: demand.name, key: `spec.schedules/${name}` });
   const columns: readonly Column<ScheduleRow>[] = [
-    { title: "Name", cell: ({ name }) => <span class="name">{name}</span> },
+    {
+      title: "Name",
+      cell: ({ name }) => (
+        <Link class="name" href={jobsOf(name)}>
+          {name}
+        </Link>
+      ),
+    },
     { title: "Times", cell: ({ cron }) => <code>{cron}</code> },
     { title: "Time zone", cell: ({ timeZone }) => timeZone },
-    { title: "Next", kind: "number", cell: ({ next }) => time(next) },
-    { title: "Last", kind: "number", cell: ({ last }) => time(last) },
-    { title: "Added", kind: "number", cell: ({ added }) => <Value of={added} /> },
-    { title: "Skipped", kind: "number", cell: ({ skipped }) => <Value of={skipped} /> },
     {
-      title: "Latest job",
-      cell: ({ jobId }) =>
-        jobId === undefined ? <None /> : <Link href={paths.job(jobId)}>Open</Link>,
+      title: "Next",
+      kind: "number",
+      cell: ({ next }) =>
+        next === undefined ? <None /> : <Time atMs={Date.parse(next)} nowMs={readAtMs} />,
     },
   ];
+  const all = (
+    <Link href={paths.jobs({ demand: demand.name, isSchedule: true })}>All schedules</Link>
+  );
   return (
-    <Section title="Schedules">
+    <Section title="Schedules of the manifest" aside={all}>
       <Table label="Schedules" columns={columns} rows={schedules} keyOf={({ name }) => name} />
     </Section>
   );

@@ -1,5 +1,5 @@
 /** Components that display single values in the same way on all pages. */
-import type { JobState } from "../api.ts";
+import type { JobState, ListedJob } from "../api.ts";
 import { formatNumber, formatRelative } from "./format.ts";
 
 /** The states have the same names as in the API and in the command's output. */
@@ -13,8 +13,11 @@ export const stateWords: Readonly<Record<JobState, string>> = {
   expired: "Expired",
 };
 
-export function State(props: { readonly state: JobState; readonly isSleeping?: boolean }) {
-  const { state, isSleeping } = props;
+export function State(props: Pick<ListedJob, "state" | "isSleeping" | "schedule">) {
+  const { state, isSleeping, schedule } = props;
+  if (schedule !== undefined) {
+    return <span class={`badge ${state}`}>{state === "dead" ? "Dead schedule" : "Schedule"}</span>;
+  }
   // A sleep is a part of the work, so it does not get the colour of a delay.
   if (isSleeping === true) return <span class="badge running">Sleeping</span>;
   return <span class={`badge ${state}`}>{stateWords[state]}</span>;

@@ -16,7 +16,8 @@ createServer((request, response) => response.end()).listen(Number(process.env.PO
 `;
 
 const demand = demandManifest(({ spec }) => {
-  spec.queue = { maxJobs: 3 };
+  // The schedule is one of these.
+  spec.queue = { maxJobs: 4 };
   spec.maxRunning = { perTenant: 1 };
   spec.lease = { duration: "1h" };
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
@@ -63,7 +64,7 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
     expect(await call(at, "/v1/demands/thumbnails")).toMatchObject({
       maxProviders: 1_000,
       limited: { jobs: 1, by: ["maxRunning.perTenant"] },
-      schedules: [{ name: "leap", timeZone: "Asia/Tokyo", added: 0, skipped: 0, next }],
+      schedules: [{ name: "leap", timeZone: "Asia/Tokyo", doneRuns: 0, next }],
     });
   }
   const status = await eventually(() => {
@@ -75,10 +76,9 @@ test("a limit applies to the adds of all pods, and shows in every pod, status an
   expect(status).toMatch(/primary web-\d, backup web-\d {2}1 held back by maxRunning.perTenant/);
   const scrapes = sidecars.map(async ({ adminUrl }) => (await fetch(`${adminUrl}/metrics`)).text());
   const metrics = (await Promise.all(scrapes)).join("");
-  expect(metrics.match(/^spillway_(demand_limited_jobs|schedule_times)\b.*/gm)).toEqual([
+  expect(metrics.match(/^spillway_(demand_limited_jobs|schedule_runs_done_total)\b.*/gm)).toEqual([
     'spillway_demand_limited_jobs{demand="thumbnails"} 1',
-    'spillway_schedule_times{demand="thumbnails",schedule="leap",result="added"} 0',
-    'spillway_schedule_times{demand="thumbnails",schedule="leap",result="skipped"} 0',
+    'spillway_schedule_runs_done_total{demand="thumbnails",schedule="leap"} 0',
   ]);
 
   expect(metrics.match(/^spillway_demand_largest_tenant_share\b.*/gm)).toEqual([
