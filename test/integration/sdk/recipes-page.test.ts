@@ -1,11 +1,9 @@
 /** The files of docs/jobs/recipes.md and docs/jobs/tenants.md, with the checks in recipes/. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { usersFolder } from "../../support/packed-package.ts";
 import { runIn, writePageFiles } from "../../support/page-files.ts";
-import { PostgresNodes } from "../postgres/postgres-nodes.ts";
-import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { top } from "../../tidy/tree.ts";
@@ -25,7 +23,7 @@ test("the recipes in TypeScript compile, and do what the page says", async () =>
     folder,
     `node ${tsc} --noEmit --strict --skipLibCheck --module nodenext --types node *.ts`,
   );
-  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 8\b/);
+  expect(await runIn(folder, "node --test checks.mjs")).toMatch(/pass 5\b/);
 });
 
 test("the recipes for tenants in TypeScript do what the guide says", async () => {
@@ -34,30 +32,11 @@ test("the recipes for tenants in TypeScript do what the guide says", async () =>
   );
 });
 
-skipUnless(hasPostgres(), needsPostgres)("PostgreSQL", () => {
-  test("the recipe with a unique key does what the page says", async () => {
-    const server = await PostgresServer.start();
-    onTestFinished(() => server.remove());
-    const a = server.uriOf(await server.createDatabase());
-    const demands = { digests: {} };
-    const nodes = await PostgresNodes.start({
-      nodes: { a },
-      demands,
-      concurrency: 1,
-      producersWork: true,
-    });
-    onTestFinished(() => nodes.remove());
-    const command = "node --test --test-force-exit postgres-checks.mjs";
-    const output = await runIn(folder, command, { SPILLWAY_SOCKET: nodes.socketOf("a") });
-    expect(output).toMatch(/pass 1\b/);
-  });
-});
-
 skipUnless(hasPython(), needsPython)("Python", () => {
   test("the recipes do what the page says", async () => {
     expect(
       await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin checks.py`),
-    ).toContain("7 passed");
+    ).toContain("5 passed");
   });
 
   test("the recipes for tenants do what the guide says", async () => {

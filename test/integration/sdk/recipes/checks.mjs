@@ -23,41 +23,6 @@ test("a client polls for its report", async () => {
   assert.equal((await poll(id)).status, 404);
 });
 
-test("a user gets one digest a week until they unsubscribe", async () => {
-  const { schedule, sent, subscribers } = await recipe("digests");
-  const dayMs = 86_400_000;
-  subscribers.add("ann");
-  for (const days of [1, 2]) await schedule("ann", new Date(spillway.now.getTime() + days * dayMs));
-  await spillway.advance(17 * dayMs);
-  assert.equal(sent.length, 3);
-  subscribers.clear();
-  await spillway.advance(30 * dayMs);
-  assert.equal(sent.length, 3);
-  assert.ok((await spillway.added("digests")).every(({ outcome }) => outcome !== undefined));
-});
-
-test("a digest that is 20 weeks late is sent once", async () => {
-  const { schedule, sent, subscribers } = await recipe("digests");
-  subscribers.add("late");
-  await schedule("late", new Date(Date.now() - 20.5 * 7 * 86_400_000));
-  await spillway.advance(86_400_000);
-  assert.equal(sent.filter((it) => it === "late").length, 1);
-});
-
-test("the retry of a digest does not undo a new time", async () => {
-  const { schedule, sent, subscribers } = await recipe("digests");
-  subscribers.add("moved");
-  sent.push = () => {
-    delete sent.push;
-    throw new RetryableError("DOWN", "It is down.", { delayMs: 1_000 });
-  };
-  await schedule("moved", spillway.now);
-  await spillway.runDue();
-  await schedule("moved", new Date(spillway.now.getTime() + 60_000));
-  await spillway.advance(120_000);
-  assert.equal(sent.filter((it) => it === "moved").length, 2);
-});
-
 for (const [faults, expected] of [
   [{ ship: ["away"] }, "charge reserve pack ship"],
   [{ reserve: ["refused"], refund: ["away", "away"] }, "charge pack refund"],

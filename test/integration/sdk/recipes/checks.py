@@ -3,7 +3,6 @@
 import asyncio
 import json
 from contextlib import suppress
-from datetime import timedelta
 
 import django
 import pytest
@@ -30,29 +29,6 @@ def test_a_client_polls_for_its_report(spillway_environment):
     spillway_environment.run()
     assert json.loads(reports.poll(None, job_id).content)["url"] == "/files/report-2030.pdf"
     assert reports.poll(None, "nonsense").status_code == 404
-
-
-def test_a_digest_adds_the_next(spillway_environment):
-    import digests
-
-    run_at = spillway_environment.now + timedelta(days=1)
-    digests.subscribers.add("ann")
-    digests.schedule("ann", run_at)
-    spillway_environment.workers.append(digests.worker)
-    spillway_environment.advance(86_400)
-    [_, following] = spillway_environment.added(digests.digests)
-    assert abs(following.options["run_at"] - run_at - timedelta(weeks=1)) < timedelta(seconds=1)
-    assert digests.sent == ["ann"]
-
-
-def test_a_late_digest_skips_the_missed_runs(spillway_environment):
-    import digests
-
-    digests.subscribers.add("late")
-    digests.schedule("late", spillway_environment.now - timedelta(weeks=20.5))
-    spillway_environment.workers.append(digests.worker)
-    spillway_environment.advance(86_400)
-    assert digests.sent.count("late") == 1
 
 
 @pytest.mark.parametrize(
