@@ -1,7 +1,7 @@
 /**
  * Computes when cron expressions fire, using `croner`. When daylight saving time begins, a skipped
- * time fires at the moment of the change. When it ends, a fixed time of day fires once, and an
- * hourly expression fires in both occurrences of the repeated hour.
+ * time fires at the moment of the change. When it ends, a fixed time of day fires once. An
+ * expression with `*` or a step in its minute or hour follows the clock through both changes.
  */
 import { Cron } from "croner";
 
@@ -60,7 +60,18 @@ function cronProblem(rule: CronRule, nowEpochMs: number): string | undefined {
 function nextRun({ cron, timeZone }: CronRule, afterEpochMs: number): number {
   // The library would read it as a date, and run once.
   if (cron.includes(":")) throw new SyntaxError("it has a colon");
+  // The library retains 25 KB for each spelling of a zone, so offsets and capitals stay out.
+  if (!/^[a-z]/i.test(timeZone)) throw new RangeError("the time zone has no name");
+  // Such days may contradict each other, and the library needs 250 ms to find that out.
+  if (/\+.*[#L]|W.*\+/i.test(cron)) throw new SyntaxError("its + takes only plain days");
+  // The same search is twenty times as quick without the weekdays.
+  const dates = { cron: cron.replace(/\+.*/s, "*"), timeZone };
+  if (dates.cron !== cron && nextRun(dates, afterEpochMs) === Infinity) return Infinity;
   // Without a function to call, `Cron` starts no timer.
-  const times = new Cron(cron, { timezone: timeZone, mode: "5-part" });
+  const times = new Cron(cron, {
+    timezone: timeZone.toLowerCase(),
+    mode: "5-part",
+    fixedTimeRule: "no-wildcard",
+  });
   return times.nextRun(new Date(afterEpochMs))?.getTime() ?? Infinity;
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { nextCronEpochMs, validateCronRule } from "../../../runtime/calendar.ts";
 
 const nowEpochMs = Date.parse("2027-01-01T00:00Z");
@@ -24,6 +24,23 @@ test("a daily schedule fires once on days when DST skips or repeats its time", (
     "10-31T00:30",
     "11-01T01:30",
   ]);
+});
+
+test("a list of fixed times fires each once on those days too", () => {
+  expect(times("0 2,14 * * *", "2027-03-28T00:00Z")[0]).toBe("03-28T01:00");
+  expect(times("0 2,14 * * *", "2027-10-30T23:00Z").slice(0, 2)).toEqual([
+    "10-31T00:00",
+    "10-31T13:00",
+  ]);
+});
+
+test("the spellings of a time zone share one formatter", () => {
+  const formatter = vi.spyOn(Intl, "DateTimeFormat");
+  for (const timeZone of ["Asia/Tokyo", "ASIA/TOKYO", "asia/Tokyo"]) {
+    nextCronEpochMs({ cron: "@daily", timeZone }, nowEpochMs);
+  }
+  expect(formatter).toHaveBeenCalledTimes(1);
+  formatter.mockRestore();
 });
 
 test("an hourly schedule fires in both occurrences of the hour that DST repeats", () => {
@@ -84,6 +101,9 @@ test.each([
   ["* * * * * *", "UTC", /^cron is .*6 parts/],
   ["0 0 30 2 *", "UTC", /^cron is .*never comes/],
   ["2030-01-01T00:00:00", "UTC", /^cron is .*colon/],
+  ["0 0 1-20 * +0-6L", "UTC", /^cron is /],
+  ["0 0 1W * +MON", "UTC", /^cron is /],
+  ["@daily", "+0100", /^timeZone is /],
   ["@daily", "Mars/Base", /^timeZone is "Mars\/Base".*IANA/],
 ])("%s in %s is refused with the field's name", (cron, timeZone, message) => {
   const { field, problem, remedy } = validateCronRule({ cron, timeZone }, nowEpochMs) ?? {};
