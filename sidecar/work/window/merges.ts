@@ -71,6 +71,8 @@ export class Merges {
    */
   load(read: ReadRows, why: LoadCause, nowMs: number): readonly Row[] {
     const byId = new Map(read.keyRows.map((it) => [it.rowId, it]));
+    // A write numbers the rows of a key in its own order, so a redrive must precede a later add.
+    if (byId.size > 0) this.#rows.changed(this.#queue.takeChanges());
     const rows = read.rows.map((it) => byId.get(it.rowId) ?? it);
     const wanted = new Set(rows.filter(({ uniqueKey }) => uniqueKey !== undefined));
     const byKey = Map.groupBy(read.keyRows, ({ uniqueKey }) => uniqueKey);
