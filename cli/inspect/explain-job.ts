@@ -165,7 +165,7 @@ async function fetchDetails(
 function scheduleNoteOf({ schedule, state }: ListedJob): string | undefined {
   if (schedule === undefined) return undefined;
   if (state === "dead") {
-    return "This schedule adds no runs. Add it again with a valid cron expression and time zone.";
+    return "This schedule adds no runs. Add it again with a valid request, expression and zone.";
   }
   const ending = schedule.uniqueKey.startsWith(manifestKeyPrefix)
     ? "To end it, remove it from spec.schedules of the Demand."

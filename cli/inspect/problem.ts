@@ -18,7 +18,7 @@ export const problemCodes = [
   "JOBS_DEAD",
   /** Dead jobs were deleted in the last minutes, because too many are kept. */
   "DEAD_JOBS_DROPPED",
-  /** Schedules add no runs, because SQL has given them an invalid expression or time zone. */
+  /** Schedules add no runs, because SQL has given them an invalid request, expression or zone. */
   "SCHEDULES_DEAD",
   /** Unfinished jobs were lost in the last hour. */
   "JOBS_LOST",

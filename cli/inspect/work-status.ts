@@ -454,7 +454,7 @@ function scheduleProblems({ name, deadSchedules }: DemandReport, target: string)
   const text = `The Demand ${name} has dead schedules, which add no runs: ${deadSchedules}`;
   const commands =
     `. spillway jobs ${target} ${name} --schedules --state dead lists them. Add each again with ` +
-    "a valid cron expression and time zone, or discard it";
+    "a valid request, expression and zone, or discard it";
   return [problem("SCHEDULES_DEAD", shellSafe.test(name) ? text + commands : text)];
 }
 

@@ -394,6 +394,30 @@ schedules.scenario(
   },
 );
 
+schedules.scenario(
+  "the first time follows the add, however late it is merged",
+  inSql,
+  async (queue) => {
+    const add = "select spillway.add($1, '{}', unique_key => 'late', cron => $2)";
+    await queue.sql(add, queue.name, minutely.cron);
+    const time = nextMinute(queue).toISOString();
+    await queue.restart(30_000);
+    await queue.wait(2_000);
+    expect(startedTimes(queue)).toEqual([time]);
+  },
+);
+
+schedules.scenario("a cancel by key leaves no run of an overdue schedule", inSql, async (queue) => {
+  await passMinute(queue);
+  await queue.pause();
+  await queue.sql("select spillway.add($1, '{}') from generate_series(1, 1100)", queue.name);
+  await addSchedule(queue, {}, minutely);
+  await passMinute(queue);
+  await queue.cancelMany({ uniqueKey });
+  await queue.wait(2_000);
+  expect(await queue.ids({ uniqueKey, state: "ready" })).toEqual([]);
+});
+
 schedules.scenario("a schedule lasts as long as its queue", onClock, async (queue) => {
   await addSchedule(queue, {}, rare);
   await queue.restart();
@@ -432,6 +456,13 @@ schedules.scenario("a schedule of the manifest adds its runs", withManifest, asy
   expect(queue.events("started")).toMatchObject([{ kind: "tidy", scheduledAt }]);
   const [run = ""] = await queue.ids({ uniqueKey: manifestKey, isSchedule: false });
   expect(await queue.result(run)).toEqual({ result: 7 });
+});
+
+schedules.scenario("a schedule of the manifest changes its kind", withManifest, async (queue) => {
+  await queue.wait(300);
+  queue.apply({ schedules: [{ ...tidy, kind: "other" }] });
+  await passMinute(queue);
+  expect(queue.events("started")).toMatchObject([{ kind: "other" }]);
 });
 
 schedules.scenario("each primary has the manifest's schedule once", withManifest, async (queue) => {

@@ -11,7 +11,7 @@ const nextSteps: Readonly<Record<string, string>> = {
     "Correct the cause. The jobs then run at their next retry, or you can run them now.",
   JOBS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
   SCHEDULES_DEAD:
-    "They are among its dead jobs. Add each again with a valid cron expression and time zone, " +
+    "They are among its dead jobs. Add each again with a valid request, expression and zone, " +
     "or discard it.",
   NO_WORKER: "Start a worker that a Capability with the same contract selects.",
   WORKERS_MISSING: "Start more workers, or lower desiredProviders.",

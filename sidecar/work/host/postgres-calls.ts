@@ -85,9 +85,7 @@ export async function bulkOfRows(
   store: Rows,
   bulk: Bulk,
 ): Promise<Result<BulkSlice>> {
-  const { action, filter, all, restart, limit = Infinity, cursor } = bulk;
-  const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
-  if (after === undefined) return refused(invalidCursor);
+  const { action, filter, limit, cursor } = bulk;
   const unconfirmed = unconfirmedKeys(bulk);
   if (unconfirmed !== undefined) {
     const { keys, states, narrowedFilter } = unconfirmed;
@@ -99,6 +97,26 @@ export async function bulkOfRows(
     }
     return bulkOfRows(host, store, { ...bulk, filter: narrowedFilter });
   }
+  const endsRuns = action === "cancel" && filter.uniqueKey !== undefined;
+  if (!endsRuns || (filter.isSchedule ?? limit ?? cursor) !== undefined) {
+    return sliceOfRows(host, store, bulk);
+  }
+  // A schedule that is overdue adds a run when it is loaded, so it ends before the runs are found.
+  const first = await sliceOfRows(host, store, {
+    ...bulk,
+    filter: { ...filter, isSchedule: true },
+  });
+  const rest = first.ok ? await sliceOfRows(host, store, bulk) : first;
+  if (!first.ok || !rest.ok) return rest;
+  const counts = noJobs();
+  for (const it of jobStates) counts[it] = first.value.counts[it] + rest.value.counts[it];
+  return { ok: true, value: { ...rest.value, counts } };
+}
+
+async function sliceOfRows(host: StoreHost, store: Rows, bulk: Bulk): Promise<Result<BulkSlice>> {
+  const { action, filter, all, restart, limit = Infinity, cursor } = bulk;
+  const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
+  if (after === undefined) return refused(invalidCursor);
   const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedJobs);
   const found = await store.find(async (upkeep) => {
     // The slices must cover every page that has come before the seal.
