@@ -44,6 +44,8 @@ export class SimDemand {
   protected mayEnd = false;
   /** The members of the last term that had a backup. */
   #lastPair: readonly Member[] = [];
+  /** The last term that the operator has taken from reports, because its status was deleted. */
+  #recovered: Term | undefined;
   /** The next fault strikes when the term changes. */
   #isAimed = false;
   #allHurtUntilMs = 0;
@@ -255,6 +257,7 @@ export class SimDemand {
     // The status is gone, and so are all pods that knew the last term. Nobody can tell.
     const isForgotten = cause === "recovered" && this.#isForgotten(before, term);
     if (isForgotten) this.dependencies.promises.queueLost();
+    if (cause === "recovered") this.#recovered = term;
     if (term.isClosed === true) this.#lastPair = [];
     else if (backup !== undefined) this.#lastPair = [primary, backup];
     this.#allowWorseSide(before, term);
@@ -297,7 +300,9 @@ export class SimDemand {
 
   #checkEnd(last: Term, decision: TermDecision): void {
     // A deleted status names no standbys, so a replica that only they have is lost, as documented.
-    const hasLostTerm = this.operator.hasLostStatus && decision.term.number <= last.number;
+    const hasLostTerm =
+      last === this.#recovered ||
+      (this.operator.hasLostStatus && decision.term.number <= last.number);
     const isForgotten = ({ nodeId }: Member): boolean => {
       const pod = this.pods.get(nodeId);
       return hasLostTerm && pod !== undefined && !isSelected(pod);
@@ -321,9 +326,10 @@ export class SimDemand {
   #checkLoss(last: Term, cause: TermDecision["cause"]): void {
     for (const pod of this.pods.values()) {
       if (!pod.isAlive || pod.engine.isDrained || !this.operator.hasHeard(pod, last)) continue;
-      // The pod's report that it was proposed takes a moment.
+      // The pod's report that it was proposed takes a moment, or until a fault is over.
       const { term, atMs } = pod.proposed;
-      if (term === last.number && this.dependencies.world.nowMs > atMs + reportMs) {
+      const isOld = this.dependencies.world.nowMs > atMs + reportMs;
+      if (term === last.number && isOld && !this.operator.awaitsReport(pod)) {
         throw new Violation("needless-loss", `${pod.id} was proposed, and had the whole queue`);
       }
       if (cause === "empty" && this.#lastPair.some((it) => isSameMember(it, pod.self))) {

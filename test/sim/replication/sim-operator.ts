@@ -101,6 +101,11 @@ export class SimOperator {
     return listed?.pod === pod && !isLaterTerm(term, listed.report?.term);
   }
 
+  /** Whether the pod's last report was lost, and has not been sent again. */
+  awaitsReport(pod: SimPod): boolean {
+    return this.#pods.get(pod.id)?.isReportDue === true;
+  }
+
   /** The API server learns the state of a pod, and deletes one that has ended. */
   list(pod: SimPod, state: DemandPod["state"]): void {
     const known = this.#pods.get(pod.id);
