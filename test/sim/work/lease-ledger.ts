@@ -21,6 +21,7 @@ import {
   type SaidWord,
 } from "./demand-effects.ts";
 import type { DemandTurn, ObservedDemand, Watcher } from "./observed.ts";
+import { jobIn } from "../../../sidecar/work/jobs/state-records.ts";
 
 /** One job. */
 export interface LedgerJob {
@@ -91,6 +92,8 @@ interface Book {
   readonly links: Map<number, BookLink>;
   /** The calls of the adds with a unique key that have no reply yet. */
   readonly uniqueAdds: Set<number>;
+  /** The time with which each open run of a schedule was last granted. */
+  readonly runTimes: Map<number, number>;
 }
 
 /** A turn while the account of it is made. */
@@ -136,12 +139,14 @@ export class LeaseLedger implements Watcher {
       this.#takeReplacement(open, turn, input.call);
     }
     for (const call of book.uniqueAdds) this.#takeReplacement(open, turn, call);
+    this.#takeNextRuns(open);
     const delivered: { before: LedgerJob | undefined; lease: Lease }[] = [];
     for (const effect of turn.effects) {
       if (effect.type === "closeChannel") book.links.delete(effect.channelId);
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
-      for (const { lease } of effect.message.kind.value.jobs) {
+      for (const { lease, scheduledEpochMs } of effect.message.kind.value.jobs) {
         if (lease === undefined) continue;
+        if (scheduledEpochMs) book.runTimes.set(Number(lease.sequence), scheduledEpochMs);
         const before = book.jobs.get(Number(lease.sequence));
         delivered.push({ before: before && { ...before }, lease });
         this.#granted(open, effect.channelId, lease);
@@ -330,16 +335,22 @@ export class LeaseLedger implements Watcher {
     job.ended = false;
   }
 
-  /** A job whose request is replaced counts its attempts from 0, and takes no late result. */
   #takeReplacement({ book }: OpenTurn, { effects }: DemandTurn, call: number): void {
     const effect = effects.find((it) => it.type === "reply" && it.call === call);
     if (effect?.type !== "reply") return;
     book.uniqueAdds.delete(call);
     const { reply } = effect;
-    const job = reply.kind === "added" ? book.jobs.get(reply.sequence) : undefined;
-    if (job === undefined) return;
-    job.failed = 0;
-    if (job.end === "lapsed") job.end = "withdrawn";
+    if (reply.kind === "added") replaced(book.jobs.get(reply.sequence));
+  }
+
+  /** The next run of a schedule replaces one that waits. No input or effect shows that. */
+  #takeNextRuns({ book, demand, nowMs }: OpenTurn): void {
+    for (const [sequence, timeMs] of book.runTimes) {
+      const { runAtEpochMs } = jobIn(demand.queue.record(sequence, nowMs))?.options ?? {};
+      if (runAtEpochMs === timeMs) continue;
+      book.runTimes.delete(sequence);
+      if (runAtEpochMs !== undefined) replaced(book.jobs.get(sequence));
+    }
   }
 
   #lapseAll(open: OpenTurn, holder: string): void {
@@ -365,7 +376,13 @@ export class LeaseLedger implements Watcher {
   #book(demand: ObservedDemand): Book {
     let book = this.#books.get(demand.id);
     if (book === undefined) {
-      book = { jobs: new Map(), live: new Set(), links: new Map(), uniqueAdds: new Set() };
+      book = {
+        jobs: new Map(),
+        live: new Set(),
+        links: new Map(),
+        uniqueAdds: new Set(),
+        runTimes: new Map(),
+      };
       this.#books.set(demand.id, book);
     }
     return book;
@@ -380,4 +397,11 @@ function isOf(job: LedgerJob, lease: Lease): boolean {
 function startOf(holder: string): { readonly nodeId: string; readonly incarnation: number } {
   const [nodeId = "", rest = ""] = holder.split("#");
   return { nodeId, incarnation: Number(rest.split("/")[0]) };
+}
+
+/** A job whose request is replaced counts its attempts from 0, and takes no late result. */
+function replaced(job: LedgerJob | undefined): void {
+  if (job === undefined) return;
+  job.failed = 0;
+  if (job.end === "lapsed") job.end = "withdrawn";
 }
