@@ -110,7 +110,7 @@ rule("a statement that changes rows locks its term", async (bare, queue) => {
   const id = await bare.add("ordering_key => 'account'");
   const calls = {
     block: (term: number) => bare.call("block", term, [id], 9),
-    "a rare write": (term: number) => bare.write(term, [], [], {}),
+    "a write without rows": (term: number) => bare.write(term, [], [], {}),
     write: (term: number) => bare.write(term, [id], ["done"]),
   };
   for (const [name, call] of Object.entries(calls)) {
@@ -356,7 +356,7 @@ rule("in a shared add or write, each Demand has its own rows and results", async
     returning demand, spillway.in_ms(deadline_at - ready_at) as ms`;
   expect(await queue.sql(block, ids[1])).toEqual([{ demand: demands[0], ms: null }]);
   expect(await queue.sql(block, ids[3])).toEqual([{ demand: demands[1], ms: 5_000 }]);
-  const text = `select spillway.write($1, $2, $3, '{done, done}', ${"null, ".repeat(11)} $4)`;
+  const text = "select spillway.write($1, $2, $3, '{done, done}', other_changes => $4)";
   const pause = { states: [{ sequence: 1, record: "" }] };
   const [{ write }] = await queue.sql(text, demands, terms, [ids[0], ids[2]], [null, pause]);
   expect(write).toMatchObject([{ freed: [{ key: "f0" }] }, { freed: [{ key: "f1" }] }]);

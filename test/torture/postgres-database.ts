@@ -10,8 +10,8 @@ import { TcpProxy } from "../support/tcp-proxy.ts";
 const name = "shop";
 
 /** What is left of `spillway.fence` if the torture is to show that it needs it. */
-const noFence = `create or replace function spillway.fence(d int, held bigint, locks boolean)
-  returns void language plpgsql as 'begin end'`;
+const noFence = `create or replace function spillway.fence(demand_id int, held_term bigint,
+  locks boolean) returns void language plpgsql as 'begin end'`;
 
 /** The planner takes the table for empty after these, and no autovacuum corrects it. */
 const quietHour = [

@@ -1,6 +1,6 @@
 /** Converts adds into the arguments of sql/adds.sql. */
 import type { AddOptions } from "../core/add-options.ts";
-import type { Form } from "./shared-calls.ts";
+import { type Arguments, type Form, selectOf } from "./shared-calls.ts";
 
 export interface RowAdd {
   readonly request: Uint8Array;
@@ -25,15 +25,15 @@ export interface DemandAdds {
 
 export const addsForm: Form<DemandAdds, Inserted[], Inserted> = {
   idOf: ({ id }) => id,
-  queryOf: (calls, lockMs) => ({
-    text: "select * from spillway.add_all($1, $2, $3, $4, $5)",
-    values: [
-      calls.map(({ id }) => id),
+  queryOf(calls, lock_ms) {
+    const named = {
+      demand_ids: calls.map(({ id }) => id),
       ...addArguments(calls.map(({ adds }) => adds)),
-      calls.some(({ isCareful }) => isCareful),
-      lockMs,
-    ],
-  }),
+      is_careful: calls.some(({ isCareful }) => isCareful),
+      lock_ms,
+    };
+    return selectOf("add_all", named, "*");
+  },
   resultOf(rows, index, calls) {
     const addsOf = (count: number): number =>
       calls.slice(0, count).reduce((sum, { adds }) => sum + adds.length, 0);
@@ -42,9 +42,7 @@ export const addsForm: Form<DemandAdds, Inserted[], Inserted> = {
 };
 
 /** @param byDemand has the adds of each Demand. */
-export function addArguments(
-  byDemand: readonly (readonly RowAdd[])[],
-): [adds: string, requests: Buffer] {
+export function addArguments(byDemand: readonly (readonly RowAdd[])[]): Arguments {
   let end = 1;
   const described = byDemand.flatMap((adds, at) =>
     adds.map(({ request: { length }, options: message, contractTag, receipt, digest }) => {
@@ -52,5 +50,6 @@ export function addArguments(
       return { at, start: (end += length) - length, length, contractTag, receipt, digest, options };
     }),
   );
-  return [JSON.stringify(described), Buffer.concat(byDemand.flat().map(({ request }) => request))];
+  const requests = Buffer.concat(byDemand.flat().map(({ request }) => request));
+  return { adds: JSON.stringify(described), requests };
 }

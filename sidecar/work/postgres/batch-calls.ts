@@ -11,7 +11,7 @@ import { rowIdOf } from "../window/index.ts";
 import { addArguments } from "./add-statement.ts";
 import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
-import { callOf } from "./shared-calls.ts";
+import { type Arguments, selectOf } from "./shared-calls.ts";
 
 const pendingLimits = { calls: 1_000, bytes: 64 * 1_048_576 } as const;
 
@@ -63,9 +63,12 @@ export class BatchCalls {
   async #run(call: BatchCall, contractTag: number): Promise<WorkResult<Batch>> {
     const demand = this.#demand;
     try {
-      const values = [(await demand.registration()).id, ...this.#argumentsOf(call, contractTag)];
-      const text = `select ${callOf("call_batch", values)} as value`;
-      const [row] = await demand.database.adds.query<{ value: Called }>(text, values);
+      const { id } = await demand.registration();
+      const query = selectOf("call_batch", {
+        demand_id: id,
+        ...this.#argumentsOf(call, contractTag),
+      });
+      const [row] = await demand.database.adds.query<{ value: Called }>(query.text, query.values);
       const { ancestorKey, isTooLarge, inserted = 0, cursor, ...batch } = row?.value ?? {};
       if (ancestorKey !== undefined) return refused(ancestorKeyRefusal(ancestorKey));
       if (isTooLarge) return refused(batchTooLarge);
@@ -80,7 +83,7 @@ export class BatchCalls {
     }
   }
 
-  #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): unknown[] {
+  #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): Arguments {
     const { number, next, jobs = [] } = page ?? {};
     const { parentId = "" } = parseBatchId(id) ?? {};
     const isOwnParent = parseJobId(parentId)?.demand === this.#demand.name;
@@ -89,14 +92,14 @@ export class BatchCalls {
       options: optionsOfAdd(it),
       contractTag,
     }));
-    return [
-      id,
-      isSaved,
-      isOwnParent ? rowIdOf(parentId) : undefined,
-      number,
-      next === undefined ? undefined : Buffer.from(next),
+    return {
+      batch_id: id,
+      saves: isSaved,
+      parent_row_id: isOwnParent ? rowIdOf(parentId) : undefined,
+      page_number: number,
+      next_cursor: next === undefined ? undefined : Buffer.from(next),
       ...addArguments([adds]),
-    ];
+    };
   }
 }
 

@@ -8,7 +8,14 @@ import { Polls } from "./polls.ts";
 import { applySchema, DatabaseError } from "./problems.ts";
 import { columnNames, type Columns, type EncodedWrite, writeArguments } from "./rows.ts";
 import { schemaVersion } from "./schema.ts";
-import { callOf, type Form, listOf, SharedCalls, unionOf } from "./shared-calls.ts";
+import {
+  type Arguments,
+  type Form,
+  listOf,
+  selectOf,
+  SharedCalls,
+  unionOf,
+} from "./shared-calls.ts";
 import type { EndedCounts, LabelCounts, WaitingRows } from "./counts.ts";
 
 const timeoutMs = 10_000;
@@ -127,14 +134,12 @@ function sharedCallsOf(
       values: [JSON.stringify(calls)],
     }));
   const scans = inJson<ResultOf<"scan">>("call spillway.scan_all($1, null)");
-  const writes = listOf<EncodedWrite, Written>((calls, lockMs) => {
-    const values = [...writeArguments(calls), lockMs];
-    return { text: `select ${callOf("write", values)} as results`, values };
-  });
-  const block = listOf<{ id: number; values: unknown[] }, unknown>(([call], lockMs) => {
-    const values = [call?.id, ...(call?.values ?? []), lockMs];
-    return { text: `select ${callOf("block", values)} as results`, values };
-  });
+  const writes = listOf<EncodedWrite, Written>((calls, lock_ms) =>
+    selectOf("write", { ...writeArguments(calls), lock_ms }, "value as results"),
+  );
+  const block = listOf<{ id: number; named: Arguments }, unknown>(([call], lock_ms) =>
+    selectOf("block", { demand_id: call?.id, ...call?.named, lock_ms }),
+  );
   const count = <Counts>(name: string) => {
     const columns = `value as counts, spillway.statement_ms() as "tookMs"`;
     return new SharedCalls(upkeep, unionOf<{ counts: Counts; tookMs: number }>(name, columns));

@@ -15,7 +15,7 @@ import {
   rowOf,
   RowJobIdIssuer,
 } from "./rows.ts";
-import { callOf } from "./shared-calls.ts";
+import { type Arguments, selectOf } from "./shared-calls.ts";
 
 /** The unique keys of one statement share this many unmerged adds. */
 const maxReadAdds = 2_000;
@@ -120,12 +120,15 @@ export class DemandRows {
     [Name in StatementName]: (it: Statement<Name>, row: Registration) => Promise<ResultOf<Name>>;
   } = {
     claim: (statement, row) => this.#claim(statement, row),
-    resign: ({ term }, { id }) =>
-      this.database.rows.query("select spillway.resign($1, $2)", [id, term]),
+    resign: ({ term }, { id }) => this.#select("resign", { demand_id: id, held_term: term }),
     start: async ({ term, outcomes }, { id }) => {
-      const started = await this.#value<Started>("start", [id, term]);
-      const rows = await this.#rows("start_rows", [id, outcomes.maxJobs, outcomes.maxBytes]);
-      const states = (started?.states ?? []).flatMap(({ record, ...state }) => {
+      const [row] = await this.#select<{ value: Started }>("start", {
+        demand_id: id,
+        held_term: term,
+      });
+      const limits = { max_outcomes: outcomes.maxJobs, max_bytes: outcomes.maxBytes };
+      const rows = await this.#rows("start_rows", { demand_id: id, ...limits });
+      const states = (row?.value.states ?? []).flatMap(({ record, ...state }) => {
         const { kind } = recordCodec.decode(Buffer.from(record, "base64"));
         return kind.case === undefined ? [] : { ...state, record: kind };
       });
@@ -137,15 +140,19 @@ export class DemandRows {
       const rows = await this.#load(id, load);
       const behind = rows.filter(({ state }) => state === "blocked").map((row) => row.rowId);
       if (behind.length > 0) {
-        await this.database.shared.block.call(
-          { id, values: [term, behind, followers] },
-          { lockWaitMs },
-        );
+        const named = { held_term: term, row_ids: behind, max_followers: followers };
+        await this.database.shared.block.call({ id, named }, { lockWaitMs });
       }
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     fetch: async ({ rowIds, watchedRowIds, addRowIds, maxBytes }, { id }) => {
-      const rows = await this.#rows("fetch", [id, rowIds, watchedRowIds, addRowIds, maxBytes]);
+      const rows = await this.#rows("fetch", {
+        demand_id: id,
+        row_ids: rowIds,
+        watched_row_ids: watchedRowIds,
+        add_row_ids: addRowIds,
+        max_bytes: maxBytes,
+      });
       return this.#withKeyRows(id, rows, { adds: maxReadAdds, bytes: maxBytes });
     },
     write: async (write, { id }) => {
@@ -177,25 +184,31 @@ export class DemandRows {
 
   /** A row that exceeds the limit all alone is read by a second statement, which is not shared. */
   async #load(id: number, { lanes, knownRowIds, maxBytes }: Statement<"load">): Promise<Row[]> {
-    const columns = (["priority", "key", "fromUs", "count"] as const).map((column) =>
-      lanes.map((lane) => lane[column]),
-    );
-    const values = [id, ...columns, `{${knownRowIds.join(",")}}`, maxBytes] as const;
-    const { load } = this.database.shared;
-    let rows = await load.call([...values, false], { share: maxBytes / sharedLoadBytes });
+    const named = {
+      demand_id: id,
+      priorities: lanes.map(({ priority }) => priority),
+      tenants: lanes.map(({ key }) => key),
+      from_us: lanes.map(({ fromUs }) => fromUs),
+      counts: lanes.map(({ count }) => count),
+      known_row_ids: `{${knownRowIds.join(",")}}`,
+    };
+    const read = (has_room_for_one: boolean, share: number) =>
+      this.database.shared.load.call(
+        { ...named, max_bytes: maxBytes, has_room_for_one },
+        { share },
+      );
+    let rows = await read(false, maxBytes / sharedLoadBytes);
     const first = rows.find(({ state, is_of_key }) => state === "ready" && !is_of_key);
-    if (first?.has_job === false) rows = await load.call([...values, true], { share: 1 });
+    if (first?.has_job === false) rows = await read(true, 1);
     return this.#rowsOf(rows);
   }
 
-  async #value<Value>(name: string, values: readonly unknown[]): Promise<Value | undefined> {
-    const text = `select ${callOf(name, values)} as value`;
-    return (await this.database.rows.query<{ value: Value }>(text, values))[0]?.value;
+  #select<Result extends object>(name: string, named: Arguments, columns?: string) {
+    return this.database.rows.queryLate<Result>(() => selectOf(name, named, columns));
   }
 
-  async #rows(name: string, values: readonly unknown[]): Promise<Row[]> {
-    const text = `select ${columnNames} from ${callOf(name, values)}`;
-    return this.#rowsOf(await this.database.rows.query<Columns>(text, values));
+  async #rows(name: string, named: Arguments): Promise<Row[]> {
+    return this.#rowsOf(await this.#select<Columns>(name, named, columnNames));
   }
 
   #rowsOf(rows: readonly Columns[]): Row[] {
@@ -209,8 +222,9 @@ export class DemandRows {
       .map(({ rowId }) => rowId);
     if (rowIds.length === 0) return { rows, keyRows: [] };
     const usedBytes = rows.reduce((sum, { job }) => sum + (job?.record.request.length ?? 0), 0);
-    const values = [demand, rowIds, most.adds, most.bytes - usedBytes];
-    return { rows, keyRows: await this.#rows("key_rows", values) };
+    const limits = { max_adds: most.adds, max_bytes: most.bytes - usedBytes };
+    const keyRows = await this.#rows("key_rows", { demand_id: demand, row_ids: rowIds, ...limits });
+    return { rows, keyRows };
   }
 
   #note(name: StatementName, error: DatabaseError | undefined): void {
@@ -230,11 +244,11 @@ export class DemandRows {
   }
 }
 
-function shareOfWrite(rows: number, { changes, rare = "" }: EncodedWrite): number {
+function shareOfWrite(rows: number, { changes, others = "" }: EncodedWrite): number {
   const keyed = changes.filter(({ record }) => record.options?.orderingKey !== undefined);
   return Math.max(
     rows / sharedWrite.rows,
     keyed.length / sharedWrite.orderingKeys,
-    changes.reduce((sum, { bytes }) => sum + bytes.length, rare.length) / sharedWrite.bytes,
+    changes.reduce((sum, { bytes }) => sum + bytes.length, others.length) / sharedWrite.bytes,
   );
 }

@@ -11,6 +11,7 @@ import {
   rowJobIds,
   type Statement,
 } from "../window/index.ts";
+import type { Arguments } from "./shared-calls.ts";
 
 /** The columns of the view `loaded` that a sidecar reads. */
 export interface Columns {
@@ -169,11 +170,11 @@ export function encodeWrite(id: number, write: Statement<"write">) {
   const changes = write.rows.flatMap(({ record, ...change }) =>
     record === undefined ? [] : { ...change, record, bytes: encodeRecord(record) },
   );
-  return { id, term: write.term, changes, rare: rareChanges(write) };
+  return { id, term: write.term, changes, others: otherChanges(write) };
 }
 
 /** The arguments of `spillway.write`. */
-export function writeArguments(writes: readonly EncodedWrite[]): unknown[] {
+export function writeArguments(writes: readonly EncodedWrite[]): Arguments {
   const changes = writes.flatMap((it) => it.changes);
   let end = 1;
   const column = (of: (change: (typeof changes)[number]) => number | string): string =>
@@ -183,24 +184,24 @@ export function writeArguments(writes: readonly EncodedWrite[]): unknown[] {
     const values = changes.map(of);
     return values.slice(0, values.findLastIndex((it) => it !== undefined) + 1);
   };
-  return [
-    writes.map(({ id }) => id),
-    writes.map(({ term }) => term),
-    column(({ rowId }) => rowId),
-    column(({ record, isBlocked }) => (isBlocked ? "blocked" : record.state)),
-    column(({ sequence }) => sequence),
-    column(({ bytes }) => (end += bytes.length) - bytes.length),
-    column(({ bytes }) => bytes.length),
-    Buffer.concat(changes.map(({ bytes }) => bytes)),
-    sparse(({ record }) => (record.state === "delayed" ? record.readyInMs : undefined)),
-    sparse(({ record, isRedriven }) => (isRedriven ? record.deadlineInMs : undefined)),
-    sparse(moveOf),
-    sparse(({ failure }) => failure && storable(failure.code)),
-    sparse(({ failure }) => failure?.pattern && storable(failure.pattern)),
-    sparse(({ record }) => failedMsAgo(record)),
-    sparse(({ record }) => (record.isRetryDelay === true ? "true" : undefined)),
-    writes.map(({ rare }) => rare),
-  ];
+  return {
+    demand_ids: writes.map(({ id }) => id),
+    held_terms: writes.map(({ term }) => term),
+    row_ids: column(({ rowId }) => rowId),
+    states: column(({ record, isBlocked }) => (isBlocked ? "blocked" : record.state)),
+    sequences: column(({ sequence }) => sequence),
+    record_starts: column(({ bytes }) => (end += bytes.length) - bytes.length),
+    record_lengths: column(({ bytes }) => bytes.length),
+    records: Buffer.concat(changes.map(({ bytes }) => bytes)),
+    due_ms: sparse(({ record }) => (record.state === "delayed" ? record.readyInMs : undefined)),
+    deadline_ms: sparse(({ record, isRedriven }) => (isRedriven ? record.deadlineInMs : undefined)),
+    moves: sparse(moveOf),
+    codes: sparse(({ failure }) => failure && storable(failure.code)),
+    patterns: sparse(({ failure }) => failure?.pattern && storable(failure.pattern)),
+    failed_ms: sparse(({ record }) => failedMsAgo(record)),
+    are_retries: sparse(({ record }) => (record.isRetryDelay === true ? "true" : undefined)),
+    other_changes: writes.map(({ others }) => others),
+  };
 }
 
 function moveOf({ record, isRedriven, goesBack, isUnserved }: RowChange): string | undefined {
@@ -225,7 +226,7 @@ function encodeRecord(record: JobRecord): Uint8Array {
   });
 }
 
-function rareChanges({ rows, states, merges, adds }: Statement<"write">): string | undefined {
+function otherChanges({ rows, states, merges, adds }: Statement<"write">): string | undefined {
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   const deleted = rows.flatMap(({ rowId, record }) => (record === undefined ? rowId : []));
   if (deleted.length + adds.length + states.length + merges.length === 0) return undefined;

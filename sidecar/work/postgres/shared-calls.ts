@@ -132,29 +132,38 @@ export class SharedCalls<Input, Result> {
   }
 }
 
-/** The arguments of a function, of which the first is the id of a Demand. */
-export type Arguments = readonly [id: number, ...rest: unknown[]];
+/** The arguments of a function of the schema, by their names. */
+export type Arguments = Readonly<Record<string, unknown>>;
 
-/** The call of a function of the schema, with one parameter for each value. */
-export function callOf(name: string, values: readonly unknown[], earlierValues = 0): string {
-  const parameters = values.map((_, index) => `$${String(earlierValues + index + 1)}`);
+export type DemandArguments = Arguments & { readonly demand_id: number };
+
+/** The call of a function of the schema, with one parameter for each argument. */
+function callOf(name: string, named: Arguments, earlierValues = 0): string {
+  const parameters = Object.keys(named).map((it, at) => `${it} => $${earlierValues + at + 1}`);
   return `spillway.${name}(${parameters.join(", ")})`;
 }
 
-/**
- * Calls a function once for each input, which gets its rows. A single value is the column `value`.
- */
+/** A statement that selects from the result of a function. A single value is the column `value`. */
+export function selectOf(name: string, named: Arguments, columns = "value"): Query {
+  return {
+    text: `select ${columns} from ${callOf(name, named)} value`,
+    values: Object.values(named),
+  };
+}
+
+/** Calls a function once for each input, which gets its rows. All have the same arguments. */
 export function unionOf<Row extends QueryResultRow>(
   name: string,
   columns = "value",
-): Form<Arguments, Row[], Row & { at: number }> {
+): Form<DemandArguments, Row[], Row & { at: number }> {
   return {
-    idOf: ([id]) => id,
+    idOf: (it) => it.demand_id,
     queryOf(calls) {
-      const selects = calls.map(
-        (it, at) => `select ${at} as at, ${columns} from ${callOf(name, it, at * it.length)} value`,
-      );
-      return { text: selects.join(" union all "), values: calls.flat() };
+      const selects = calls.map((it, at) => {
+        const call = callOf(name, it, at * Object.keys(it).length);
+        return `select ${at} as at, ${columns} from ${call} value`;
+      });
+      return { text: selects.join(" union all "), values: calls.flatMap(Object.values) };
     },
     resultOf: (rows, index) => rows.filter(({ at }) => at === index),
   };

@@ -24,7 +24,12 @@ import type {
 import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
-import { type Arguments, callOf, type SharedCalls } from "./shared-calls.ts";
+import {
+  type Arguments,
+  type DemandArguments,
+  selectOf,
+  type SharedCalls,
+} from "./shared-calls.ts";
 
 /** Each task runs for at most its share of the time, and at most once a second. */
 const shares = { count: 0.01, sweep: 0.2 } as const;
@@ -123,7 +128,8 @@ export class Upkeep {
     const countWaiting = async (share: number) => {
       const restricted = components.restricted();
       const sent = restricted.slice(0, maxRestricted);
-      const counted = await this.#count(shared.countWaiting, share, sent, tenantLimits.pageSize);
+      const named = { restricted_tenants: sent, max_tenants: tenantLimits.pageSize };
+      const counted = await this.#count(shared.countWaiting, share, named);
       this.readyByTenant = new Map(counted?.counts.tenants);
       this.waiting = counted;
       if (sent.length < restricted.length) this.#standstill = undefined;
@@ -132,11 +138,13 @@ export class Upkeep {
     };
     const countEnded = async (share: number) =>
       (this.ended = await this.#count(shared.countEnded, share));
-    const countLabels = async (share: number) => {
-      const { idleMs, reported } = stalledLimits;
-      const values = [components.kinds(), kindLimits.counted, idleMs, reported];
-      return (this.labels = await this.#count(shared.countLabels, share, ...values));
-    };
+    const countLabels = async (share: number) =>
+      (this.labels = await this.#count(shared.countLabels, share, {
+        known_kinds: components.kinds(),
+        max_kinds: kindLimits.counted,
+        idle_ms: stalledLimits.idleMs,
+        max_batches: stalledLimits.reported,
+      }));
     for (const count of [countWaiting, countEnded, countLabels]) void this.#keepCounting(count);
     void this.#keepSweeping();
     void this.#keepAuditing();
@@ -179,7 +187,7 @@ export class Upkeep {
       sentence: `${took} Check the database's load and its oldest transaction.`,
       atMs,
     };
-    const ageMs = await this.#value<number | null>("oldest_snapshot_ms", []).catch(() => null);
+    const ageMs = await this.#value<number | null>("oldest_snapshot_ms", {}).catch(() => null);
     if (!ageMs || ageMs < 10 * tookMs) return;
     const cause = `A transaction has been open for ${seconds(ageMs)}, and stops vacuum. End it.`;
     this.#slowScan = { sentence: `${took} ${cause}`, atMs };
@@ -220,9 +228,15 @@ export class Upkeep {
     // A read has waited at its first page.
     let skipsUnmerged = range.after > 0 ? filter.isRead : undefined;
     while (!this.#isClosed) {
-      const json = storableJson({ ...fields, skipsUnmerged });
-      const values = [id, json, wanted, named, range.after, through, limit];
-      const found = await this.#value<FoundRows | UnmergedRows>("find", values);
+      const found = await this.#value<FoundRows | UnmergedRows>("find", {
+        demand_id: id,
+        filter: storableJson({ ...fields, skipsUnmerged }),
+        states: wanted,
+        named_row_ids: named,
+        after_row_id: range.after,
+        through_row_id: through,
+        max_rows: limit,
+      });
       if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
       if ("rowIds" in found) return limit === 0 ? { ...found, last: range.after } : found;
       through = found.through;
@@ -247,18 +261,19 @@ export class Upkeep {
 
   /** Seals a batch as cancelled, so that no page follows. */
   async cancelBatch(batch: string): Promise<void> {
-    await this.#value("cancel_batch", [(await this.#demand.registration()).id, batch]);
+    const { id } = await this.#demand.registration();
+    await this.#value("cancel_batch", { demand_id: id, batch_id: batch });
   }
 
   /** Counts the rows of each of these tenants now. */
-  async countTenants(names: readonly string[]): Promise<readonly TenantRows[]> {
+  async countTenants(tenants: readonly string[]): Promise<readonly TenantRows[]> {
     const { id } = await this.#demand.registration();
-    return (await this.#value<TenantRows[]>("count_tenants", [id, names])) ?? [];
+    return (await this.#value<TenantRows[]>("count_tenants", { demand_id: id, tenants })) ?? [];
   }
 
   /** Deletes those of a tenant's rows that have only keys left. The last counts forget it too. */
   async eraseKeys(tenant: string, rowIds: readonly number[]): Promise<void> {
-    await this.#value("erase_keys", [rowIds]);
+    await this.#value("erase_keys", { row_ids: rowIds });
     this.readyByTenant.delete(tenant);
     // A group may quote the message of one of its jobs.
     this.ended &&= { ...this.ended, counts: { ...this.ended.counts, failures: [] } };
@@ -266,7 +281,7 @@ export class Upkeep {
 
   /** The id of the row that this one waits for because of its ordering key. */
   async rowBefore(rowId: number): Promise<number | undefined> {
-    return (await this.#value<number | null>("row_before", [rowId])) ?? undefined;
+    return (await this.#value<number | null>("row_before", { waiting_row_id: rowId })) ?? undefined;
   }
 
   close(): void {
@@ -274,19 +289,19 @@ export class Upkeep {
     for (const wake of this.#sleeps.keys()) wake();
   }
 
-  async #value<Value>(name: string, values: readonly unknown[]): Promise<Value | undefined> {
-    const text = `select ${callOf(name, values)} as value`;
-    return (await this.#demand.database.upkeep.query<{ value: Value }>(text, values))[0]?.value;
+  async #value<Value>(name: string, named: Arguments): Promise<Value | undefined> {
+    const { upkeep } = this.#demand.database;
+    return (await upkeep.queryLate<{ value: Value }>(() => selectOf(name, named)))[0]?.value;
   }
 
   async #count<Counts>(
-    calls: SharedCalls<Arguments, Omit<Counted<Counts>, "atMs">[]>,
+    calls: SharedCalls<DemandArguments, Omit<Counted<Counts>, "atMs">[]>,
     share: number,
-    ...values: unknown[]
+    named: Arguments = {},
   ): Promise<Counted<Counts> | undefined> {
     const atMs = this.#components.clock.nowMs();
     const { id } = await this.#demand.registration();
-    const [row] = await calls.call([id, ...values], { share });
+    const [row] = await calls.call({ demand_id: id, ...named }, { share });
     return row && { counts: row.counts, tookMs: row.tookMs, atMs };
   }
 
@@ -313,14 +328,19 @@ export class Upkeep {
     for (let swept: number | undefined; !this.#isClosed; ) {
       const startMs = clock.nowMs();
       const { retention, deadLetter } = options();
-      const agesMs = [retention.maxAgeMs, deadLetter.maxAgeMs, retention.keys.maxAgeMs];
+      const ages = {
+        outcomes_ms: retention.maxAgeMs,
+        dead_ms: deadLetter.maxAgeMs,
+        keys_ms: retention.keys.maxAgeMs,
+      };
       const isShared = swept === 0;
       const maxRows = this.#sweepSize.of(isShared ? sweptRows.shared : sweptRows.alone);
-      swept = await this.#sweep(agesMs, maxRows, isShared ? 0 : 1).catch(() => undefined);
+      swept = await this.#sweep(ages, maxRows, isShared ? 0 : 1).catch(() => undefined);
       const tookMs = clock.nowMs() - startMs;
       this.#sweepSize.ended(tookMs, swept === undefined);
       if (swept) this.changed();
-      const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, Math.min(...agesMs) / 10));
+      const shortestMs = Math.min(...Object.values(ages));
+      const periodMs = Math.min(pauseMs.idle, Math.max(pauseMs.busy, shortestMs / 10));
       if (swept === undefined) await this.#sleepAfterFailure();
       else await this.#sleep(swept >= maxRows ? 1 : periodMs, startMs + tookMs / shares.sweep);
     }
@@ -333,11 +353,17 @@ export class Upkeep {
     }
   }
 
-  async #sweep(agesMs: readonly number[], maxRows: number, share: number): Promise<number> {
+  async #sweep(ages: Arguments, maxRows: number, share: number): Promise<number> {
     const { id } = await this.#demand.registration();
     const { saved, unsaved } = batchRetentionMs;
-    const values = [id, ...agesMs, saved, unsaved, maxRows] as const;
-    return (await this.#demand.database.shared.sweep.call(values, { share }))[0]?.value ?? 0;
+    const named = {
+      demand_id: id,
+      ...ages,
+      saved_ms: saved,
+      unsaved_ms: unsaved,
+      max_rows: maxRows,
+    };
+    return (await this.#demand.database.shared.sweep.call(named, { share }))[0]?.value ?? 0;
   }
 
   /**

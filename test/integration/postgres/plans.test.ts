@@ -56,7 +56,7 @@ const vacuum = `vacuum analyze ${tables}`;
 const own = `${fill(1, 300)}; ${backlog}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 
-const rare = JSON.stringify({
+const others = JSON.stringify({
   adds: [{ scheduleRowId: 7, options: { uniqueKey: "u", runAtEpochMs: 1 } }],
   deleted: [8, 9, 5008],
   merges: [
@@ -87,8 +87,8 @@ const calls = [
   "block(1, 1, '{3, 5}', 2000)",
   "fetch(1, '{1, 8001}', '{4001}', '{10002}', 1000)",
   "key_rows(1, '{2, 4}', 10, 1000)",
-  `write('{1}', '{1}', '{}', ${"null, ".repeat(12)} null)`,
-  `write('{1}', '{1}', '{1, 3, 4, 5}', '{done, dead, done, running}', ${"null, ".repeat(11)} array['${rare}'::jsonb])`,
+  "write('{1}', '{1}', '{}', '{}')",
+  `write('{1}', '{1}', '{1, 3, 4, 5}', '{done, dead, done, running}', other_changes => array['${others}'::jsonb])`,
   "row_before(2001)",
   `call_batch(1, 'new', true, 7, 0, null, '[{"at": 0}]', '')`,
   "cancel_batch(1, 'b299')",

@@ -352,8 +352,9 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
 
     // These two stand for a million dead rows, and for the transaction that pins them.
     await server.poolOf(name).query(`
-      create or replace function spillway.scan(d int, cursors jsonb, most int, unserved text[] default '{}',
-        probes int default 0, last_woken jsonb default null, last_merged jsonb default null) returns jsonb
+      create or replace function spillway.scan(demand_id int, cursors jsonb, max_lanes int,
+        unserved text[] default '{}', probes int default 0, last_woken jsonb default null,
+        last_merged jsonb default null) returns jsonb
         language sql as 'select null::jsonb from pg_sleep(1.1)';
       create or replace function spillway.oldest_snapshot_ms() returns float8
         language sql return spillway.in_ms('1 hour')`);

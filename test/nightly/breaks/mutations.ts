@@ -20,7 +20,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "retention",
     file: `${sql}/upkeep.sql`,
-    from: "demand = d and state = ended.state",
+    from: "demand = demand_id and state = ended.state",
     to: "state = ended.state",
   },
   {
@@ -53,7 +53,7 @@ export const mutations: readonly Mutation[] = [
     tests: "left alone",
     file: `${sql}/window.sql`,
     from: "then probes else",
-    to: "then most else",
+    to: "then max_rows else",
   },
   {
     name: "late-row-passes-a-sleeper",
@@ -100,8 +100,8 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "a primary that was replaced",
     file: `${sql}/window.sql`,
-    from: "perform spillway.fence(demands[at], terms[at], cardinality(row_ids) > 0 or rares[at] is not null);",
-    to: "",
+    from: "perform spillway.fence(demand_ids[at], held_terms[at],",
+    to: "perform num_nulls(",
   },
   {
     name: "full-window-takes-no-urgent-job",

@@ -20,7 +20,7 @@ export class BareDemand {
 
   /** Calls a function of the schema, with the Demand as its first argument. */
   rows(name: string, ...values: unknown[]): Promise<Json[]> {
-    const all = [name === "add_all" || name === "write" ? [this.id] : this.id, ...values];
+    const all = [name === "add_all" ? [this.id] : this.id, ...values];
     const text = `select to_jsonb(it) as it from spillway.${name}(${all.map((_, at) => `$${at + 1}`).join()}) it`;
     return this.#queue.sql(text, ...all).then((rows) => rows.map(({ it }) => it));
   }
@@ -30,8 +30,10 @@ export class BareDemand {
   }
 
   /** Changes the states of rows. */
-  async write(term: number, ids: unknown[], states: string[] = [], rare?: object): Promise<Json> {
-    return (await this.call("write", [term], ids, states, ...Array(11), [rare ?? null]))[0];
+  async write(term: number, ids: unknown[], states: string[] = [], others?: object): Promise<Json> {
+    const text = "select spillway.write($1, $2, $3, $4, other_changes => $5)";
+    const [row] = await this.#queue.sql(text, [this.id], [term], ids, states, [others ?? null]);
+    return row.write[0];
   }
 
   /** @returns the number of a new term. */

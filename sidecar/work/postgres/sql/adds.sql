@@ -28,17 +28,17 @@ return case when state = 'unmerged' and is_later then 'delayed' else state::text
 
 -- Returns the row that has the receipt or the idempotency key of an add, if one is left. Its `state`
 -- is `conflict` if the key was used for another request.
-create or replace function spillway.earlier_add(d int, given jsonb)
+create or replace function spillway.earlier_add(demand_id int, given jsonb)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 begin
   return query select i.row_id, i.secret, spillway.added_state(i.state, ready_at > recorded_at)
-  from spillway.jobs i where demand = d and receipt = given ->> 'receipt';
+  from spillway.jobs i where demand = demand_id and receipt = given ->> 'receipt';
   if found then return; end if;
   -- JSON and a sidecar's bytes have different digests.
   return query select i.row_id, i.secret, case
     when digest = given ->> 'digest' or (contract_tag is null) <> (given ->> 'contractTag' is null)
     then spillway.added_state(i.state, ready_at > recorded_at) else 'conflict' end
-  from spillway.jobs i where demand = d and idempotency_key = given #>> '{options, idempotencyKey}'
+  from spillway.jobs i where demand = demand_id and idempotency_key = given #>> '{options, idempotencyKey}'
     and tenant = coalesce(given #>> '{options, tenant}', '')
     and coalesce(kind, '') = coalesce(given #>> '{options, kind}', '');
 end $$;
@@ -118,7 +118,7 @@ declare
   job spillway.jobs;
 begin
   -- This comes first, so that a migration is either over or waits for the caller (migrate.sql).
-  select * into target from spillway.demands d where d.name = add.demand;
+  select * into target from spillway.demands t where t.name = add.demand;
   perform spillway.require_indexes('jobs_pkey', 'by_key');
   job.recorded_at := clock_timestamp();
   job.ready_at := greatest(job.recorded_at, run_at, job.recorded_at + delay);
@@ -203,16 +203,16 @@ begin
 end $$;
 
 -- The advisory lock that sidecars share while they insert idempotency keys of a Demand.
-create or replace function spillway.keys_lock(d int) returns bigint language sql immutable
-return x'5370696c00000000'::bigint + d;
+create or replace function spillway.keys_lock(demand_id int) returns bigint language sql immutable
+return x'5370696c00000000'::bigint + demand_id;
 
 -- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its job,
 -- or `conflict`. The field `at` of an add is the index of its Demand, from 0.
-create or replace function spillway.insert_adds(demands int[], adds jsonb, requests bytea, of_batch text)
+create or replace function spillway.insert_adds(demand_ids int[], adds jsonb, requests bytea, of_batch text)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
-  deadlines interval[] := array(select t.default_deadline from unnest(demands) d,
-    lateral (select default_deadline from spillway.demands t where t.id = d limit 1) t);
+  deadlines interval[] := array(select t.default_deadline from unnest(demand_ids) demand_id,
+    lateral (select default_deadline from spillway.demands t where t.id = demand_id limit 1) t);
   row_ids bigint[] := array(
     select nextval('spillway.row_ids') from generate_series(1, jsonb_array_length(adds)));
   -- Random bytes for each row would take a fifth of the time.
@@ -222,16 +222,16 @@ declare
   states text[];
   next_new int := 1;
 begin
-  if cardinality(deadlines) < cardinality(demands) then raise 'a Demand was dropped'; end if;
+  if cardinality(deadlines) < cardinality(demand_ids) then raise 'a Demand was dropped'; end if;
   perform spillway.require_indexes('jobs_pkey', 'by_key', 'by_receipt');
   if jsonb_path_exists(adds, '$[*].options.idempotencyKey') then
-    perform pg_advisory_xact_lock_shared(spillway.keys_lock(d)) from unnest(demands) d;
+    perform pg_advisory_xact_lock_shared(spillway.keys_lock(demand_id)) from unnest(demand_ids) demand_id;
   end if;
   with inserted as (
     insert into spillway.jobs as i (row_id, demand, secret, position, state, state_at, recorded_at,
       added_at, run_at, ready_at, deadline_at, contract_tag, priority, tenant, ordering_key,
       idempotency_key, unique_key, keeps_existing, digest, receipt, kind, options, batch, request)
-    select row_ids[n], demands[at + 1], substr(sha256(seed || int8send(n)), 1, 8),
+    select row_ids[n], demand_ids[at + 1], substr(sha256(seed || int8send(n)), 1, 8),
       case when num_nonnulls(o ->> 'orderingKey', unique_key) > 0 then row_ids[n] end,
       case when unique_key is not null then 'unmerged'::spillway.state
         when ready_at > t then 'delayed' else 'ready' end,
@@ -267,13 +267,13 @@ begin
     else
       -- This fails if that row has just been deleted. The sidecar then sends its adds again.
       select * into strict row_id, secret, state
-      from spillway.earlier_add(demands[(adds -> (n - 1) ->> 'at')::int + 1], adds -> (n - 1));
+      from spillway.earlier_add(demand_ids[(adds -> (n - 1) ->> 'at')::int + 1], adds -> (n - 1));
     end if;
     return next;
   end loop;
   -- The first try may have been cancelled while it waited for a replica. A lock makes this one wait.
   if next_new <= cardinality(row_ids) then
-    perform from spillway.demands t where t.id = demands[1] for key share;
+    perform from spillway.demands t where t.id = demand_ids[1] for key share;
   end if;
 end $$;
 
@@ -281,7 +281,7 @@ end $$;
 -- unless it `is_careful`, which needs a subtransaction for each add. The state of that add is `busy`.
 -- A careful call first waits for the other sidecars, whose statements end soon. So an add is busy only
 -- because of an application's transaction, however the keys of two backfills cross.
-create or replace function spillway.add_all(demands int[], adds jsonb, requests bytea, is_careful boolean,
+create or replace function spillway.add_all(demand_ids int[], adds jsonb, requests bytea, is_careful boolean,
   lock_ms int default 0)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
@@ -290,22 +290,22 @@ begin
   perform spillway.commit_durably();
   if not is_careful then
     perform set_config('lock_timeout', lock_ms::text, true);
-    return query select * from spillway.insert_adds(demands, adds, requests, null);
+    return query select * from spillway.insert_adds(demand_ids, adds, requests, null);
     return;
   end if;
   set local lock_timeout = '5s';
   -- A migration makes no add busy. It delays the call, or fails it as a whole.
-  perform from spillway.demands t where t.id = demands[1];
-  perform pg_advisory_xact_lock(spillway.keys_lock(d)) from unnest(demands) d;
+  perform from spillway.demands t where t.id = demand_ids[1];
+  perform pg_advisory_xact_lock(spillway.keys_lock(demand_id)) from unnest(demand_ids) demand_id;
   set local lock_timeout = '5ms';
   begin
-    return query select * from spillway.insert_adds(demands, adds, requests, null);
+    return query select * from spillway.insert_adds(demand_ids, adds, requests, null);
     return;
   exception when lock_not_available or deadlock_detected then null;
   end;
   for one in select jsonb_array_elements(adds) loop
     begin
-      return query select * from spillway.insert_adds(demands, jsonb_build_array(one), requests, null);
+      return query select * from spillway.insert_adds(demand_ids, jsonb_build_array(one), requests, null);
     exception when lock_not_available or deadlock_detected then
       return query select null::bigint, null::bytea, 'busy';
     end;

@@ -73,56 +73,57 @@ begin
   return known;
 end $$;
 
--- Renews the term `held`. With 0, it takes the term if that is the node's own, or with `may_take` if
+-- Renews the term `held_term`. With 0, it takes the term if that is the node's own, or with `may_take` if
 -- it has expired. A number is at least the time in ms, because a restored database forgets some.
 -- Returns the term as it is then, or null if the Demand is not registered.
-create or replace function spillway.claim(d int, who text, inc bigint, held bigint, may_take boolean)
-returns jsonb language plpgsql as $$
+create or replace function spillway.claim(demand_id int, node_id text, node_incarnation bigint,
+  held_term bigint, may_take boolean) returns jsonb language plpgsql as $$
 declare
   t spillway.terms;
 begin
   perform spillway.commit_durably();
-  perform from spillway.terms where demand = d and case when held > 0
-    then term = held and server = spillway.server()
-    else (may_take and expires_at < clock_timestamp()) or (node = who and incarnation <= inc)
+  perform from spillway.terms where demand = demand_id and case when held_term > 0
+    then term = held_term and server = spillway.server()
+    else (may_take and expires_at < clock_timestamp()) or (node = node_id and incarnation <= node_incarnation)
   end for no key update skip locked;
   if found then
     update spillway.terms set
-      term = case when held > 0 then term
+      term = case when held_term > 0 then term
         else greatest(term + 1, spillway.to_us(clock_timestamp()) / 1000) end,
-      node = who, incarnation = inc, server = spillway.server(),
+      node = node_id, incarnation = node_incarnation, server = spillway.server(),
       expires_at = clock_timestamp() + interval '5 s'
-    where demand = d returning * into t;
+    where demand = demand_id returning * into t;
   else
-    select * into t from spillway.terms where demand = d;
+    select * into t from spillway.terms where demand = demand_id;
     if not found then return null; end if;
     -- The caller's term is locked, or the server has restarted and may have lost commits of it.
-    if t.node = who and t.incarnation = inc then t.term := 0; end if;
+    if t.node = node_id and t.incarnation = node_incarnation then t.term := 0; end if;
   end if;
   return jsonb_build_object('term', t.term, 'node', t.node, 'incarnation', t.incarnation,
     'remainingMs', spillway.in_ms(t.expires_at - clock_timestamp()));
 end $$;
 
-create or replace function spillway.resign(d int, held bigint) returns void language sql
+create or replace function spillway.resign(demand_id int, held_term bigint) returns void language sql
 begin atomic
   update spillway.terms set expires_at = clock_timestamp() where demand = (
-    select demand from spillway.terms where demand = d and term = held for no key update skip locked);
+    select demand from spillway.terms where demand = demand_id and term = held_term
+    for no key update skip locked);
 end;
 
--- Fails unless `held` is the term, on the server that has granted it. With `locks`, no other term
+-- Fails unless `held_term` is the term, on the server that has granted it. With `locks`, no other term
 -- can begin before the transaction has ended, so the caller's response must be small. It then also
 -- fails while a rival is taking the term.
-create or replace function spillway.fence(d int, held bigint, locks boolean) returns void
+create or replace function spillway.fence(demand_id int, held_term bigint, locks boolean) returns void
 language plpgsql as $$
 begin
   if locks then
     perform spillway.commit_durably();
     perform from spillway.terms
-      where demand = d and term = held and server = spillway.server()
+      where demand = demand_id and term = held_term and server = spillway.server()
       for share skip locked;
   else
     perform from spillway.terms
-      where demand = d and term = held and server = spillway.server();
+      where demand = demand_id and term = held_term and server = spillway.server();
   end if;
   if not found then raise 'the term has ended' using errcode = 'SW001'; end if;
 end $$;

@@ -7,7 +7,7 @@
 --
 -- Each key is looked up once, because a lookup crosses the old versions of its rows. It takes no
 -- lock, so a primary that freezes before it has read the response holds up no other.
-create or replace function spillway.key_rows(d int, row_ids bigint[], most_adds int, max_bytes bigint)
+create or replace function spillway.key_rows(demand_id int, row_ids bigint[], max_adds int, max_bytes bigint)
 returns setof spillway.loaded language plpgsql stable as $$
 declare
   key record;
@@ -15,7 +15,7 @@ declare
   last_job spillway.loaded;
   bytes bigint := 0;
 begin
-  for key in select named.*, ceil(most_adds::float8 / count(*) over ()) as adds
+  for key in select named.*, ceil(max_adds::float8 / count(*) over ()) as adds
     from unnest(row_ids) with ordinality wanted (row_id, rank), lateral (
       select unique_key, tenant, coalesce(kind, '') as kind, options -> 'cron' is null as is_plain
       from spillway.jobs where row_id = wanted.row_id limit 1
@@ -25,7 +25,7 @@ begin
     for r in select job.*
       from unnest('{ready, delayed, blocked, running, dead}'::spillway.state[]) s, lateral (
         select * from spillway.loaded
-        where demand = d and unique_key = key.unique_key and tenant = key.tenant
+        where demand = demand_id and unique_key = key.unique_key and tenant = key.tenant
           and coalesce(kind, '') = key.kind and (options -> 'cron' is null) = key.is_plain
           and state = s and position > 0 offset 0) job
       order by state <> 'dead', position
@@ -35,7 +35,7 @@ begin
       last_job := r;
     end loop;
     for r in select * from spillway.loaded
-      where demand = d and unique_key = key.unique_key and tenant = key.tenant
+      where demand = demand_id and unique_key = key.unique_key and tenant = key.tenant
         and coalesce(kind, '') = key.kind and (options -> 'cron' is null) = key.is_plain
         and state = 'unmerged' order by position limit key.adds
     loop
@@ -77,15 +77,15 @@ begin
   end loop;
 end $$;
 
--- The 500 unmerged adds that are next. The lanes take turns, beginning after the lane `after`, and
+-- The 500 unmerged adds that are next. The lanes take turns, beginning after the lane `after_lane`, and
 -- within each the first due goes first. So an import holds up neither another tenant, nor an urgent
 -- job, nor one that is due before it.
-create or replace function spillway.next_unmerged_rows(d int, after jsonb) returns bigint[]
+create or replace function spillway.next_unmerged_rows(demand_id int, after_lane jsonb) returns bigint[]
 language plpgsql stable as $$
 declare
   above_all constant smallint := 10;
-  at_priority smallint := coalesce((after ->> 'priority')::smallint, above_all);
-  at_tenant text := coalesce(after ->> 'key', '');
+  at_priority smallint := coalesce((after_lane ->> 'priority')::smallint, above_all);
+  at_tenant text := coalesce(after_lane ->> 'key', '');
   next record;
   priorities smallint[] := '{}';
   tenants text[] := '{}';
@@ -94,7 +94,7 @@ declare
 begin
   while cardinality(tenants) < 500 loop
     select priority, tenant into next from spillway.jobs
-    where demand = d and state = 'unmerged' and (priority, tenant) < (at_priority, at_tenant)
+    where demand = demand_id and state = 'unmerged' and (priority, tenant) < (at_priority, at_tenant)
     order by priority desc, tenant desc limit 1;
     if not found then
       if at_priority = above_all then return '{}'; end if;
@@ -113,7 +113,8 @@ begin
     adds := array(select row_id
       from unnest(priorities, tenants) with ordinality lane (priority, tenant, rank), lateral (
         select row_id, row_number() over () as turn from (select row_id from spillway.jobs
-          where demand = d and state = 'unmerged' and priority = lane.priority and tenant = lane.tenant
+          where demand = demand_id and state = 'unmerged'
+            and priority = lane.priority and tenant = lane.tenant
           order by ready_at limit share) first) i
       order by turn, rank limit 500);
     if cardinality(adds) = 500 or cardinality(adds) < share then return adds; end if;
@@ -121,25 +122,26 @@ begin
   end loop;
 end $$;
 
--- Some of the unmerged adds up to the row id `high`. It returns only those of a named tenant, and
+-- Some of the unmerged adds up to the row id `through_row_id`. It returns only those of a named tenant, and
 -- those of a key, if they are given.
-create or replace function spillway.unmerged_rows(d int, of_tenant text, key text, high bigint) returns bigint[]
-language plpgsql stable as $$
+create or replace function spillway.unmerged_rows(demand_id int, of_tenant text, key text, through_row_id bigint)
+returns bigint[] language plpgsql stable as $$
 begin
   if key is null and of_tenant <> '' then
     return array(select row_id from unnest('{unmerged}'::spillway.state[]) s, lateral (
-      select row_id from spillway.jobs where demand = d and tenant = of_tenant and state = s
-        and octet_length(tenant) > 0 and row_id + 0 <= high limit 500) i);
+      select row_id from spillway.jobs where demand = demand_id and tenant = of_tenant and state = s
+        and octet_length(tenant) > 0 and row_id + 0 <= through_row_id limit 500) i);
   elsif key is null then
     return array(select row_id from spillway.jobs
-      where demand = d and state = 'unmerged' and row_id + 0 <= high order by state_at limit 500);
+      where demand = demand_id and state = 'unmerged' and row_id + 0 <= through_row_id
+      order by state_at limit 500);
   elsif of_tenant is null then
     return array(select row_id from spillway.jobs
-      where demand = d and unique_key = key and state = 'unmerged' and position <= high
+      where demand = demand_id and unique_key = key and state = 'unmerged' and position <= through_row_id
       order by tenant, position limit 500);
   end if;
   return array(select row_id from spillway.jobs
-    where demand = d and unique_key = key and state = 'unmerged' and tenant = of_tenant
-      and position <= high
+    where demand = demand_id and unique_key = key and state = 'unmerged' and tenant = of_tenant
+      and position <= through_row_id
     order by position limit 500);
 end $$;

@@ -3,7 +3,7 @@
 -- batches. Returns the largest of these counts. A row stays without its outcome while its key or
 -- its receipt may be asked for. A merged add stays while its job does, but for longer than `keys_ms`
 -- only if it is the newest. It is tested again when its age has doubled, or `keys_ms` is over.
-create or replace function spillway.sweep(d int, outcomes_ms float8, dead_ms float8, keys_ms float8,
+create or replace function spillway.sweep(demand_id int, outcomes_ms float8, dead_ms float8, keys_ms float8,
   saved_ms float8, unsaved_ms float8, max_rows int default 5000) returns int
 language plpgsql as $$
 declare
@@ -20,7 +20,7 @@ begin
     ('merged', merged_ms), ('dropped', 0)) s (state, age_ms)
   loop
     old := array(select row_id from spillway.jobs
-      where demand = d and state = ended.state and state not in ('ready', 'delayed')
+      where demand = demand_id and state = ended.state and state not in ('ready', 'delayed')
         and state_at <= ended.before
       order by state_at limit max_rows for update skip locked);
     most := greatest(most, cardinality(old));
@@ -53,8 +53,8 @@ begin
     -- The rows are locked, so they stay at their addresses.
     delete from spillway.batches where ctid = any (array(
       select ctid from spillway.batches
-      where demand = d and is_saved = idle.is_saved and moved_at <= idle.before
-        and not spillway.has_open_rows(d, id)
+      where demand = demand_id and is_saved = idle.is_saved and moved_at <= idle.before
+        and not spillway.has_open_rows(demand_id, id)
       order by moved_at limit max_rows for update skip locked));
     get diagnostics deleted = row_count;
     most := greatest(most, deleted);
@@ -90,103 +90,103 @@ begin
     where row_id = any (row_ids) and state::text in ('merged', 'dropped')));
 end $$;
 
--- `free` counts the ready rows whose tenant is not `restricted`. `tenants` has the ready rows of each
--- that is, and of the `most` that have most.
-create or replace function spillway.count_waiting(d int, restricted text[], most int) returns jsonb
-language plpgsql as $$
+-- `free` counts the ready rows whose tenant is not `restricted_tenants`. `tenants` has the ready rows of each
+-- that is, and of the `max_tenants` that have most.
+create or replace function spillway.count_waiting(demand_id int, restricted_tenants text[], max_tenants int)
+returns jsonb language plpgsql as $$
 begin
   return (select jsonb_build_object('ready', coalesce(sum(count), 0),
     'free', coalesce(sum(count) filter (where not is_restricted), 0),
     'tenants', coalesce(jsonb_agg(jsonb_build_array(tenant, count))
-      filter (where is_restricted or rank <= most), '[]'),
-    'blocked', (select count(*) from spillway.jobs where demand = d and state = 'blocked'),
-    'delayed', (select count(*) from spillway.jobs where demand = d and state = 'delayed'))
-  from (select tenant, count(*), tenant in (select unnest(restricted)) as is_restricted,
+      filter (where is_restricted or rank <= max_tenants), '[]'),
+    'blocked', (select count(*) from spillway.jobs where demand = demand_id and state = 'blocked'),
+    'delayed', (select count(*) from spillway.jobs where demand = demand_id and state = 'delayed'))
+  from (select tenant, count(*), tenant in (select unnest(restricted_tenants)) as is_restricted,
       row_number() over (order by count(*) desc) as rank
-    from spillway.jobs where demand = d and state = 'ready' group by tenant) counted);
+    from spillway.jobs where demand = demand_id and state = 'ready' group by tenant) counted);
 end $$;
 
 -- The rows of a tenant in one state. No index has the rows without a tenant, because they would pay for it.
-create or replace function spillway.count_of_tenant(d int, name text, wanted spillway.state) returns bigint
-language plpgsql stable as $$
+create or replace function spillway.count_of_tenant(demand_id int, name text, wanted spillway.state)
+returns bigint language plpgsql stable as $$
 begin
   if name <> '' then
     return (select count(*) from spillway.jobs
-      where demand = d and tenant = name and state = wanted and octet_length(tenant) > 0);
+      where demand = demand_id and tenant = name and state = wanted and octet_length(tenant) > 0);
   elsif wanted = 'ready' then
-    return (select count(*) from spillway.jobs where demand = d and state = 'ready' and tenant = '');
+    return (select count(*) from spillway.jobs where demand = demand_id and state = 'ready' and tenant = '');
   elsif wanted = 'delayed' then
-    return (select count(*) from spillway.jobs where demand = d and state = 'delayed' and tenant = '');
+    return (select count(*) from spillway.jobs where demand = demand_id and state = 'delayed' and tenant = '');
   end if;
   return (select count(*) from spillway.jobs
-    where demand = d and state = wanted and state not in ('ready', 'delayed') and tenant = '');
+    where demand = demand_id and state = wanted and state not in ('ready', 'delayed') and tenant = '');
 end $$;
 
 -- Returns a list with the counts of each tenant, and how long its first ready row has waited.
-create or replace function spillway.count_tenants(d int, names text[]) returns jsonb
+create or replace function spillway.count_tenants(demand_id int, tenants text[]) returns jsonb
 language plpgsql stable as $$
 begin
   return to_jsonb(array(select jsonb_build_object(
-    'ready', (select sum(spillway.count_of_tenant(d, name, s))
+    'ready', (select sum(spillway.count_of_tenant(demand_id, name, s))
       from unnest('{unmerged, ready, blocked}'::spillway.state[]) s),
-    'running', spillway.count_of_tenant(d, name, 'running'),
-    'delayed', spillway.count_of_tenant(d, name, 'delayed'),
-    'dead', spillway.count_of_tenant(d, name, 'dead'),
+    'running', spillway.count_of_tenant(demand_id, name, 'running'),
+    'delayed', spillway.count_of_tenant(demand_id, name, 'delayed'),
+    'dead', spillway.count_of_tenant(demand_id, name, 'dead'),
     'oldestReadySeconds', (select greatest(0, spillway.in_ms(clock_timestamp() - min(ready_at)) / 1000)
       from generate_series(0, 9) p, lateral (select ready_at from spillway.jobs
-        where demand = d and state = 'ready' and priority = p and tenant = name
+        where demand = demand_id and state = 'ready' and priority = p and tenant = name
         order by ready_at limit 1) first))
-  from unnest(names) name));
+  from unnest(tenants) name));
 end $$;
 
-create or replace function spillway.count_ended(d int) returns jsonb language plpgsql as $$
+create or replace function spillway.count_ended(demand_id int) returns jsonb language plpgsql as $$
 begin
   return jsonb_build_object(
-    'done', (select count(*) from spillway.jobs where demand = d and state = 'done'),
-    'dead', (select count(*) from spillway.jobs where demand = d and state = 'dead'),
+    'done', (select count(*) from spillway.jobs where demand = demand_id and state = 'done'),
+    'dead', (select count(*) from spillway.jobs where demand = demand_id and state = 'dead'),
     'deadSchedules', (select count(*) from spillway.jobs
-      where demand = d and state = 'dead' and options -> 'cron' is not null and position is not null),
-    'cancelled', (select count(*) from spillway.jobs where demand = d and state = 'cancelled'),
-    'expired', (select count(*) from spillway.jobs where demand = d and state = 'expired'),
+      where demand = demand_id and state = 'dead' and options -> 'cron' is not null and position is not null),
+    'cancelled', (select count(*) from spillway.jobs where demand = demand_id and state = 'cancelled'),
+    'expired', (select count(*) from spillway.jobs where demand = demand_id and state = 'expired'),
     'failures', (select coalesce(jsonb_agg(g), '[]') from (
       select state, code, pattern, count(*),
         spillway.in_ms(clock_timestamp() - max(least(recorded_at, state_at))) as "ageMs"
       from (
         select state, code, pattern, recorded_at, state_at from spillway.jobs
-        where demand = d and state = 'delayed' and is_retry
+        where demand = demand_id and state = 'delayed' and is_retry
         union all
         select state, code, pattern, recorded_at, state_at from spillway.jobs
-        where demand = d and state = 'dead') failed
+        where demand = demand_id and state = 'dead') failed
       where code is not null
       group by state, code, pattern order by count(*) desc limit 2000) g));
 end $$;
 
--- Counts the rows of the first `most` kinds, of which those in `known` come first, and the rest
+-- Counts the rows of the first `max_kinds` kinds, of which those in `known_kinds` come first, and the rest
 -- under the name null. It also finds the batches for which a parent has waited in vain.
-create or replace function spillway.count_labels(d int, known text[], most int, idle_ms float8, reported int)
-returns jsonb language plpgsql as $$
+create or replace function spillway.count_labels(demand_id int, known_kinds text[], max_kinds int,
+  idle_ms float8, max_batches int) returns jsonb language plpgsql as $$
 begin
   return jsonb_build_object(
     'kinds', (select coalesce(jsonb_agg(g), '[]') from (
-      select case when rank <= most then kind end as name, state, sum(count) as count from (
-        select kind, state, count(*), dense_rank() over (order by kind <> all (known), kind) as rank
-        from spillway.jobs where demand = d and kind is not null
+      select case when rank <= max_kinds then kind end as name, state, sum(count) as count from (
+        select kind, state, count(*), dense_rank() over (order by kind <> all (known_kinds), kind) as rank
+        from spillway.jobs where demand = demand_id and kind is not null
           and state between 'ready' and 'expired' group by kind, state) ranked
       group by 1, 2 order by min(rank)) g),
     'stalledBatches', (select coalesce(jsonb_agg(g), '[]') from (
-      select id, spillway.open_rows(d, id, b) as open,
+      select id, spillway.open_rows(demand_id, id, b) as open,
         spillway.in_ms(now() - moved_at) / 1000 as "idleSeconds"
       from spillway.batches b
-      where demand = d and not is_saved and moved_at <= now() - spillway.ms(idle_ms)
-        and spillway.has_open_rows(d, id)
-      order by moved_at limit reported) g));
+      where demand = demand_id and not is_saved and moved_at <= now() - spillway.ms(idle_ms)
+        and spillway.has_open_rows(demand_id, id)
+      order by moved_at limit max_batches) g));
 end $$;
 
 -- The row that another one waits for because of its ordering key, or null.
-create or replace function spillway.row_before(wanted bigint) returns bigint language sql
+create or replace function spillway.row_before(waiting_row_id bigint) returns bigint language sql
 return (select case when ordering_key is not null and state < 'running'
     then nullif(spillway.first_of_key(demand, tenant, ordering_key), row_id) end
-  from spillway.jobs where row_id = wanted);
+  from spillway.jobs where row_id = waiting_row_id);
 
 -- How long the oldest transaction with a snapshot has been open. Vacuum waits for it. The owner of
 -- the schema sees those of other roles only with pg_read_all_stats.
@@ -220,17 +220,17 @@ begin
     'writerRoles', spillway.writer_roles(),
     'unservedDemands', (select coalesce(jsonb_agg(g), '[]') from (
       select name, jobs, spillway.in_ms(now() - since) / 1000 as "idleSeconds"
-      from (select * from spillway.demands where owner = of_owner order by name) d,
+      from (select * from spillway.demands where owner = of_owner order by name) owned,
         lateral (select greatest(expires_at, spillway.from_us(queue_id * 1000)) as since
-          from spillway.terms where demand = d.id offset 0) t,
+          from spillway.terms where demand = owned.id offset 0) t,
         lateral (select count(*) as jobs from (
-          select from spillway.jobs where demand = d.id and state = 'ready'
+          select from spillway.jobs where demand = owned.id and state = 'ready'
           union all
-          select from spillway.jobs where demand = d.id and state = 'delayed'
+          select from spillway.jobs where demand = owned.id and state = 'delayed'
           union all
           select from unnest('{unmerged, blocked, running}'::spillway.state[]) s, lateral (
             select from spillway.jobs
-            where demand = d.id and state = s and state not in ('ready', 'delayed') offset 0) i
+            where demand = owned.id and state = s and state not in ('ready', 'delayed') offset 0) i
           limit case when since < now() - interval '15 s' then 1000 else 0 end) open) counted
       where jobs > 0 limit 10) g));
 end $$;

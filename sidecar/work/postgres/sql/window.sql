@@ -11,36 +11,37 @@ begin
 end $$;
 
 -- The records of tenants and pauses.
-create or replace function spillway.start(d int, held bigint) returns jsonb language plpgsql as $$
+create or replace function spillway.start(demand_id int, held_term bigint)
+returns jsonb language plpgsql as $$
 begin
-  perform spillway.fence(d, held, false);
+  perform spillway.fence(demand_id, held_term, false);
   return jsonb_build_object('states', (
     select coalesce(jsonb_agg(jsonb_build_object('sequence', sequence,
       'ageMs', spillway.in_ms(clock_timestamp() - recorded_at),
       'record', encode(record, 'base64'))), '[]')
-    from spillway.records where demand = d));
+    from spillway.records where demand = demand_id));
 end $$;
 
-create or replace function spillway.start_rows(d int, outcomes int, max_bytes int)
+create or replace function spillway.start_rows(demand_id int, max_outcomes int, max_bytes int)
 returns setof spillway.loaded language plpgsql as $$
 begin
-  return query select * from spillway.loaded where demand = d and state = 'running';
+  return query select * from spillway.loaded where demand = demand_id and state = 'running';
   return query select l.* from (
     select row_id, state_at, sum(size) over (order by state_at desc, row_id) as total from (
-      (select row_id, state_at, size from spillway.loaded where demand = d and state = 'done'
-        order by state_at desc limit outcomes)
+      (select row_id, state_at, size from spillway.loaded where demand = demand_id and state = 'done'
+        order by state_at desc limit max_outcomes)
       union all
-      (select row_id, state_at, size from spillway.loaded where demand = d and state = 'dead'
-        order by state_at desc limit outcomes)
-      order by state_at desc limit outcomes) last) sized
+      (select row_id, state_at, size from spillway.loaded where demand = demand_id and state = 'dead'
+        order by state_at desc limit max_outcomes)
+      order by state_at desc limit max_outcomes) last) sized
     join spillway.loaded l on l.row_id = any (array[sized.row_id])
     where total <= max_bytes order by sized.state_at;
 end $$;
 
 -- It changes and locks nothing. The caller passes the rows that it returns as blocked to `block`.
-create or replace function spillway.load(d int, priorities smallint[], keys text[],
-  from_us bigint[], counts int[], known bigint[], max_bytes int, has_room_for_one boolean default true)
-returns setof spillway.loaded language plpgsql as $$
+create or replace function spillway.load(demand_id int, priorities smallint[], tenants text[],
+  from_us bigint[], counts int[], known_row_ids bigint[], max_bytes int,
+  has_room_for_one boolean default true) returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
   bytes bigint := 0;
@@ -50,18 +51,18 @@ declare
   first bigint;
   scoped_key text;
 begin
-  for r in select found.* from unnest(priorities, keys, from_us, counts) l (priority, key, us, count),
+  for r in select found.* from unnest(priorities, tenants, from_us, counts) l (priority, key, us, count),
     lateral (select * from spillway.loaded i
-      where i.demand = d and i.state = 'ready' and i.priority = l.priority
+      where i.demand = demand_id and i.state = 'ready' and i.priority = l.priority
         and i.tenant = l.key and i.ready_at >= spillway.from_us(l.us - 1)
-        and i.row_id not in (select unnest(known))
+        and i.row_id not in (select unnest(known_row_ids))
       order by i.ready_at, i.row_id limit l.count) found
   loop
     if r.ordering_key is not null then
       scoped_key := r.tenant || chr(10) || r.ordering_key;
       first := firsts[array_position(busy_keys, scoped_key)];
       if first is null then
-        first := spillway.first_of_key(d, r.tenant, r.ordering_key);
+        first := spillway.first_of_key(demand_id, r.tenant, r.ordering_key);
         if r.row_id <> first then
           busy_keys := busy_keys || scoped_key;
           firsts := firsts || first;
@@ -85,17 +86,17 @@ begin
   end loop;
 end $$;
 
-create or replace function spillway.first_of_key(d int, of_tenant text, key text) returns bigint
+create or replace function spillway.first_of_key(demand_id int, of_tenant text, key text) returns bigint
 language plpgsql stable as $$
 begin
   return (select row_id from spillway.jobs
-    where demand = d and ordering_key = key and tenant = of_tenant and state < 'done'
+    where demand = demand_id and ordering_key = key and tenant = of_tenant and state < 'done'
     order by position limit 1);
 end $$;
 
--- Marks rows that are not the first of their ordering key. Up to `followers` rows after them are
+-- Marks rows that are not the first of their ordering key. Up to `max_followers` rows after them are
 -- marked too, so that the backlog of one key takes few loads.
-create or replace function spillway.block(d int, held bigint, behind bigint[], followers int,
+create or replace function spillway.block(demand_id int, held_term bigint, row_ids bigint[], max_followers int,
   lock_ms int default 0) returns void
 language plpgsql as $$
 declare
@@ -104,22 +105,22 @@ declare
   positions bigint[];
 begin
   perform set_config('lock_timeout', lock_ms::text, true);
-  perform spillway.fence(d, held, true);
+  perform spillway.fence(demand_id, held_term, true);
   select array_agg(tenant), array_agg(ordering_key), array_agg(last) into tenants, keys, positions from (
-    select tenant, ordering_key, max(position) as last from spillway.jobs where row_id = any (behind)
+    select tenant, ordering_key, max(position) as last from spillway.jobs where row_id = any (row_ids)
     group by tenant, ordering_key) k;
-  behind := behind || array(select next.row_id
+  row_ids := row_ids || array(select next.row_id
     from unnest(tenants, keys, positions) k (tenant, key, last), lateral (
       select row_id from spillway.jobs
-      where demand = d and ordering_key = k.key and tenant = k.tenant and state < 'done'
+      where demand = demand_id and ordering_key = k.key and tenant = k.tenant and state < 'done'
         and position > k.last
-      order by position limit followers / cardinality(keys)) next);
+      order by position limit max_followers / cardinality(keys)) next);
   update spillway.jobs i set state = 'blocked', state_at = clock_timestamp()
-    where i.row_id = any (behind) and i.state::text = 'ready';
+    where i.row_id = any (row_ids) and i.state::text = 'ready';
 end $$;
 
-create or replace function spillway.fetch(d int, row_ids bigint[], watched bigint[], adds bigint[], max_bytes int)
-returns setof spillway.loaded language plpgsql as $$
+create or replace function spillway.fetch(demand_id int, row_ids bigint[], watched_row_ids bigint[],
+  add_row_ids bigint[], max_bytes int) returns setof spillway.loaded language plpgsql as $$
 declare
   r spillway.loaded;
   bytes bigint := 0;
@@ -128,11 +129,11 @@ declare
   pointer spillway.loaded;
   followed bigint[] := '{}';
 begin
-  foreach wanted in array row_ids || watched || adds loop
+  foreach wanted in array row_ids || watched_row_ids || add_row_ids loop
     at := at + 1;
     select * into r from spillway.loaded where row_id = wanted;
-    continue when not found or r.demand <> d or r.state = 'dropped';
-    continue when at > cardinality(row_ids) + cardinality(watched) and r.state <> 'unmerged';
+    continue when not found or r.demand <> demand_id or r.state = 'dropped';
+    continue when at > cardinality(row_ids) + cardinality(watched_row_ids) and r.state <> 'unmerged';
     if r.state = 'merged' then
       pointer := r;
       select * into r from spillway.loaded where row_id = pointer.merged_into;
@@ -154,24 +155,28 @@ begin
   end loop;
 end $$;
 
--- Commits the changes of several Demands. `terms`, `rares` and the result have one element for each.
--- One of `rares` is null, or has the lists `deleted` of rows, `adds`, `merges` and `states`. The
--- other arrays have one element for each changed row, whose record is a part of `records`.
-create or replace function spillway.write(demands int[], terms bigint[], row_ids bigint[], states spillway.state[],
-  sequences bigint[], starts int[], lengths int[], records bytea, due_ms float8[],
-  deadline_ms float8[], moves text[], codes text[], patterns text[], failed_ms float8[],
-  retries boolean[], rares jsonb[], lock_ms int default 0)
+-- Commits the changes of several Demands. `held_terms`, `other_changes` and the result have one element
+-- for each. One of `other_changes` is null, or has the lists `deleted` of rows, `adds`, `merges` and
+-- `states`. The other arrays have one element for each changed row, whose record is a part of `records`.
+create or replace function spillway.write(demand_ids int[], held_terms bigint[], row_ids bigint[],
+  states spillway.state[], sequences bigint[] default null, record_starts int[] default null,
+  record_lengths int[] default null, records bytea default null, due_ms float8[] default null,
+  deadline_ms float8[] default null, moves text[] default null, codes text[] default null,
+  patterns text[] default null, failed_ms float8[] default null, are_retries boolean[] default null,
+  other_changes jsonb[] default null, lock_ms int default 0)
 returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   changed int := 0;
   own record;
-  results jsonb[] := array_fill('{}'::jsonb, array[cardinality(demands)]);
+  results jsonb[] := array_fill('{}'::jsonb, array[cardinality(demand_ids)]);
 begin
   perform set_config('lock_timeout', lock_ms::text, true);
-  for at in 1 .. cardinality(demands) loop
-    perform spillway.fence(demands[at], terms[at], cardinality(row_ids) > 0 or rares[at] is not null);
-    if rares[at] is not null then perform spillway.write_rare(demands[at], rares[at]); end if;
+  for at in 1 .. cardinality(demand_ids) loop
+    perform spillway.fence(demand_ids[at], held_terms[at],
+      cardinality(row_ids) > 0 or other_changes[at] is not null);
+    continue when other_changes[at] is null;
+    perform spillway.write_others(demand_ids[at], other_changes[at]);
   end loop;
   if cardinality(row_ids) = 0 then return to_jsonb(results); end if;
   for own in with updated as (
@@ -195,8 +200,8 @@ begin
         else i.position end,
       deadline_at = case when c.move = 'redriven'
         then t + spillway.ms(c.deadline_ms) else i.deadline_at end
-    from unnest(row_ids, states, sequences, starts, lengths, due_ms, deadline_ms, moves, codes, patterns,
-        failed_ms, retries)
+    from unnest(row_ids, states, sequences, record_starts, record_lengths, due_ms, deadline_ms,
+        moves, codes, patterns, failed_ms, are_retries)
       c (row_id, state, sequence, start, length, due_ms, deadline_ms, move, code, pattern,
         failed_ms, is_retry)
     where i.row_id = any (array[c.row_id]) and i.state::text <> 'dropped'
@@ -206,7 +211,7 @@ begin
       case when i.batch is not null and (i.state >= 'done' or c.move = 'redriven')
         then (select o.state from spillway.jobs o where o.row_id = i.row_id) end as old_state
   )
-  select demand, array_position(demands, demand) as at,
+  select demand, array_position(demand_ids, demand) as at,
     count(*) filter (where move is distinct from 'superseded') as changed,
     array_agg(tenant) filter (where ordering_key is not null and has_left) as tenants,
     array_agg(ordering_key) filter (where ordering_key is not null and has_left) as keys,
@@ -231,14 +236,14 @@ end $$;
 
 -- Makes the first row of each ordering key ready. The term is locked, so it returns only some of
 -- their lanes.
-create or replace function spillway.free_keys(d int, tenants text[], keys text[]) returns jsonb
+create or replace function spillway.free_keys(demand_id int, tenants text[], keys text[]) returns jsonb
 language plpgsql as $$
 declare
   result jsonb;
 begin
   with freed as (
     update spillway.jobs i set state = 'ready'
-    where i.row_id = any (array(select spillway.first_of_key(d, k.tenant, k.key)
+    where i.row_id = any (array(select spillway.first_of_key(demand_id, k.tenant, k.key)
         from unnest(tenants, keys) k (tenant, key) group by k.tenant, k.key))
       and i.state::text = 'blocked'
     returning i.priority, i.tenant, i.ready_at
@@ -252,14 +257,15 @@ end $$;
 
 -- Inserts the manifest's schedules, and the runs of all schedules. A run counts as ready since its
 -- time, so it keeps the place that its schedule had in the lane.
-create or replace function spillway.write_adds(d int, adds jsonb) returns void language plpgsql as $$
+create or replace function spillway.write_adds(demand_id int, adds jsonb)
+returns void language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  deadline interval := (select default_deadline from spillway.demands where id = d);
+  deadline interval := (select default_deadline from spillway.demands where id = demand_id);
 begin
   insert into spillway.jobs (row_id, position, demand, secret, state, state_at, recorded_at, added_at,
     ready_at, run_at, deadline_at, priority, tenant, unique_key, kind, options, contract_tag, request)
-  select a.id, a.id, d, spillway.new_secret(), 'unmerged', t, t, t,
+  select a.id, a.id, demand_id, spillway.new_secret(), 'unmerged', t, t, t,
     least(t, a.run_at), a.run_at, case when a.run_at is not null then t + deadline end,
     coalesce(s.priority, 4), coalesce(s.tenant, ''), a.options ->> 'uniqueKey', a.options ->> 'kind',
     nullif(a.options - array['priority', 'runAtEpochMs', 'tenant', 'kind', 'uniqueKey'], '{}'),
@@ -271,7 +277,8 @@ begin
     left join lateral (select * from spillway.jobs where row_id = a."scheduleRowId" limit 1) s on true;
 end $$;
 
-create or replace function spillway.write_rare(d int, rare jsonb) returns void language plpgsql as $$
+create or replace function spillway.write_others(demand_id int, changes jsonb)
+returns void language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   tenants text[];
@@ -280,30 +287,30 @@ declare
   olds spillway.state[];
   news spillway.state[];
   changed bigint;
-  deleted bigint[] := array(select jsonb_array_elements_text(rare -> 'deleted')::bigint);
+  deleted bigint[] := array(select jsonb_array_elements_text(changes -> 'deleted')::bigint);
 begin
-  perform spillway.write_merges(rare -> 'merges');
-  if rare -> 'adds' <> '[]' then perform spillway.write_adds(d, rare -> 'adds'); end if;
+  perform spillway.write_merges(changes -> 'merges');
+  if changes -> 'adds' <> '[]' then perform spillway.write_adds(demand_id, changes -> 'adds'); end if;
   -- A discarded job counts as dead, also if it is discarded before its death was written.
   select array_agg(batch) filter (where batch is not null), array_agg(state) filter (where batch is not null),
     array_agg('dead'::spillway.state) filter (where batch is not null), array_agg(tenant), array_agg(ordering_key)
     into batches, olds, news, tenants, keys from spillway.jobs
     where row_id = any (deleted) and state::text::spillway.state < 'done';
   if cardinality(deleted) > 0 then perform spillway.delete_rows(deleted); end if;
-  if keys is not null then perform spillway.free_keys(d, tenants, keys); end if;
-  if batches is not null then perform spillway.count_ends(d, batches, olds, news); end if;
-  for changed in select * from jsonb_to_recordset(rare -> 'states') as s (sequence bigint) loop
-    delete from spillway.records where demand = d and sequence = changed;
+  if keys is not null then perform spillway.free_keys(demand_id, tenants, keys); end if;
+  if batches is not null then perform spillway.count_ends(demand_id, batches, olds, news); end if;
+  for changed in select * from jsonb_to_recordset(changes -> 'states') as s (sequence bigint) loop
+    delete from spillway.records where demand = demand_id and sequence = changed;
   end loop;
   insert into spillway.records
-  select d, s.sequence, t, decode(s.record, 'base64')
-  from jsonb_to_recordset(rare -> 'states') as s (sequence bigint, record text)
+  select demand_id, s.sequence, t, decode(s.record, 'base64')
+  from jsonb_to_recordset(changes -> 'states') as s (sequence bigint, record text)
   where s.record is not null;
 end $$;
 
--- Makes up to `most` due rows of one `unserved_kind` ready, the urgent first. Returns their number.
+-- Makes up to `max_rows` due rows of one `unserved_kind` ready, the urgent first. Returns their number.
 -- The rows without a tenant go first, because `wake_lanes` does not find them.
-create or replace function spillway.wake_kind(d int, of_kind text, most int) returns int
+create or replace function spillway.wake_kind(demand_id int, of_kind text, max_rows int) returns int
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
@@ -313,30 +320,30 @@ begin
   foreach has_no_tenant in array array[true, false] loop
     due := due || array(select row_id from generate_series(9, 0, -1) p, lateral (
       select row_id from spillway.jobs
-      where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
+      where demand = demand_id and state = 'delayed' and coalesce(unserved_kind, '') = of_kind
         and (tenant = '') = has_no_tenant and priority = p and state_at <= t
-      order by state_at for update skip locked) i limit most - cardinality(due));
+      order by state_at for update skip locked) i limit max_rows - cardinality(due));
   end loop;
   if cardinality(due) > 0 then update spillway.jobs set state = 'ready' where row_id = any (due); end if;
   return cardinality(due);
 end $$;
 
--- Visits the `most` lanes of named tenants that follow the lane `after`, and makes some due rows of
--- each ready. They share a quarter of `most` rows. Returns the last lane, or null after the end.
-create or replace function spillway.wake_lanes(d int, of_kind text, most int, after jsonb) returns jsonb
-language plpgsql as $$
+-- Visits the `max_lanes` lanes of named tenants that follow the lane `after_lane`, and makes some due rows of
+-- each ready. They share a quarter of `max_lanes` rows. Returns the last lane, or null after the end.
+create or replace function spillway.wake_lanes(demand_id int, of_kind text, max_lanes int, after_lane jsonb)
+returns jsonb language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  at_priority smallint := coalesce((after ->> 'priority')::smallint, 0);
-  at_tenant text := coalesce(after ->> 'key', '');
+  at_priority smallint := coalesce((after_lane ->> 'priority')::smallint, 0);
+  at_tenant text := coalesce(after_lane ->> 'key', '');
   due_at timestamptz;
   priorities smallint[];
   tenants text[];
   due bigint[];
 begin
-  for count in 1 .. most loop
+  for count in 1 .. max_lanes loop
     select priority, tenant, state_at into at_priority, at_tenant, due_at from spillway.jobs
-    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind and tenant <> ''
+    where demand = demand_id and state = 'delayed' and coalesce(unserved_kind, '') = of_kind and tenant <> ''
       and (priority, tenant) > (at_priority, at_tenant)
     order by priority, tenant, state_at limit 1;
     exit when not found;
@@ -346,66 +353,66 @@ begin
   end loop;
   due := array(select row_id from unnest(priorities, tenants) lane (priority, tenant), lateral (
     select row_id from spillway.jobs
-    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = of_kind and tenant <> ''
+    where demand = demand_id and state = 'delayed' and coalesce(unserved_kind, '') = of_kind and tenant <> ''
       and priority = lane.priority and tenant = lane.tenant and state_at <= t
-    order by state_at limit greatest(1, most / 4 / cardinality(tenants)) for update skip locked) i);
+    order by state_at limit greatest(1, max_lanes / 4 / cardinality(tenants)) for update skip locked) i);
   update spillway.jobs set state = 'ready' where row_id = any (due);
   return case when at_tenant is not null
     then jsonb_build_object('priority', at_priority, 'key', at_tenant) end;
 end $$;
 
--- Makes up to `most` due rows ready, but only `probes` of each kind in `unserved`. If that leaves
--- some, it `is_crowded`, and also wakes the lanes that follow `after`, up to `last_lane`.
-create or replace function spillway.wake(d int, most int, unserved text[], probes int, after jsonb,
+-- Makes up to `max_rows` due rows ready, but only `probes` of each kind in `unserved`. If that leaves
+-- some, it `is_crowded`, and also wakes the lanes that follow `after_lane`, up to `last_lane`.
+create or replace function spillway.wake(demand_id int, max_rows int, unserved text[], probes int, after_lane jsonb,
   out is_crowded boolean, out last_lane jsonb)
 language plpgsql as $$
 declare
   of_kind text := (select coalesce(unserved_kind, '') from spillway.jobs
-    where demand = d and state = 'delayed' order by 1 limit 1);
+    where demand = demand_id and state = 'delayed' order by 1 limit 1);
   woken int := 0;
 begin
   while of_kind is not null loop
-    woken := woken + spillway.wake_kind(d, of_kind,
-      case when of_kind = any (array_replace(unserved, '', '*')) then probes else most - woken end);
-    exit when woken >= most;
+    woken := woken + spillway.wake_kind(demand_id, of_kind,
+      case when of_kind = any (array_replace(unserved, '', '*')) then probes else max_rows - woken end);
+    exit when woken >= max_rows;
     select coalesce(unserved_kind, '') into of_kind from spillway.jobs
-    where demand = d and state = 'delayed' and coalesce(unserved_kind, '') > of_kind
+    where demand = demand_id and state = 'delayed' and coalesce(unserved_kind, '') > of_kind
     order by 1 limit 1;
   end loop;
-  is_crowded := woken >= most;
-  if is_crowded then last_lane := spillway.wake_lanes(d, of_kind, most, after); end if;
+  is_crowded := woken >= max_rows;
+  if is_crowded then last_lane := spillway.wake_lanes(demand_id, of_kind, max_rows, after_lane); end if;
 end $$;
 
 -- Returns the Demands in which a scan may find something.
-create or replace function spillway.poll(demands int[]) returns int[] language plpgsql as $$
+create or replace function spillway.poll(demand_ids int[]) returns int[] language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
 begin
-  return array(select d from unnest(demands) d where coalesce(
-    (select true from spillway.jobs where demand = d and state = 'ready'
+  return array(select demand_id from unnest(demand_ids) demand_id where coalesce(
+    (select true from spillway.jobs where demand = demand_id and state = 'ready'
       order by priority desc limit 1),
-    (select true from spillway.jobs where demand = d and state = 'unmerged'
+    (select true from spillway.jobs where demand = demand_id and state = 'unmerged'
       order by state_at limit 1),
-    (select true from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
+    (select true from spillway.jobs where demand = demand_id and deadline_at <= t and state < 'running'
       order by deadline_at limit 1),
     -- Rows of unserved kinds are last in this order, and only a scan knows which are probed.
     (select unserved_kind is not null or exists (
       select from generate_series(0, 9) p, unnest(array[true, false]) has_no_tenant, lateral (
         select from spillway.jobs
-        where demand = d and state = 'delayed' and coalesce(unserved_kind, '') = ''
+        where demand = demand_id and state = 'delayed' and coalesce(unserved_kind, '') = ''
           and (tenant = '') = has_no_tenant and priority = p and state_at <= t
         order by state_at limit 1) due)
-      from spillway.jobs where demand = d and state = 'delayed'
+      from spillway.jobs where demand = demand_id and state = 'delayed'
       order by coalesce(unserved_kind, '') desc limit 1)));
 end $$;
 
 -- It needs no term: a row that is due is ready, whoever is the primary.
-create or replace function spillway.scan(d int, cursors jsonb, most int, unserved text[] default '{}',
+create or replace function spillway.scan(demand_id int, cursors jsonb, max_lanes int, unserved text[] default '{}',
   probes int default 0, last_woken jsonb default null, last_merged jsonb default null) returns jsonb
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  woken record := spillway.wake(d, 4 * most, unserved, probes, last_woken);
+  woken record := spillway.wake(demand_id, 4 * max_lanes, unserved, probes, last_woken);
   until timestamptz;
   round jsonb;
   level record;
@@ -413,22 +420,22 @@ declare
   after text;
   first text;
   lanes jsonb[] := '{}';
-  adds bigint[] := spillway.next_unmerged_rows(d, last_merged);
+  adds bigint[] := spillway.next_unmerged_rows(demand_id, last_merged);
 begin
   for level in select * from jsonb_to_recordset(cursors)
     as c (priority smallint, key text, "untilUs" bigint)
     -- Most priorities have no rows. A lookup from the end crosses few dead ones.
-    where (select true from spillway.jobs where demand = d and state = 'ready'
+    where (select true from spillway.jobs where demand = demand_id and state = 'ready'
       and priority = c.priority order by tenant desc, ready_at desc limit 1)
   loop
     until := coalesce(spillway.from_us(level."untilUs"), 'infinity');
     after := level.key;
     first := null;
-    for count in 1 .. most loop
+    for count in 1 .. max_lanes loop
       round := '{}';
       if after is not null then
         select tenant, ready_at into lane from spillway.jobs
-        where demand = d and state = 'ready' and priority = level.priority and tenant > after
+        where demand = demand_id and state = 'ready' and priority = level.priority and tenant > after
           and ready_at <= until
         order by tenant, ready_at limit 1;
       end if;
@@ -438,7 +445,7 @@ begin
         until := 'infinity';
         round := jsonb_build_object('roundUs', spillway.to_us(t));
         select tenant, ready_at into lane from spillway.jobs
-        where demand = d and state = 'ready' and priority = level.priority
+        where demand = demand_id and state = 'ready' and priority = level.priority
         order by tenant, ready_at limit 1;
       end if;
       exit when not found or lane.tenant = first;
@@ -450,7 +457,7 @@ begin
   end loop;
   return jsonb_build_object('lanes', lanes, 'addRowIds', adds, 'lastWoken', woken.last_lane,
     'hasMoreDue', woken.is_crowded or cardinality(adds) = 500, 'overdueRowIds', array(
-      select row_id from spillway.jobs where demand = d and deadline_at <= t and state < 'running'
+      select row_id from spillway.jobs where demand = demand_id and deadline_at <= t and state < 'running'
       order by deadline_at limit 500),
     'tookMs', spillway.in_ms(clock_timestamp() - t));
 end $$;

@@ -2,7 +2,15 @@
 
 alter table spillway.jobs rename column fairness_key to tenant;
 alter view if exists spillway.loaded rename column fairness_key to tenant;
-drop function if exists spillway.add;
+
+-- A routine must be dropped to rename an argument. The view depends on the two that stay.
+do $$
+declare
+  routines text := (select string_agg(oid::regprocedure::text, ', ') from pg_proc
+    where pronamespace = 'spillway'::regnamespace and proname not in ('in_ms', 'to_us'));
+begin
+  if routines is not null then execute 'drop routine ' || routines; end if;
+end $$;
 
 -- Due rows and unmerged adds are found by their lanes. A delayed row without a tenant is in only one
 -- of these indexes. With `tenant <> ''` as its column, the planner could use it for a lane too.
@@ -14,11 +22,8 @@ create index if not exists by_due_lane on spillway.jobs
   where state = 'delayed' and tenant <> '';
 create index if not exists by_unmerged_lane on spillway.jobs (demand, priority, tenant, ready_at)
   where state = 'unmerged';
-drop function if exists spillway.scan, spillway.wake, spillway.next_unmerged_rows;
 
 -- Keys belong to their tenant. It follows the key, so that a filter finds a key in all tenants.
-drop function if exists spillway.row_before, spillway.first_of_key, spillway.free_keys,
-  spillway.unmerged_rows;
 drop index spillway.by_key, spillway.by_unique_key, spillway.by_order, spillway.by_ended_order;
 create unique index if not exists by_key on spillway.jobs (demand, idempotency_key, tenant, coalesce(kind, ''))
   where idempotency_key is not null;
@@ -41,10 +46,8 @@ update spillway.jobs set state = 'ready' where state = 'blocked' and row_id in (
 
 -- No other statement has this condition, so none can use this index instead of its own.
 create index if not exists by_tenant on spillway.jobs (demand, tenant, state) where octet_length(tenant) > 0;
-drop function if exists spillway.count_waiting;
 
 -- A record was a spillway.queues.v1.Job, and is now a Record. Holds and pauses are dropped. Schedules
 -- are jobs now, and the next primary adds those of the manifest.
 delete from spillway.records;
 alter table spillway.records drop column job;
-drop function if exists spillway.start, spillway.spare_rows, spillway.write_rare;

@@ -39,8 +39,8 @@ test("rows stand still while every count finds free ones and the window grants n
 test("a sweep that times out is repeated smaller", async () => {
   const time = new FakeTime();
   const sizes: unknown[] = [];
-  const call = async (values: unknown[]) => {
-    sizes.push(values.at(-1));
+  const call = async ({ max_rows }: { max_rows: number }) => {
+    sizes.push(max_rows);
     await new Promise<void>((resolve) => void time.after(120_000, resolve));
     throw new Error("Query read timeout");
   };
