@@ -82,9 +82,10 @@ export const differences = {
     {
       subject: "counts",
       text:
-        "The counts of `spillway status` and of the metrics are a second old. With millions of " +
-        "rows they are up to a few minutes old, and `status` then says how old. The call " +
-        "`counts` of a client reads the rows, and so does the `status` of a tenant.",
+        "The counts of `spillway status` and of the metrics are a second old, and may take a " +
+        "job for ready in its first 100 ms. With millions of rows they are up to a few minutes " +
+        "old, and `status` then says how old. The call `counts` of a client reads the rows, and " +
+        "so does the `status` of a tenant.",
     },
     {
       subject: "filters",

@@ -4,7 +4,9 @@
  */
 import { expect } from "vitest";
 import { batchLimits } from "../../sidecar/work/core/batch-id.ts";
-import { RowJobIdIssuer } from "../../sidecar/work/postgres/rows.ts";
+import { addsForm, plainAddsForm, plainAddsOf } from "../../sidecar/work/postgres/add-statement.ts";
+import { unpack } from "../../sidecar/work/postgres/packed-loads.ts";
+import { columnNames, RowJobIdIssuer } from "../../sidecar/work/postgres/rows.ts";
 import { floodSql } from "../support/flood-rows.ts";
 import type { Json } from "../support/manifests.ts";
 import { BareDemand } from "./rig/bare-demand.ts";
@@ -129,6 +131,7 @@ rule("a sidecar's commit is durable, even if the session's default is not", asyn
     `register('${bare.name}', 'shop', null)`,
     `claim(${bare.id}, 'a', 1, 0, true)`,
     `add_all('{${bare.id}}', '[]', '', false)`,
+    `add_plain('{${bare.id}}', '{}', '{}', '{}', '', '{}', '{}', '', '{}', '{}', '{}', '{}', 0)`,
     `call_batch(${bare.id}, 'send', true, null, null, null, null, null)`,
     `cancel_batch(${bare.id}, 'send')`,
   ];
@@ -212,6 +215,54 @@ rule("adds keep their order among repeats, keys and conflicts in one call", asyn
   await bare.update("jobs", "ready_at = recorded_at", "unique_key is not null");
   expect(await bare.column("jobs", isInOrder)).not.toContain(false);
   expect(await bare.column("jobs", "position = row_id")).not.toContain(false);
+});
+
+/** They have every option of a plain add, and texts that an array must quote. */
+const plainAdds = (name: string) =>
+  Array.from({ length: 16 }, (_, n) => ({
+    request: Buffer.from(`"${"x".repeat(n)}"`),
+    contractTag: n - 1,
+    receipt: `${name} "\\\n{,} ${n}`,
+    options:
+      [
+        {},
+        { priority: 0, tenant: "NULL" },
+        { tenant: 'a "b", \\c', kind: "mail" },
+        { traceparent: '00-"', maxAttempts: 3 },
+      ][n % 5] ?? {},
+  }));
+
+async function addPlain(queue: Queue, demandIds: readonly number[], name: string) {
+  const calls = demandIds.flatMap((id) => plainAddsOf(id, plainAdds(name)) ?? []);
+  const { text, values = [] } = plainAddsForm.queryOf(calls, 0);
+  const rows = await queue.sql(text, ...values);
+  return calls.map((_, at) => plainAddsForm.resultOf(rows, at, calls));
+}
+
+rule("plain adds as arrays get the rows that they would get otherwise", async (bare, queue) => {
+  const register = "select id from spillway.register($1, 'shop', 5000)";
+  const demandIds = [bare.id, (await queue.sql(register, `${bare.name}-2`))[0].id];
+  const stored = `select to_jsonb(jobs) - '{row_id, secret, recorded_at, added_at, ready_at, deadline_at}'::text[]
+      as columns, spillway.in_ms(deadline_at - added_at) as ms, row_id, secret, state
+    from spillway.jobs where demand = any ($1) order by row_id`;
+  const results = (await addPlain(queue, demandIds, "a")).flat();
+  const asArrays = await queue.sql(stored, demandIds);
+  expect(asArrays).toMatchObject(results);
+  expect(new Set(results.map((it) => it?.secret?.toString("hex"))).size).toBe(32);
+
+  await queue.sql("delete from spillway.jobs where demand = any ($1)", demandIds);
+  const calls = demandIds.map((id) => ({ id, adds: plainAdds("a"), isCareful: false }));
+  const { text, values = [] } = addsForm.queryOf(calls, 0);
+  await queue.sql(text, ...values);
+  const usual = await queue.sql(stored, demandIds);
+  expect(asArrays).toMatchObject(usual.map(({ columns, ms }) => ({ columns, ms })));
+});
+
+rule("arrays of adds insert nothing if one of them has been inserted", async (bare, queue) => {
+  await addPlain(queue, [bare.id], "a");
+  await queue.sql("delete from spillway.jobs where demand = $1 and contract_tag <> 9", bare.id);
+  expect(await addPlain(queue, [bare.id], "a")).toEqual([undefined]);
+  expect(await bare.column("jobs", "contract_tag")).toEqual([9]);
 });
 
 rule(
@@ -309,6 +360,42 @@ rule("a load reads the first unknown rows of its lane, within its bytes", async 
   expect((await load(4)).map((it) => it.has_job)).toEqual([true, true, false]);
   expect((await load(0)).map((it) => it.request !== null)).toEqual([true, false, false]);
 });
+
+rule(
+  "a packed load has the columns of a load, unless a row has a key or is large",
+  async (bare, queue) => {
+    const known = await bare.add();
+    await bare.add();
+    await bare.add("kind => 'mail', idempotency_key => 'ü', max_attempts => 2", "batch = 'b'");
+    await bare.add(`run_at => ${ago("30 years")}, deadline_at => ${ago("-1 hour")}`);
+    const retry = `record = 'ab', sequence = 2 ^ 41, contract_tag = -7, recorded_at = ${ago("1 s")}`;
+    await bare.add("priority => 9, tenant => 'acme'", retry);
+    const lanes = [
+      { priority: 9, key: "acme", fromUs: 0 },
+      { priority: 4, key: "", fromUs: 0 },
+    ];
+    const named = `$1, '{9, 4}', '{acme, ""}', '{0, 0}', '{9, 9}', '{${known}}'`;
+    const load = async (maxRowBytes: number) => {
+      const text = `select ${columnNames}, spillway.load_packed(${named}, $2) as packed
+      from spillway.load(${named}, 99)`;
+      const rows = await queue.sql(text, bare.id, maxRowBytes);
+      return { rows: rows.map(({ packed: _, ...columns }) => columns), packed: rows[0].packed };
+    };
+    const { rows, packed } = await load(4);
+    const near = (it: unknown) => (typeof it === "number" ? expect.closeTo(it, 2) : it);
+    const expected = rows.map((row) => {
+      // Only the debounce of a unique key needs this column.
+      const columns = Object.entries({ ...row, added_ms_ago: null });
+      return Object.fromEntries(columns.map(([name, value]) => [name, near(value)]));
+    });
+    expect([rows.length, unpack(packed, lanes)]).toEqual([4, expected]);
+    expect((await load(3)).packed).toBeNull();
+    for (const keys of ["ordering_key = 'k'", "ordering_key = null, unique_key = 'k'"]) {
+      await bare.update("jobs", keys, "priority = 9");
+      expect((await load(4)).packed).toBeNull();
+    }
+  },
+);
 
 rule("a load blocks the rest of an ordering key, and an end frees one row", async (bare, queue) => {
   const term = await bare.claim();

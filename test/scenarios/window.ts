@@ -213,3 +213,57 @@ for (const [what, task, state] of [
     expect((await queue.firstStarted(starts + 1)).at(-1)).toBe("early");
   });
 }
+
+/** Starts 20 jobs that hang, with one write. @returns their ids, and a look at the database. */
+async function leaseMany(queue: Queue, more = "") {
+  await queue.pause();
+  const ids = await addRows(queue, 20, { name: "long", hang: true }, more);
+  await queue.wait(300);
+  await queue.resume();
+  await queue.firstStarted(20);
+  const text = `select (select count(*) from spillway.records where demand = id) as pages,
+      (select count(*) from spillway.jobs where demand = id and state = 'running') as running
+    from spillway.demands where name = $1`;
+  return { ids, stored: async () => (await queue.sql(text, queue.name))[0] };
+}
+
+const manySlots = { concurrency: 20 };
+
+window.scenario("many leases share a record until they have lasted", manySlots, async (queue) => {
+  const { ids, stored } = await leaseMany(queue, "tenant => (n % 2)::text");
+  expect(await queue.lookup(ids[0] ?? "")).toMatchObject({ state: "running" });
+  expect(await stored()).toEqual({ pages: 1, running: 0 });
+  await queue.wait(110);
+  expect(await stored()).toEqual({ pages: 0, running: 20 });
+});
+
+for (const key of ["ordering_key", "unique_key"]) {
+  window.scenario(`a lease with ${key} is in its row at once`, manySlots, async (queue) => {
+    const { stored } = await leaseMany(queue, `${key} => n::text`);
+    expect(await stored()).toEqual({ pages: 0, running: 20 });
+  });
+}
+
+window.scenario("a bulk call sees the leases that share a record", manySlots, async (queue) => {
+  const { stored } = await leaseMany(queue);
+  expect(await stored()).toEqual({ pages: 1, running: 0 });
+  await queue.cancelMany({ state: "running" });
+  expect(await queue.counts()).toEqual({ cancelled: 20 });
+});
+
+window.scenario(
+  "a new primary continues the leases that share a record",
+  manySlots,
+  async (queue) => {
+    const { ids, stored } = await leaseMany(queue);
+    const endTerm =
+      "update spillway.terms set server = '' from spillway.demands where demand = id and name = $1";
+    await queue.sql(endTerm, queue.name);
+    expect(await stored()).toEqual({ pages: 1, running: 0 });
+    await queue.until(async () => (await stored()).running === 20);
+    for (const id of ids) await queue.finish(id);
+    for (const id of ids) await queue.result(id);
+    expect([await stored(), idsStarted(queue)]).toEqual([{ pages: 0, running: 0 }, ids]);
+    expect(queue.events("cancelled")).toEqual([]);
+  },
+);

@@ -100,7 +100,7 @@ export class PostgresStore implements Store, Rows {
       readRequest: (json) => this.#readRequest(json),
       deadlineMs: () => options().queue.deadlineMs,
     });
-    this.#adds = new Adds(this.#demand, components);
+    this.#adds = new Adds(this.#demand, components, () => this.#rowsWereAdded());
     this.#batches = new BatchCalls(this.#demand, clock);
     this.pod = new WindowPod({
       self,
@@ -158,9 +158,7 @@ export class PostgresStore implements Store, Rows {
     const added = await this.#adds.add({ request, options, contractTag, digest }, caller.origin);
     if (!added.ok) return added;
     this.#addedJobs += 1;
-    this.upkeep?.changed();
     if (caller.withoutOutcome !== true) this.pod.watch(added.value.id, caller.waiter);
-    this.#parts.later({ type: "added" });
     return added;
   }
 
@@ -179,8 +177,7 @@ export class PostgresStore implements Store, Rows {
       const isNext = page.number === result.value.pages && !result.value.isSealed;
       return isNext ? refused(problem) : result;
     }
-    this.upkeep?.changed();
-    this.#parts.later({ type: "added" });
+    this.#rowsWereAdded();
     return result;
   }
 
@@ -283,6 +280,7 @@ export class PostgresStore implements Store, Rows {
   }
 
   async find<T>(ask: (upkeep: Upkeep) => Promise<T>): Promise<Result<T>> {
+    if (this.pod.flushJournal() && !(await this.#parts.commit())) return this.#away();
     try {
       return this.upkeep === undefined ? this.#away() : { ok: true, value: await ask(this.upkeep) };
     } catch (error) {
@@ -375,6 +373,12 @@ export class PostgresStore implements Store, Rows {
     this.upkeep?.close();
     for (const resolve of this.#pins.values()) resolve(undefined);
     return true;
+  }
+
+  /** The tick that follows also sends the watches of these rows. */
+  #rowsWereAdded(): void {
+    this.upkeep?.changed();
+    this.#parts.later({ type: "added" });
   }
 
   #isLimited({ paused }: DemandReport): boolean {

@@ -126,6 +126,8 @@ export interface StoreHost {
   /** This method and the next are those of `BatchPump`. */
   later(input: PodInput): void;
   handle(input: PodInput): void;
+  /** See `DemandHost.commit`. */
+  commit(): Promise<boolean>;
   /** Runs a bulk call on the jobs that the engine has. */
   bulk(bulk: Bulk): Promise<Result<BulkSlice>>;
   /** Runs a call about a batch that the engine has. */

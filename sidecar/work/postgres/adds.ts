@@ -3,12 +3,11 @@
  * (../jobs/receipts.ts), so a batch whose outcome is unknown is simply sent again.
  */
 import { randomBytes } from "node:crypto";
-import type { Timers } from "../../../runtime/index.ts";
-import type { Clock } from "../../../runtime/pure/ports.ts";
 import { type JobState, jobStates } from "../core/job.ts";
 import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { StatementSize } from "../window/index.ts";
-import type { Inserted, RowAdd } from "./add-statement.ts";
+import { type Inserted, plainAddsOf, type RowAdd } from "./add-statement.ts";
+import type { Time } from "./connection.ts";
 import type { DemandRows } from "./demand-rows.ts";
 import { DatabaseError } from "./problems.ts";
 import { storable } from "./rows.ts";
@@ -36,7 +35,8 @@ interface PendingAdd extends RowAdd {
 
 export class Adds {
   readonly #demand: DemandRows;
-  readonly #components: { readonly clock: Clock; readonly timers: Timers };
+  readonly #components: Time;
+  readonly #onInserted: () => void;
   /** Stands in for the producer's id in adds that have none. */
   readonly #id = randomBytes(9).toString("base64url");
   readonly #size = new StatementSize();
@@ -47,7 +47,9 @@ export class Adds {
   #inserting: Promise<void> | undefined;
   #lastProblem = "The database has not responded.";
 
-  constructor(demand: DemandRows, components: { readonly clock: Clock; readonly timers: Timers }) {
+  /** @param onInserted is called after each statement, when its adds have their results. */
+  constructor(demand: DemandRows, components: Time, onInserted: () => void) {
+    this.#onInserted = onInserted;
     this.#demand = demand;
     this.#components = components;
   }
@@ -139,11 +141,14 @@ export class Adds {
         batch.length / this.#size.of(batchLimits.adds),
         sizeBytes / this.#size.of(batchLimits.bytes),
       );
-      const rows = await demand.database.shared.add.call(
-        { id, adds: batch, isCareful },
-        isCareful ? { share: 1 } : { share, lockWaitMs },
-      );
+      const { shared } = demand.database;
+      const options = isCareful ? { share: 1 } : { share, lockWaitMs };
+      const plain = isCareful ? undefined : plainAddsOf(id, batch);
+      const rows =
+        (plain && (await shared.addPlain.call(plain, options))) ??
+        (await shared.add.call({ id, adds: batch, isCareful }, options));
       for (const [index, add] of batch.entries()) this.#end(add, this.#resultOf(rows[index], add));
+      this.#onInserted();
       return undefined;
     } catch (error) {
       const known =

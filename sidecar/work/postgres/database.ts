@@ -2,7 +2,7 @@
 import type { DatabaseAudit } from "../../reports/demand-report.ts";
 import type { Lane, ResultOf } from "../window/index.ts";
 import type { AddressFiles } from "./address.ts";
-import { addsForm } from "./add-statement.ts";
+import { addsForm, plainAddsForm } from "./add-statement.ts";
 import { Connection, type Time } from "./connection.ts";
 import { Polls } from "./polls.ts";
 import { applySchema, DatabaseError } from "./problems.ts";
@@ -152,9 +152,11 @@ function sharedCallsOf(
   };
   return {
     add: new SharedCalls(adds, addsForm),
+    addPlain: new SharedCalls(adds, plainAddsForm),
     claim: new SharedCalls(rows, inJson<Claimed | null>(claim), Infinity),
     // Each load may return a thousand rows of each priority.
     load: new SharedCalls(rows, unionOf<Columns>("load", columnNames), 16),
+    loadPacked: new SharedCalls(rows, unionOf<{ value: Buffer | null }>("load_packed"), 16),
     block: new SharedCalls(rows, block, 1),
     write: new SharedCalls(rows, writes),
     scan: new SharedCalls(polls, scans, Infinity),

@@ -11,7 +11,7 @@ import {
   rowJobIds,
   type Statement,
 } from "../window/index.ts";
-import type { Arguments } from "./shared-calls.ts";
+import { type Arguments, sparseOf } from "./shared-calls.ts";
 
 /** The columns of the view `loaded` that a sidecar reads. */
 export interface Columns {
@@ -56,7 +56,7 @@ export type RequestReader = (
 ) => { readonly request: Uint8Array; readonly contractTag: number } | { readonly problem: string };
 
 const noBytes = new Uint8Array(0);
-const secretBytes = 8;
+export const secretBytes = 8;
 const jobIdFields = { nodeId: 1, incarnation: 2, sequence: 3, mac: 4, demand: 5 };
 
 /** Makes the same job ids as `spillway.job_id`. */
@@ -179,11 +179,7 @@ export function writeArguments(writes: readonly EncodedWrite[]): Arguments {
   let end = 1;
   const column = (of: (change: (typeof changes)[number]) => number | string): string =>
     `{${changes.map(of).join(",")}}`;
-  // `unnest` fills an array that is too short with nulls.
-  const sparse = (of: (change: (typeof changes)[number]) => number | string | undefined) => {
-    const values = changes.map(of);
-    return values.slice(0, values.findLastIndex((it) => it !== undefined) + 1);
-  };
+  const sparse = (of: (change: (typeof changes)[number]) => unknown) => sparseOf(changes, of);
   return {
     demand_ids: writes.map(({ id }) => id),
     held_terms: writes.map(({ term }) => term),

@@ -143,6 +143,15 @@ function callOf(name: string, named: Arguments, earlierValues = 0): string {
   return `spillway.${name}(${parameters.join(", ")})`;
 }
 
+/** An array argument without its last nulls. `unnest` fills an array that is too short with nulls. */
+export function sparseOf<Item, Value>(
+  items: readonly Item[],
+  of: (item: Item) => Value | undefined,
+): (Value | undefined)[] {
+  const values = items.map(of);
+  return values.slice(0, values.findLastIndex((it) => it !== undefined) + 1);
+}
+
 /** A statement that selects from the result of a function. A single value is the column `value`. */
 export function selectOf(name: string, named: Arguments, columns = "value"): Query {
   return {

@@ -85,6 +85,9 @@ export function restoreRecord(state: DemandState, restored: RestoredRecord, nowM
       return pauses.restore(from(record.value));
     case "tenant":
       return store.limiter.restoreTenant(from(record.value));
+    case "journal":
+      // A window turns it into jobs.
+      return;
     default:
       assertNever(record);
   }

@@ -125,7 +125,7 @@ export interface InsertedAdd {
   readonly request: Uint8Array | number;
 }
 
-/** The change of a tenant or a pause. Without a record, it is deleted. */
+/** The change of a tenant, a pause or a page of the journal. Without a record, it is deleted. */
 export interface StateChange {
   readonly sequence: number;
   readonly record: QueueRecord | undefined;

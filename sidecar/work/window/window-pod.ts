@@ -32,7 +32,7 @@ import { StatementSizes } from "./statement-size.ts";
 import { nextMultipleMs } from "./scans.ts";
 import type { EndedStatement, Statement } from "./statements.ts";
 import type { Pinned } from "./pins.ts";
-import { Window } from "./window.ts";
+import { Window, type WindowComponents } from "./window.ts";
 
 const claimPeriodMs = 1_000;
 const minClaimGapMs = 100;
@@ -62,7 +62,9 @@ export type WindowPodEffect =
   | Pinned
   | { readonly type: "statement"; readonly statement: Statement };
 
-export interface WindowPodComponents extends ForwarderComponents {
+export interface WindowPodComponents
+  extends ForwarderComponents,
+    Pick<WindowComponents, "minPageLeases"> {
   readonly self: Member;
   /** The number of the pod's other Demands in PostgreSQL, and of those whose primary it is. */
   readonly others: () => { readonly demands: number; readonly terms: number };
@@ -158,6 +160,16 @@ export class WindowPod {
   /** Awaits an outcome. It may be called between two ticks, and takes effect in the next. */
   watch(jobId: string, waiter?: object): void {
     this.#forwarder.watch(jobId, waiter);
+  }
+
+  /**
+   * Lets the next write move all leases of the journal to their rows. It may be called between ticks.
+   * @returns false if they are there already.
+   */
+  flushJournal(): boolean {
+    const journal = this.#window?.journal;
+    journal?.flush();
+    return journal?.isEmpty === false;
   }
 
   /** The operator grants no terms here, but it tells workers which pod is the primary. */
@@ -309,6 +321,7 @@ export class WindowPod {
         room: () => (this.#isShortOfMemory ? leastRoom : roomIn(memory())),
         windows: () => others().terms + 1,
         sizes: this.#sizes,
+        minPageLeases: this.#components.minPageLeases,
         emit: (effect) => this.#effects.push(effect),
       },
       nowMs,

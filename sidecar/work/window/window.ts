@@ -20,6 +20,8 @@
  * **Commit.** The effects of a tick wait for the next write, even if nothing has changed: otherwise
  * a primary that was replaced could renew leases. There is one write at a time.
  *
+ * **Short leases** share a record, and leave their rows as they are (journal.ts).
+ *
  * **The window is a cache.** Loading a row writes nothing, so a waiting job can be dropped at any
  * time. Loads and writes never overlap, and a job is dropped only after its write. Otherwise a
  * load could bring back a finished job. A job that must wait for more than a second leaves, so
@@ -68,6 +70,7 @@ import {
   type PrimaryEffect,
   type PrimaryInput,
 } from "../replication/index.ts";
+import { type Journal, journalledRowIds, minPageLeases } from "./journal.ts";
 import { Lanes } from "./lanes.ts";
 import { LoadedRows } from "./loaded-rows.ts";
 import { Merges } from "./merges.ts";
@@ -97,6 +100,9 @@ const maxPodLoadBytes = 32 * mebibyte;
 /** A load blocks this many rows behind those that it has read. */
 const maxFollowers = 2_000;
 
+/** A statement with this limit has room for all rows. */
+const anyBytes = 2 ** 31 - 1;
+
 const probePeriodMs = 1_000;
 
 /** The window decides what leaves, so the engine must drop nothing and refuse nothing. */
@@ -111,6 +117,8 @@ export interface WindowComponents {
   /** The number of the pod's windows, with this one. */
   readonly windows: () => number;
   readonly sizes: StatementSizes;
+  /** A write with fewer first leases adds no page to the journal. @default 16 */
+  readonly minPageLeases?: number | undefined;
   readonly emit: (effect: Pinned | { type: "statement"; statement: Statement }) => void;
 }
 
@@ -130,6 +138,8 @@ export class Window {
   #running: { readonly statement: Statement; readonly sinceMs: number } | undefined;
   #scan: Statement | undefined;
   #poll: Statement<"poll"> | undefined;
+  /** The result of `start`, while the rows of its journal are fetched. */
+  #starting: ResultOf<"start"> | undefined;
   #isStarted = false;
   #isEnding = false;
   #startedWrites = 0;
@@ -151,7 +161,7 @@ export class Window {
     this.queue.paging.takeOwnAdds();
     this.queue.trackChanges(true);
     this.held = new HeldEffects(this.queue);
-    this.#rows = new LoadedRows(this.queue);
+    this.#rows = new LoadedRows(this.queue, components.minPageLeases ?? minPageLeases);
     this.#merges = new Merges(this.queue, this.#rows);
     this.#room = components.room();
     this.#lanes = new Lanes(this.queue.paging, () => components.sizes.write.of(this.#room.jobs));
@@ -186,6 +196,10 @@ export class Window {
 
   get charge(): Charge {
     return this.queue.charge;
+  }
+
+  get journal(): Pick<Journal, "isEmpty" | "flush"> {
+    return this.#rows.journal;
   }
 
   /** A pod has added rows. */
@@ -225,8 +239,10 @@ export class Window {
     if (ended.result === undefined) return false;
     this.#running = undefined;
     this.#mayLoad = true;
-    if (ended.name === "start") this.#start(ended.result, nowMs);
-    else if (ended.name === "write") this.#written(ended.statement, ended.result, nowMs);
+    if (ended.name === "start") this.#fetchJournal(ended.result, nowMs);
+    else if (ended.name === "fetch" && this.#starting !== undefined) {
+      this.#start(this.#starting, ended.result.rows, nowMs);
+    } else if (ended.name === "write") this.#written(ended.statement, ended.result, nowMs);
     else if (ended.name === "load") {
       this.#lanes.loaded(ended.statement.lanes, this.#load(ended.result, "lane", nowMs));
     } else if (ended.name === "fetch") {
@@ -261,7 +277,9 @@ export class Window {
 
   nextDeadlineMs(): number {
     if (!this.#isStarted || this.#isEnding) return Infinity;
-    return this.adds.isBehind ? 0 : Math.min(this.queue.nextDeadlineMs(), this.#scanAtMs);
+    if (this.adds.isBehind) return 0;
+    const writeAtMs = this.#running === undefined ? this.#rows.journal.dueAtMs : Infinity;
+    return Math.min(this.queue.nextDeadlineMs(), this.#scanAtMs, writeAtMs);
   }
 
   get #needsWrite(): boolean {
@@ -281,11 +299,23 @@ export class Window {
     return Math.min(maxLoadBytes, Math.floor(maxPodLoadBytes / this.#components.windows()));
   }
 
-  #start({ states, ...read }: ResultOf<"start">, nowMs: number): void {
-    for (const { record, sequence, ageMs } of states) {
+  #fetchJournal(started: ResultOf<"start">, nowMs: number): void {
+    const rowIds = journalledRowIds(started);
+    if (rowIds.length === 0) return this.#start(started, [], nowMs);
+    this.#starting = started;
+    this.#run(
+      { name: "fetch", rowIds, watchedRowIds: [], addRowIds: [], maxBytes: anyBytes },
+      nowMs,
+    );
+  }
+
+  #start(started: ResultOf<"start">, journalled: readonly Row[], nowMs: number): void {
+    this.#starting = undefined;
+    for (const { record, sequence, ageMs } of started.states) {
       this.queue.paging.loadState({ record, sequence, recordedAtMs: nowMs - ageMs }, nowMs);
     }
-    this.#merges.load(read, "start", nowMs);
+    this.#rows.loadJournal(started, journalled, nowMs);
+    this.#merges.load(started, "start", nowMs);
     this.#isStarted = true;
     this.queue.resume(nowMs);
     this.queue.begin(nowMs);
@@ -360,7 +390,7 @@ export class Window {
   }
 
   #planWrite(nowMs: number): Statement | undefined {
-    if (!this.#needsWrite) return undefined;
+    if (!this.#needsWrite && nowMs < this.#rows.journal.dueAtMs) return undefined;
     this.#hasHeldEffects = false;
     this.#startedWrites += 1;
     const merges = this.#merges.take();

@@ -70,6 +70,8 @@ function isValidKind({ case: kind, value }: QueueRecord["kind"]): boolean {
       return Object.values(value).every(isValidOption);
     case "tenant":
       return isValidTenant(value);
+    case "journal":
+      return false;
     case undefined:
       return true;
   }

@@ -56,8 +56,14 @@ export const postgres: Part<Plan> = async (plan, figures) => {
   const share = (title: string, rival: string): number =>
     figures.median(title, "spillway") / figures.median(title, rival);
   const cpu = `${drain}, CPU in the database`;
+  const gains = () => [
+    ratio(`${add} ÷ before`, share(add, "before"), ">= 1.5"),
+    ratio(`${drain} ÷ before`, share(drain, "before"), ">= 1.35"),
+  ];
   return [
+    ...(process.env["BEFORE"] ? gains() : []),
     ratio(`${add} ÷ pg-boss`, share(add, "pg-boss, batches"), ">= 1"),
+    ratio(`${drain} ÷ pg-boss`, share(drain, "pg-boss, batches"), ">= 1"),
     ratio(`${drain} ÷ graphile-worker's default`, share(drain, "graphile-worker"), ">= 3.5"),
     ratio(`${cpu} ÷ graphile-worker's default`, share(cpu, "graphile-worker"), "<= 0.15"),
   ];

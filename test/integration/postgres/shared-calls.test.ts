@@ -28,8 +28,8 @@ async function newPrimary(database: Database) {
   });
   const claimed = await demand.run<"claim">({ name: "claim", term: 0, mayTake: true });
   const term = claimed.result?.term?.number ?? 0;
-  const adds = new Adds(demand, time);
-  const lanes = [{ priority: 4, key: "", fromUs: 0, count: 10 }];
+  const adds = new Adds(demand, time, () => undefined);
+  const lanes = [{ priority: 4, key: "", fromUs: 0, count: 40 }];
   const load = async (maxBytes = 1_000) => {
     const limits = { knownRowIds: [], followers: 0, maxBytes };
     return (await demand.run<"load">({ name: "load", term, lanes, ...limits })).result?.rows ?? [];
@@ -42,7 +42,7 @@ async function newPrimary(database: Database) {
     const ended = await demand.run({ name: "write", term, rows, merges: [], adds: [], states: [] });
     return ended.result !== undefined;
   };
-  return { demand, id: (await demand.registration()).id, add, load, write };
+  return { demand, id: (await demand.registration()).id, adds, add, load, write };
 }
 
 /** It is the primary of three Demands, each with one row. */
@@ -99,6 +99,42 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     expect(statements).toHaveLength(3 + 1 + 3);
     await Promise.all(writeAll({ ...blankRecord("", "done"), batch: "x".repeat(600_000) }));
     expect(await transactions()).toBe(3);
+  });
+
+  test("many plain adds share their arrays, and a repeat gets the ids of the first try", async () => {
+    const { all } = await newPod();
+    const { shared } = all[0].demand.database;
+    const usual = vi.spyOn(shared.add, "call");
+    const origin = { producerId: "shop", confirmedThrough: 0, isRepeat: false };
+    const addAll = (count: number) =>
+      Promise.all(
+        all.map(({ adds }) =>
+          Promise.all(
+            Array.from({ length: count }, (_, number) => {
+              const add = { request: Buffer.from("1"), options: { tenant: "a" }, contractTag: 0 };
+              return adds.add(add, { ...origin, number });
+            }),
+          ),
+        ),
+      );
+    const first = await addAll(20);
+    expect(usual).not.toHaveBeenCalled();
+    const again = await addAll(21);
+    expect(again.map((it) => it.slice(0, 20))).toEqual(first);
+    expect(new Set(again.flat().map((it) => it.ok && it.value.id)).size).toBe(63);
+  });
+
+  test("a backlog is loaded packed until it has a row with a key", async () => {
+    const [{ demand, add, load }] = (await newPod()).all;
+    const packed = vi.spyOn(demand.database.shared.loadPacked, "call");
+    await Promise.all(Array.from({ length: 20 }, (_, n) => add(String(n))));
+    const loadJobs = async () =>
+      (await load(100_000)).map(({ jobId, job }) => [jobId, job?.record.request]);
+    expect(await loadJobs()).toEqual(await loadJobs());
+    expect(packed).toHaveBeenCalledTimes(1);
+    await add("1", { orderingKey: "k" });
+    expect([(await loadJobs()).length, (await loadJobs()).length]).toEqual([22, 22]);
+    expect(packed).toHaveBeenCalledTimes(2);
   });
 
   test("large adds have statements of their own", async () => {

@@ -27,6 +27,20 @@ export const postgresBreaks: readonly SourceBreak[] = [
     to: "paging.nextSequence()",
   },
   {
+    name: "a-new-primary-ignores-the-journal",
+    checker: "work-goes-on",
+    file: `${folder}window.ts`,
+    from: "loadJournal(started, journalled,",
+    to: "loadJournal(started, [],",
+  },
+  {
+    name: "a-page-is-deleted-before-its-last-row",
+    checker: "work-goes-on",
+    file: `${folder}journal.ts`,
+    from: "jobs.size === 0",
+    to: "jobs.size <= 1",
+  },
+  {
     name: "every-row-of-a-key-is-loaded",
     checker: "order",
     file: "test/sim/postgres/database-model.ts",

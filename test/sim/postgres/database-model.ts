@@ -172,6 +172,10 @@ export class DatabaseModel {
     );
   }
 
+  get hasJournal(): boolean {
+    return [...this.#states.values()].some(({ record }) => record?.case === "journal");
+  }
+
   restart(): void {
     this.#serverStart += 1;
   }
@@ -303,8 +307,10 @@ export class DatabaseModel {
   #write({ rows, states, merges, adds }: Statement<"write">): ResultOf<"write"> {
     for (const merge of merges) this.#merge(merge);
     for (const add of adds) this.#insertOwn(add);
-    for (const state of states)
-      this.#states.set(state.sequence, { ...state, atMs: this.#world.nowMs });
+    for (const state of states) {
+      if (state.record === undefined) this.#states.delete(state.sequence);
+      else this.#states.set(state.sequence, { ...state, atMs: this.#world.nowMs });
+    }
     const left = rows.flatMap((change) => this.#change(change) ?? []);
     const freed = left.flatMap((row) => {
       const first = row.orderingKey === undefined ? undefined : this.#firstOf(row);

@@ -27,6 +27,8 @@ const resendMs = 300;
 
 export interface PostgresDependencies extends Dependencies {
   readonly database: DatabaseModel;
+  /** The workers have few slots, so the journal needs a lower limit. */
+  readonly minPageLeases: number;
   /** Tells the workers of a primary. */
   readonly announce: (term: Term) => void;
 }
@@ -50,6 +52,7 @@ export class PostgresPod extends CheckedPod {
       ...{ self, random, idIssuer: newIdIssuer(), options: () => options },
       others: () => ({ demands: 2, terms: 0 }),
       memory: () => undefined,
+      minPageLeases: dependencies.minPageLeases,
       createQueue: (queueId) => {
         const idIssuer = newIdIssuer();
         idIssuer.skip(Math.floor(random.next() * rowJobIds.offset));

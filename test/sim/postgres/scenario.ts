@@ -91,6 +91,7 @@ export class PostgresRun {
       ...{ slice: { records: undefined, ms: 0 }, standbys: "none", recordMs: 0 },
       program: jobs?.program ?? this.#keyed,
       announce: (term) => this.#announce(term),
+      minPageLeases: seed % 7 === 0 ? 2 : 1,
     };
     this.#workers = ["worker-1", "worker-2"].map((id) => new SimWorker(id, this.dependencies));
     for (const worker of this.#workers) this.dependencies.network.add(worker);
@@ -100,7 +101,7 @@ export class PostgresRun {
       this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
     if (seed % 2 === 0 && !jobs && !extremes) this.#repeat(1_000, () => this.#keyed.add());
     if (!jobs && !extremes) this.#changeSchedules(new SeededRandom(seed + 1_000_003));
-    this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#hurt()));
+    this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#atPage(() => this.#hurt())));
   }
 
   toEnd(): void {
@@ -229,7 +230,14 @@ export class PostgresRun {
     this.#startPod();
     this.world.note(() => `${pod?.id} stops`);
     pod?.run(() => pod.handle({ type: "stopping" }));
-    this.world.after(500, () => pod?.run(() => pod.handle({ type: "drain" })));
+    const drain = () => pod?.run(() => pod.handle({ type: "drain" }));
+    this.world.after(500, () => this.#atPage(drain));
+  }
+
+  /** A page of the journal is short-lived, so half of the faults wait up to 2 s for one. */
+  #atPage(act: () => void, leftMs = this.dependencies.random.pick([0, 2_000])): void {
+    if (this.dependencies.database.hasJournal || leftMs <= 0) act();
+    else this.world.after(20, () => this.#atPage(act, leftMs - 20));
   }
 
   #hurt(): void {

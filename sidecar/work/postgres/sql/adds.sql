@@ -206,13 +206,23 @@ end $$;
 create or replace function spillway.keys_lock(demand_id int) returns bigint language sql immutable
 return x'5370696c00000000'::bigint + demand_id;
 
+-- Every add begins by reading its Demand, so that a migration is either over or waits (migrate.sql).
+create or replace function spillway.default_deadlines(demand_ids int[]) returns interval[]
+language plpgsql as $$
+declare
+  deadlines interval[] := array(select t.default_deadline from unnest(demand_ids) demand_id,
+    lateral (select default_deadline from spillway.demands t where t.id = demand_id limit 1) t);
+begin
+  if cardinality(deadlines) < cardinality(demand_ids) then raise 'a Demand was dropped'; end if;
+  return deadlines;
+end $$;
+
 -- Inserts adds with one statement, and returns one row for each, in order. `state` is that of its job,
 -- or `conflict`. The field `at` of an add is the index of its Demand, from 0.
 create or replace function spillway.insert_adds(demand_ids int[], adds jsonb, requests bytea, of_batch text)
 returns table (row_id bigint, secret bytea, state text) language plpgsql as $$
 declare
-  deadlines interval[] := array(select t.default_deadline from unnest(demand_ids) demand_id,
-    lateral (select default_deadline from spillway.demands t where t.id = demand_id limit 1) t);
+  deadlines interval[] := spillway.default_deadlines(demand_ids);
   row_ids bigint[] := array(
     select nextval('spillway.row_ids') from generate_series(1, jsonb_array_length(adds)));
   -- Random bytes for each row would take a fifth of the time.
@@ -222,7 +232,6 @@ declare
   states text[];
   next_new int := 1;
 begin
-  if cardinality(deadlines) < cardinality(demand_ids) then raise 'a Demand was dropped'; end if;
   perform spillway.require_indexes('jobs_pkey', 'by_key', 'by_receipt');
   if jsonb_path_exists(adds, '$[*].options.idempotencyKey') then
     perform pg_advisory_xact_lock_shared(spillway.keys_lock(demand_id)) from unnest(demand_ids) demand_id;
@@ -310,4 +319,34 @@ begin
       return query select null::bigint, null::bytea, 'busy';
     end;
   end loop;
+end $$;
+
+-- Inserts plain adds, which ../add-statement.ts explains, and returns the list of their row ids. It
+-- inserts none and returns null if one has been inserted before. `demand_ats` has the index of each
+-- add's Demand, from 0. `secrets` has 8 bytes for each add. Arrays that are too short end with nulls.
+create or replace function spillway.add_plain(demand_ids int[], demand_ats int[], contract_tags int[],
+  receipts text[], secrets bytea, request_starts int[], request_lengths int[], requests bytea,
+  priorities smallint[], tenants text[], kinds text[], other_options jsonb[], lock_ms int)
+returns jsonb language plpgsql as $$
+declare
+  deadlines interval[];
+  row_ids bigint[];
+begin
+  perform spillway.commit_durably();
+  perform set_config('lock_timeout', lock_ms::text, true);
+  deadlines := spillway.default_deadlines(demand_ids);
+  perform spillway.require_indexes('jobs_pkey', 'by_key', 'by_receipt');
+  row_ids := array(select nextval('spillway.row_ids') from generate_series(1, cardinality(receipts)));
+  insert into spillway.jobs (row_id, demand, secret, state, recorded_at, added_at, ready_at, deadline_at,
+    contract_tag, priority, tenant, receipt, kind, options, request)
+  select row_id, demand_ids[at + 1], substr(secrets, 8 * n::int - 7, 8), 'ready', t, t, t,
+    t + deadlines[at + 1], tag, coalesce(priority, 4), coalesce(tenant, ''), receipt, kind, options,
+    substr(requests, start, length)
+  from (select *, clock_timestamp() as t
+    from unnest(row_ids, demand_ats, contract_tags, receipts, request_starts, request_lengths, priorities,
+        tenants, kinds, other_options)
+      with ordinality a (row_id, at, tag, receipt, start, length, priority, tenant, kind, options, n)) given;
+  return to_jsonb(row_ids);
+exception when unique_violation then
+  return null;
 end $$;

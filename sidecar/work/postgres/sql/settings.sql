@@ -14,10 +14,10 @@ declare
   name text;
 begin
   -- These run as their owner, so no other role needs a right on the tables.
-  foreach name in array array['add', 'add_all', 'register', 'claim', 'resign', 'start',
-    'start_rows', 'load', 'fetch', 'write', 'scan', 'sweep', 'count_waiting', 'count_ended',
-    'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before', 'oldest_snapshot_ms',
-    'key_rows', 'block', 'poll', 'audit', 'count_tenants', 'erase_keys']
+  foreach name in array array['add', 'add_all', 'add_plain', 'register', 'claim', 'resign', 'start',
+    'start_rows', 'load', 'load_packed', 'fetch', 'write', 'scan', 'sweep', 'count_waiting',
+    'count_ended', 'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before',
+    'oldest_snapshot_ms', 'key_rows', 'block', 'poll', 'audit', 'count_tenants', 'erase_keys']
   loop
     execute format('alter function spillway.%I security definer
       set search_path = pg_catalog, pg_temp set jit = off

@@ -10,7 +10,7 @@ begin
   return r;
 end $$;
 
--- The records of tenants and pauses.
+-- The records of tenants, pauses and the journal.
 create or replace function spillway.start(demand_id int, held_term bigint)
 returns jsonb language plpgsql as $$
 begin
@@ -84,6 +84,26 @@ begin
     end if;
     bytes := bytes + r.size;
   end loop;
+end $$;
+
+-- Returns the rows of `load` as one value, which ../packed-loads.ts explains. It is null if a row has an
+-- ordering key or a unique key, or more than `max_row_bytes`.
+create or replace function spillway.load_packed(demand_id int, priorities smallint[], tenants text[],
+  from_us bigint[], counts int[], known_row_ids bigint[], max_row_bytes int) returns bytea
+language plpgsql stable as $$
+begin
+  return (select case when count(packed) = count(*)
+      then timestamptz_send(statement_timestamp()) || coalesce(string_agg(packed, ''), '') end
+    from unnest(priorities, tenants, from_us, counts) with ordinality l (priority, key, us, count, at),
+    lateral (select case when num_nonnulls(ordering_key, unique_key) = 0
+          and coalesce(octet_length(request), 0) + coalesce(octet_length(record), 0) <= max_row_bytes
+        then record_send(row(l.at, row_id, secret, ready_at, recorded_at, deadline_at, run_at, sequence,
+          contract_tag, idempotency_key, kind, batch, options::text, request, record)) end as packed
+      from spillway.jobs i
+      where i.demand = demand_id and i.state = 'ready' and i.priority = l.priority
+        and i.tenant = l.key and i.ready_at >= spillway.from_us(l.us - 1)
+        and i.row_id not in (select unnest(known_row_ids))
+      order by i.ready_at, i.row_id limit l.count) found);
 end $$;
 
 create or replace function spillway.first_of_key(demand_id int, of_tenant text, key text) returns bigint
@@ -289,16 +309,6 @@ declare
   changed bigint;
   deleted bigint[] := array(select jsonb_array_elements_text(changes -> 'deleted')::bigint);
 begin
-  perform spillway.write_merges(changes -> 'merges');
-  if changes -> 'adds' <> '[]' then perform spillway.write_adds(demand_id, changes -> 'adds'); end if;
-  -- A discarded job counts as dead, also if it is discarded before its death was written.
-  select array_agg(batch) filter (where batch is not null), array_agg(state) filter (where batch is not null),
-    array_agg('dead'::spillway.state) filter (where batch is not null), array_agg(tenant), array_agg(ordering_key)
-    into batches, olds, news, tenants, keys from spillway.jobs
-    where row_id = any (deleted) and state::text::spillway.state < 'done';
-  if cardinality(deleted) > 0 then perform spillway.delete_rows(deleted); end if;
-  if keys is not null then perform spillway.free_keys(demand_id, tenants, keys); end if;
-  if batches is not null then perform spillway.count_ends(demand_id, batches, olds, news); end if;
   for changed in select * from jsonb_to_recordset(changes -> 'states') as s (sequence bigint) loop
     delete from spillway.records where demand = demand_id and sequence = changed;
   end loop;
@@ -306,6 +316,17 @@ begin
   select demand_id, s.sequence, t, decode(s.record, 'base64')
   from jsonb_to_recordset(changes -> 'states') as s (sequence bigint, record text)
   where s.record is not null;
+  if changes -> 'merges' <> '[]' then perform spillway.write_merges(changes -> 'merges'); end if;
+  if changes -> 'adds' <> '[]' then perform spillway.write_adds(demand_id, changes -> 'adds'); end if;
+  if cardinality(deleted) = 0 then return; end if;
+  -- A discarded job counts as dead, also if it is discarded before its death was written.
+  select array_agg(batch) filter (where batch is not null), array_agg(state) filter (where batch is not null),
+    array_agg('dead'::spillway.state) filter (where batch is not null), array_agg(tenant), array_agg(ordering_key)
+    into batches, olds, news, tenants, keys from spillway.jobs
+    where row_id = any (deleted) and state::text::spillway.state < 'done';
+  perform spillway.delete_rows(deleted);
+  if keys is not null then perform spillway.free_keys(demand_id, tenants, keys); end if;
+  if batches is not null then perform spillway.count_ends(demand_id, batches, olds, news); end if;
 end $$;
 
 -- Makes up to `max_rows` due rows of one `unserved_kind` ready, the urgent first. Returns their number.
