@@ -10,6 +10,7 @@ import { hash } from "node:crypto";
 import { Config, type ResolvedConfig } from "./config.ts";
 import { EmbeddedBackend } from "./embedded-backend/index.ts";
 import { openNode } from "./embedded-backend/open-node.ts";
+import { HintStream } from "./hint-stream.ts";
 import { SdkError } from "./sdk-error.ts";
 import { sidecarBackend } from "./sidecar-backend/index.ts";
 import type { ManagedSessions } from "./sessions/managed-sessions.ts";
@@ -71,6 +72,7 @@ export class Program {
   /** The newest open Capability of each name and contract. */
   readonly capabilities = new Map<string, { close(): Promise<void> }>();
   readonly #producers = new Map<string, Counted<Producer>>();
+  readonly #hintStreams = new Map<string, Counted<HintStream>>();
   #backend: Counted<WorkBackend> | undefined;
   #testMode: TestMode | undefined;
   #hasSessions = false;
@@ -117,16 +119,32 @@ export class Program {
   /** @throws {SdkError} `NOT_CONFIGURED`, `INVALID_OPTION`. */
   holdProducer(spec: DemandSpec): Hold<Producer> {
     const key = hash("sha256", spec.contract.descriptorSet()) + JSON.stringify(spec);
-    const known = this.#producers.get(key);
+    return this.#holdStream(this.#producers, key, spec, (it) => new Producer(spec, it, this.warn));
+  }
+
+  /** @returns undefined if the program has no sidecar. */
+  holdHintStream(spec: DemandSpec): Hold<HintStream> | undefined {
+    if (this.config.isEmbedded || this.config.socketPath === undefined) return undefined;
+    const { name } = spec;
+    return this.#holdStream(this.#hintStreams, name, spec, (it) => new HintStream(name, it));
+  }
+
+  #holdStream<Stream extends { close(): Promise<void> }>(
+    streams: Map<string, Counted<Stream>>,
+    key: string,
+    spec: DemandSpec,
+    create: (endpoint: ReturnType<WorkBackend["openDemand"]>) => Stream,
+  ): Hold<Stream> {
+    const known = streams.get(key);
     if (known !== undefined) return known.hold();
     const [endpoint, backend] = this.openEndpoint((it) => it.openDemand(spec));
-    const producer = new Producer(spec, endpoint, this.warn);
-    const counted = new Counted(producer, async () => {
-      this.#producers.delete(key);
-      await producer.close();
+    const stream = create(endpoint);
+    const counted = new Counted(stream, async () => {
+      streams.delete(key);
+      await stream.close();
       await backend.release();
     });
-    this.#producers.set(key, counted);
+    streams.set(key, counted);
     return counted.hold();
   }
 

@@ -18,6 +18,7 @@ export function unconfiguredNode(health: Health): NodeService {
       watch: () => false,
       unwatch: () => undefined,
       clocks: () => ({ nowMs: 0, nowEpochMs: 0 }),
+      expect: () => undefined,
       addsMayWait: () => false,
       subscribeOutcomes: refuse,
       countReader: () => undefined,

@@ -7,8 +7,8 @@ export const differences = {
     {
       subject: "latency",
       text:
-        "A job that was added in a transaction of yours starts up to 100 ms after the commit. " +
-        "If the Demand has been idle for a minute, it takes up to 1 s.",
+        "A job of your own transaction starts up to 100 ms after the commit, or 1 s after an idle " +
+        "minute. Both clients shorten that with hints through their sidecar, up to 64 a second.",
     },
     {
       subject: "ordering keys",

@@ -189,6 +189,10 @@ export class PostgresStore implements Store, Rows {
     return true;
   }
 
+  expect(): void {
+    this.#parts.later({ type: "expect" });
+  }
+
   /** A batch is rows, which every pod can read and write. */
   isLocal(call: Call): boolean {
     return call.case === "batch";

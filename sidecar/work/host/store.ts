@@ -71,6 +71,8 @@ export interface Store {
   batch(call: BatchCall, contractTag: number, closed?: WorkRefusal): Promise<Result<Batch>>;
   /** See `ProducerService.watch`. */
   watch(id: string, waiter: object): boolean;
+  /** See `ProducerService.expect`. */
+  expect?(): void;
 
   /** Whether this pod has the last word on a call. Otherwise the primary has. */
   isLocal(call: Call): boolean;

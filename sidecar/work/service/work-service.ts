@@ -95,6 +95,11 @@ export interface ProducerService {
    * ends with its last waiter. Idempotent.
    */
   unwatch(id: string, waiter: object): void;
+  /**
+   * Hints that a program is about to commit a row (../window/hints.ts). It does nothing unless the
+   * Demand is in PostgreSQL, and the caller may add to it.
+   */
+  expect(demand: string): void;
   /** Whether the Demand has `overflow: Wait`. */
   addsMayWait(demand: string): boolean;
   /**

@@ -1,4 +1,5 @@
 /** Decides when the database is scanned. window.ts explains it. */
+import { Hints } from "./hints.ts";
 
 const poll = { busyMs: 100, idleMs: 1_000, idleAfterMs: 60_000 } as const;
 
@@ -19,6 +20,7 @@ export function nextMultipleMs(periodMs: number, nowMs: number): number {
 }
 
 export class Scans {
+  readonly #hints = new Hints();
   /** Undefined while none runs. */
   #startedAtMs: number | undefined;
   #restUntilMs = 0;
@@ -39,11 +41,23 @@ export class Scans {
     this.#isAsked = true;
   }
 
+  /** A program is about to commit a row. */
+  expect(nowMs: number): void {
+    this.busy(nowMs);
+    this.#hints.expect(nowMs);
+  }
+
+  /** The window has gained this many rows of its lanes. */
+  loaded(rows: number): void {
+    this.#hints.loaded(rows);
+  }
+
   /** @param wantsPage the lanes have room for their next page. */
   dueAtMs(wantsPage: boolean): number {
     if (this.#startedAtMs !== undefined) return Infinity;
     const pollAtMs = this.#needsPoll ? Infinity : this.#pollAtMs;
-    return Math.max(this.#restUntilMs, this.#isAsked || wantsPage ? 0 : pollAtMs);
+    const wantedAtMs = this.#isAsked || wantsPage ? 0 : Math.min(pollAtMs, this.#hints.dueAtMs);
+    return Math.max(this.#restUntilMs, wantedAtMs);
   }
 
   /** @returns the period of the poll that must run now, if one must. */
@@ -60,6 +74,7 @@ export class Scans {
 
   started(nowMs: number): void {
     this.#startedAtMs = nowMs;
+    this.#hints.scanStarted(nowMs);
     if (this.#isAsked) this.#askedAtMs = nowMs;
     this.#isAsked = false;
   }

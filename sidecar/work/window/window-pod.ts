@@ -11,8 +11,9 @@
  * outage would take them all. A pod that is stopping waits longer. One that a rollout holds waits
  * longest, because the workers may not reach it. No running term is moved.
  *
- * Pods send each other only the job ids whose outcomes they await (../replication/forwarder.ts).
+ * Pods send each other the job ids whose outcomes they await (../replication/forwarder.ts).
  * Such a message also makes the primary scan the database, so a sidecar sends one after its adds.
+ * Beyond that, they only pass on the hints of their programs (hints.ts).
  */
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { isSameMember, type Member, type PodReport, type Term } from "../../terms/queue-term.ts";
@@ -49,10 +50,14 @@ export const maxWatches = 50_000;
 /** The most messages that wait for the result of a claim. */
 const maxEarlyMessages = 10_000;
 
+const hint = { case: "expect", value: { $typeName: "spillway.app.v1.Expect" } } as const;
+
 export type WindowPodInput =
   | ({ readonly type: "statementEnded" } & EndedStatement)
   /** This pod has inserted rows. */
   | { readonly type: "added" }
+  /** A program of this pod is about to commit a row. */
+  | { readonly type: "expect" }
   /** The reply is `pinned`. The caller chooses `pin`, and never uses it again. */
   | { readonly type: "pin"; readonly pin: number; readonly rowIds: readonly number[] }
   | { readonly type: "unpin"; readonly pin: number };
@@ -187,6 +192,8 @@ export class WindowPod {
         return this.#statementEnded(input, nowMs);
       case "added":
         return this.#forwarder.wakePrimary();
+      case "expect":
+        return this.#term && this.#outbox.send(this.#term.primary.nodeId, hint, nowMs);
       case "pin":
         if (this.#isServing) this.#window?.pins.pin(input.pin, input.rowIds);
         else this.#effects.push({ type: "pinned", pin: input.pin, sequences: undefined });
@@ -369,6 +376,7 @@ export class WindowPod {
 
   #receive(from: Member, { term, kind }: PodMessage, nowMs: number): void {
     if (kind.case === "results") this.#forwarder.receive(kind.value, nowMs);
+    if (kind.case === "expect") this.#window?.expect(nowMs);
     // Its sender learns of any other term within a second, and then sends its ids again.
     if (kind.case !== "forward" || !hasSamePrimary(term, this.#term)) return;
     this.#window?.adds.take(from, { ...kind.value, adds: [] }, nowMs);

@@ -33,7 +33,7 @@
  * out of order: a scan reads each lane from its head, and loads start at the time that it has
  * found. Only scans must cross dead rows, so they run beside the writes, with a pause after each
  * (scans.ts). Between them, a cheap *poll* asks whether there is anything to find. NOTIFY would
- * serialize the application's commits.
+ * serialize the application's commits, so its clients send hints instead (hints.ts).
  *
  * A *round* is one pass over the keys of a priority. It includes about a page of lanes that have
  * become ready after its start, and leaves the rest to the next, or rising keys would never end it.
@@ -207,6 +207,11 @@ export class Window {
     this.#scans.ask();
   }
 
+  /** A program is about to commit a row. */
+  expect(nowMs: number): void {
+    this.#scans.expect(nowMs);
+  }
+
   /** Takes no more inputs and runs no more timers, so that the last changes can be committed. */
   end(): void {
     this.#isEnding = true;
@@ -324,6 +329,7 @@ export class Window {
   #load(read: ReadRows, why: "lane" | "fetch", nowMs: number): readonly Row[] {
     if (this.#isEnding) return read.rows;
     const rows = this.#merges.load(read, why, nowMs);
+    if (why === "lane") this.#scans.loaded(rows.length);
     // A job that is past its deadline must not be granted.
     this.queue.begin(nowMs);
     return rows;

@@ -3,6 +3,7 @@
  * order, through rollouts and faults, and then quiet until every row has ended. The checkers are
  * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
  * Every second seed also has adds with unique keys (keyed-load.ts). A program changes schedules.
+ * In three seeds of seven, the transactions send hints, at each pod in turn.
  */
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import { rowIdOf } from "../../../sidecar/work/window/index.ts";
@@ -56,6 +57,7 @@ export class PostgresRun {
   readonly #keyed = new KeyedLoad(this);
   /** Whether the primary loads each due schedule before its next time. */
   readonly #isSteady: boolean;
+  readonly #sendsHints: boolean;
   #term: Term | undefined;
 
   /** @param jobs the parts of the simulation `jobs`, which adds its own jobs. */
@@ -80,6 +82,7 @@ export class PostgresRun {
           !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
       });
     this.#isSteady = isCalm && !extremes && seed % 3 !== 0;
+    this.#sendsHints = seed % 7 < 3;
     const promises = new Promises(world, options);
     promises.isExtreme = extremes !== undefined;
     promises.mayInterrupt = promises.mayCountLapses = !isCalm || promises.isExtreme;
@@ -170,6 +173,8 @@ export class PostgresRun {
     const priority = key.startsWith("tenant") ? 4 : random.pick([4, 4, 4, 7]);
     const row = database.insert({ request, priority, key, orderingKey, delayMs, deadlineMs });
     if (fate !== "run") Object.assign(job, { isDone: true, minAttempt: Infinity });
+    const hinted = this.#sendsHints ? this.alive[job.number % this.alive.length] : undefined;
+    hinted?.run(() => hinted.handle({ type: "expect" }));
     world.after(random.chance(0.2) ? random.integer(1, 3_000) : 1, () => {
       row.commit();
       this.counts.adds += 1;

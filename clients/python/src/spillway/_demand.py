@@ -22,6 +22,7 @@ from spillway._contract import Contract, JsonContract, Request, Result
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._forks import is_loading_in_uwsgi, this_process
+from spillway._hints import HintStream
 from spillway._jobs import (
     BatchStatus,
     BulkResult,
@@ -202,6 +203,7 @@ class _Demand(Generic[Request, Result]):
         # Each process has its own (_forks.py).
         self._locks: dict[object, threading.Lock] = {}
         self._producers: dict[object, Producer] = {}
+        self._hint_streams: dict[object, HintStream] = {}
         self._is_closed = False
 
     def _lock(self) -> threading.Lock:
@@ -247,6 +249,8 @@ class _Demand(Generic[Request, Result]):
             producer = self._producers.pop(this_process(), None)
         if producer is not None:
             producer.close(grace_seconds)
+        if hints := self._hint_streams.pop(this_process(), None):
+            hints.close()
 
     def _call(self, message: pb.Call, options: object = None) -> Flow[pb.Called | SpillwayError]:
         """Returns the response or the refusal."""
@@ -310,6 +314,19 @@ class _Demand(Generic[Request, Result]):
                     raise entry.end
                 traced.id = entry.id
             yield parameters, traced
+        self._send_hint(options)
+
+    def _send_hint(self, options: AddOptions) -> None:
+        """A job that waits for a time gains nothing from a hint."""
+        waits = options.get("delay_seconds") or options.get("run_at") or options.get("cron")
+        if waits or self._is_closed or _Demand._stand_in is not None:
+            return
+        process = this_process()
+        with suppress(SpillwayError):  # The program has no sidecar.
+            if (hints := self._hint_streams.get(process)) is None:
+                hints = HintStream(socket_path(self._socket), self.name)
+                hints = self._hint_streams.setdefault(process, hints)
+            hints.send()
 
     @contextmanager
     def _adding_many(

@@ -43,7 +43,7 @@ _PING_SECONDS = 10.0
 _MAX_PINGS = 3
 _READ_BYTES = 65_536
 # A program may have restored the default action of SIGPIPE, which ends the process.
-_SEND_FLAGS = getattr(sockets, "MSG_NOSIGNAL", 0)
+SEND_FLAGS = getattr(sockets, "MSG_NOSIGNAL", 0)
 # The gRPC statuses DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE.
 _TRANSIENT_STATUSES = ("4", "13", "14")
 
@@ -206,7 +206,7 @@ class Stream(ABC):
             while output := memoryview(self._next_output(call)):
                 while output:
                     with suppress(TimeoutError):  # The reader decides when to give up.
-                        output = output[connection.send(output, _SEND_FLAGS) :]
+                        output = output[connection.send(output, SEND_FLAGS) :]
                 output.release()
         except OSError:
             pass  # The reader finds the end of the connection, after the sidecar's last events.

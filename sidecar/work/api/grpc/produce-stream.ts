@@ -137,6 +137,9 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
         return undefined;
       case "call":
         return this.#call(kind.value);
+      case "expect":
+        this.#context.work.expect(this.#open.demand);
+        return undefined;
       case "open":
       case undefined:
         return unexpectedCommand;

@@ -31,7 +31,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/work.proto.
  */
 export const file_spillway_app_v1_work: GenFile = /*@__PURE__*/
-  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIvkBCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIAEIGCgRraW5kImAKDE9wZW5Qcm9kdWNlchIOCgZkZW1hbmQYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3QSEwoLcHJvZHVjZXJfaWQYAyABKAkimAEKA0FkZBIOCgZudW1iZXIYASABKAQSDwoHcmVxdWVzdBgCIAEoDBIOCgZyZXBlYXQYAyABKAgSGQoRY29uZmlybWVkX3Rocm91Z2gYBCABKAQSFwoPd2l0aG91dF9vdXRjb21lGAUgASgIEiwKB29wdGlvbnMYBiABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkT3B0aW9ucyK4BAoKQWRkT3B0aW9ucxIcCg9pZGVtcG90ZW5jeV9rZXkYASABKAlIAIgBARIZCgxvcmRlcmluZ19rZXkYAiABKAlIAYgBARIVCghwcmlvcml0eRgDIAEoDUgCiAEBEhUKCGRlbGF5X21zGAQgASgBSAOIAQESGAoLZGVhZGxpbmVfbXMYBSABKAFIBIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgFiAEBEhMKBnRlbmFudBgHIAEoCUgGiAEBEhcKCnVuaXF1ZV9rZXkYCCABKAlIB4gBARIcCg9ydW5fYXRfZXBvY2hfbXMYCSABKAFICIgBARIRCgRraW5kGAogASgJSAmIAQESGQoMbWF4X2F0dGVtcHRzGAsgASgNSAqIAQESGgoNa2VlcF9leGlzdGluZxgMIAEoCEgLiAEBEhEKBGNyb24YDSABKAlIDIgBARIWCgl0aW1lX3pvbmUYDiABKAlIDYgBAUISChBfaWRlbXBvdGVuY3lfa2V5Qg8KDV9vcmRlcmluZ19rZXlCCwoJX3ByaW9yaXR5QgsKCV9kZWxheV9tc0IOCgxfZGVhZGxpbmVfbXNCDgoMX3RyYWNlcGFyZW50QgkKB190ZW5hbnRCDQoLX3VuaXF1ZV9rZXlCEgoQX3J1bl9hdF9lcG9jaF9tc0IHCgVfa2luZEIPCg1fbWF4X2F0dGVtcHRzQhAKDl9rZWVwX2V4aXN0aW5nQgcKBV9jcm9uQgwKCl90aW1lX3pvbmUiIwoFV2F0Y2gSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJItUCCgRDYWxsEg4KBm51bWJlchgBIAEoBBIQCgZsb29rdXAYAiABKAlIABIQCgZjYW5jZWwYAyABKAlIABIpCgRsaXN0GAQgASgLMhkuc3BpbGx3YXkuYXBwLnYxLkxpc3RKb2JzSAASJQoEYnVsaxgFIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5CdWxrSAASFAoKc2V0X3BhdXNlZBgGIAEoCEgAEisKBWJhdGNoGAcgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoQ2FsbEgAEg4KBHdha2UYCCABKAlIABI0CgxyZWFkX3RlbmFudHMYCSABKAsyHC5zcGlsbHdheS5hcHAudjEuUmVhZFRlbmFudHNIABI2Cg1jaGFuZ2VfdGVuYW50GAogASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNoYW5nZVRlbmFudEgAQgYKBGtpbmQivwIKBkNhbGxlZBIOCgZudW1iZXIYASABKAQSKQoDam9iGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYlN0YXR1c0gAEisKB3JlZnVzYWwYAyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAEigKBHBhZ2UYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuSm9iUGFnZUgAEisKBXNsaWNlGAUgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJ1bGtTbGljZUgAEhUKC2hhc19jaGFuZ2VkGAYgASgISAASJwoFYmF0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuQmF0Y2hIABIuCgd0ZW5hbnRzGAggASgLMhsuc3BpbGx3YXkuYXBwLnYxLlRlbmFudFBhZ2VIAEIGCgRraW5kIroDCglKb2JTdGF0dXMSDQoFc3RhdGUYASABKAkSEAoIYXR0ZW1wdHMYAiABKA0SFwoPZmFpbGVkX2F0dGVtcHRzGAMgASgNEhUKCHByb2dyZXNzGAQgASgJSACIAQESKQoHb3V0Y29tZRgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lEgoKAmlkGAYgASgJEhEKBGtpbmQYByABKAlIAYgBARISCgViYXRjaBgIIAEoCUgCiAEBEhgKEGNyZWF0ZWRfZXBvY2hfbXMYCSABKAESFAoHcmVxdWVzdBgKIAEoDEgDiAEBEikKB2ZhaWx1cmUYCyABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbBITCgZ0ZW5hbnQYDCABKAlIBIgBARIqCgdiYXRjaGVzGA0gAygLMhkuc3BpbGx3YXkuYXBwLnYxLkpvYkJhdGNoEisKCHNjaGVkdWxlGA4gASgLMhkuc3BpbGx3YXkuYXBwLnYxLlNjaGVkdWxlQgsKCV9wcm9ncmVzc0IHCgVfa2luZEIICgZfYmF0Y2hCCgoIX3JlcXVlc3RCCQoHX3RlbmFudCJtCghTY2hlZHVsZRISCgp1bmlxdWVfa2V5GAEgASgJEgwKBGNyb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJEhoKDW5leHRfZXBvY2hfbXMYBCABKAFIAIgBAUIQCg5fbmV4dF9lcG9jaF9tcyI0CghKb2JCYXRjaBIMCgRuYW1lGAEgASgJEg4KBmRlbWFuZBgCIAEoCRIKCgJpZBgDIAEoCSKKAwoJSm9iRmlsdGVyEhIKBXN0YXRlGAEgASgJSACIAQESEQoEa2luZBgCIAEoCUgBiAEBEhIKBWJhdGNoGAMgASgJSAKIAQESEwoGdGVuYW50GAQgASgJSAOIAQESEQoEY29kZRgFIAEoCUgEiAEBEhoKDW9sZGVyX3RoYW5fbXMYBiABKAFIBYgBARILCgNpZHMYByADKAkSHAoPaWRlbXBvdGVuY3lfa2V5GAggASgJSAaIAQESFwoKdW5pcXVlX2tleRgJIAEoCUgHiAEBEhkKDG9yZGVyaW5nX2tleRgKIAEoCUgIiAEBEhgKC2lzX3NjaGVkdWxlGAsgASgISAmIAQFCCAoGX3N0YXRlQgcKBV9raW5kQggKBl9iYXRjaEIJCgdfdGVuYW50QgcKBV9jb2RlQhAKDl9vbGRlcl90aGFuX21zQhIKEF9pZGVtcG90ZW5jeV9rZXlCDQoLX3VuaXF1ZV9rZXlCDwoNX29yZGVyaW5nX2tleUIOCgxfaXNfc2NoZWR1bGUiZQoITGlzdEpvYnMSKgoGZmlsdGVyGAEgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkZpbHRlchINCgVsaW1pdBgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBAUIJCgdfY3Vyc29yIk8KB0pvYlBhZ2USKAoEam9icxgBIAMoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0Ip4BCgRCdWxrEg4KBmFjdGlvbhgBIAEoCRIqCgZmaWx0ZXIYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iRmlsdGVyEgsKA2FsbBgDIAEoCBISCgVsaW1pdBgEIAEoDUgAiAEBEhMKBmN1cnNvchgFIAEoCUgBiAEBEg8KB3Jlc3RhcnQYBiABKAhCCAoGX2xpbWl0QgkKB19jdXJzb3IidQoJQnVsa1NsaWNlEioKBmNvdW50cxgBIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JDb3VudHMSDwoHc2tpcHBlZBgCIAEoDRIPCgdpc19mdWxsGAMgASgIEhEKBG5leHQYBCABKAlIAIgBAUIHCgVfbmV4dCJ8CglKb2JDb3VudHMSDQoFcmVhZHkYASABKA0SDwoHcnVubmluZxgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRvbmUYBCABKA0SDAoEZGVhZBgFIAEoDRIRCgljYW5jZWxsZWQYBiABKA0SDwoHZXhwaXJlZBgHIAEoDSJ4CgtSZWFkVGVuYW50cxIRCgRuYW1lGAEgASgJSACIAQESDwoHbWFuYWdlZBgCIAEoCBISCgVsaW1pdBgDIAEoDUgBiAEBEhMKBmN1cnNvchgEIAEoCUgCiAEBQgcKBV9uYW1lQggKBl9saW1pdEIJCgdfY3Vyc29yIlgKClRlbmFudFBhZ2USLgoHdGVuYW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5UZW5hbnRTdGF0dXMSEQoEbmV4dBgCIAEoCUgAiAEBQgcKBV9uZXh0It8BCgxUZW5hbnRTdGF0dXMSDAoEbmFtZRgBIAEoCRItCgZjb3VudHMYAiABKAsyHS5zcGlsbHdheS5hcHAudjEuVGVuYW50Q291bnRzEhwKFG9sZGVzdF9yZWFkeV9zZWNvbmRzGAMgASgBEjEKCHNldHRpbmdzGAQgASgLMh8uc3BpbGx3YXkuYXBwLnYxLlRlbmFudFNldHRpbmdzEisKBXBhdXNlGAUgASgLMhwuc3BpbGx3YXkuYXBwLnYxLlRlbmFudFBhdXNlEhQKDGhlbGRfYmFja19ieRgGIAMoCSJNCgxUZW5hbnRDb3VudHMSDQoFcmVhZHkYASABKA0SDwoHcnVubmluZxgCIAEoDRIPCgdkZWxheWVkGAMgASgNEgwKBGRlYWQYBCABKA0iigEKDlRlbmFudFNldHRpbmdzEhMKBndlaWdodBgBIAEoAUgAiAEBEhgKC21heF9ydW5uaW5nGAIgASgNSAGIAQESLgoKcmF0ZV9saW1pdBgDIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5SYXRlTGltaXRCCQoHX3dlaWdodEIOCgxfbWF4X3J1bm5pbmciPQoJUmF0ZUxpbWl0EhIKCnBlcl9zZWNvbmQYASABKAESEgoFYnVyc3QYAiABKA1IAIgBAUIICgZfYnVyc3QiZQoLVGVuYW50UGF1c2USDgoGcmVhc29uGAEgASgJEhYKDnNpbmNlX2Vwb2NoX21zGAIgASgBEhsKDnVudGlsX2Vwb2NoX21zGAMgASgBSACIAQFCEQoPX3VudGlsX2Vwb2NoX21zIpsBCgxDaGFuZ2VUZW5hbnQSDAoEbmFtZRgBIAEoCRI0Cgljb25maWd1cmUYAiABKAsyHy5zcGlsbHdheS5hcHAudjEuVGVuYW50U2V0dGluZ3NIABItCgVwYXVzZRgDIAEoCzIcLnNwaWxsd2F5LmFwcC52MS5QYXVzZVRlbmFudEgAEhAKBnJlc3VtZRgEIAEoCEgAQgYKBGtpbmQiRwoLUGF1c2VUZW5hbnQSDgoGcmVhc29uGAEgASgJEhgKC2R1cmF0aW9uX21zGAIgASgBSACIAQFCDgoMX2R1cmF0aW9uX21zInMKCUJhdGNoQ2FsbBIKCgJpZBgBIAEoCRIoCgRwYWdlGAIgASgLMhouc3BpbGx3YXkuYXBwLnYxLkJhdGNoUGFnZRIQCghpc19zYXZlZBgDIAEoCBITCgZ1bnBpbnMYBCABKAhIAIgBAUIJCgdfdW5waW5zInkKCUJhdGNoUGFnZRIOCgZudW1iZXIYASABKA0SIgoEam9icxgCIAMoCzIULnNwaWxsd2F5LmFwcC52MS5BZGQSEQoEbmV4dBgDIAEoCUgAiAEBEhIKBWZlbmNlGAQgASgBSAGIAQFCBwoFX25leHRCCAoGX2ZlbmNlIqUCCgVCYXRjaBIQCghpc19rbm93bhgBIAEoCBINCgVwYWdlcxgCIAEoDRITCgZjdXJzb3IYAyABKAlIAIgBARIRCglpc19zZWFsZWQYBCABKAgSFQoNd2FzX2NhbmNlbGxlZBgFIAEoCBINCgVhZGRlZBgGIAEoDRIMCgRvcGVuGAcgASgNEgwKBGRvbmUYCCABKA0SDAoEZGVhZBgJIAEoDRIRCgljYW5jZWxsZWQYCiABKA0SDwoHZXhwaXJlZBgLIAEoDRIQCghpc19zYXZlZBgMIAEoCBISCgVmZW5jZRgNIAEoAUgBiAEBEhYKCWlzX3Bpbm5lZBgOIAEoCEgCiAEBQgkKB19jdXJzb3JCCAoGX2ZlbmNlQgwKCl9pc19waW5uZWQiQAoPUHJvZHVjZVJlc3BvbnNlEi0KBmV2ZW50cxgBIAMoCzIdLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlRXZlbnQi+gEKDFByb2R1Y2VFdmVudBIxCgZvcGVuZWQYASABKAsyHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZXJPcGVuZWRIABInCgVhZGRlZBgCIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5BZGRlZEgAEi4KB3JlZnVzZWQYAyABKAsyGy5zcGlsbHdheS5hcHAudjEuQWRkUmVmdXNlZEgAEisKB291dGNvbWUYBCABKAsyGC5zcGlsbHdheS5hcHAudjEuT3V0Y29tZUgAEikKBmNhbGxlZBgFIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5DYWxsZWRIAEIGCgRraW5kIj8KDlByb2R1Y2VyT3BlbmVkEhcKD3dpbmRvd19jb21tYW5kcxgBIAEoDRIUCgx3aW5kb3dfYnl0ZXMYAiABKA0iIwoFQWRkZWQSDgoGbnVtYmVyGAEgASgEEgoKAmlkGAIgASgJIkcKCkFkZFJlZnVzZWQSDgoGbnVtYmVyGAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCK8AQoHT3V0Y29tZRIOCgZudW1iZXIYASABKAQSCgoCaWQYAiABKAkSCwoDcnVuGAMgASgNEg4KBndvcmtlchgEIAEoCRIQCgZyZXN1bHQYBSABKAxIABIyCgVlcnJvchgGIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASKgoGc3lzdGVtGAcgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIAEIGCgRraW5kIj0KC1dvcmtSZXF1ZXN0Ei4KCGNvbW1hbmRzGAEgAygLMhwuc3BpbGx3YXkuYXBwLnYxLldvcmtDb21tYW5kIoACCgtXb3JrQ29tbWFuZBIrCgRvcGVuGAEgASgLMhsuc3BpbGx3YXkuYXBwLnYxLk9wZW5Xb3JrZXJIABIQCgZjcmVkaXQYAiABKA1IABIpCgZzZXR0bGUYAyABKAsyFy5zcGlsbHdheS5hcHAudjEuU2V0dGxlSAASLwoJaGVhcnRiZWF0GAQgASgLMhouc3BpbGx3YXkuYXBwLnYxLkhlYXJ0YmVhdEgAEicKBWRyYWluGAUgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkRyYWluSAASJQoEc2F2ZRgGIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5TYXZlSABCBgoEa2luZCJNCgpPcGVuV29ya2VyEhIKCmNhcGFiaWxpdHkYASABKAkSKwoIY29udHJhY3QYAiABKAsyGS5zcGlsbHdheS5hcHAudjEuQ29udHJhY3Qi5gEKBlNldHRsZRIQCghkZWxpdmVyeRgBIAEoBBISCghjb21wbGV0ZRgCIAEoDEgAEiUKBGZhaWwYAyABKAsyFS5zcGlsbHdheS5hcHAudjEuRmFpbEgAEjMKBnJlamVjdBgEIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9ySAASEQoHcmVsZWFzZRgFIAEoCUgAEicKBXNsZWVwGAYgASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNsZWVwSAASFgoMdW5rbm93bl9raW5kGAcgASgISABCBgoEa2luZCIyCgVTbGVlcBIQCghkZWxheV9tcxgBIAEoDRIXCg9oYXNfb25seV9sb29rZWQYAiABKAgiLAoEU2F2ZRIQCghkZWxpdmVyeRgBIAEoBBISCgpjaGVja3BvaW50GAIgASgMIkQKBVNhdmVkEhAKCGRlbGl2ZXJ5GAEgASgEEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCKOAQoERmFpbBIwCgVlcnJvchgBIAEoCzIhLnNwaWxsd2F5LmFwcC52MS5BcHBsaWNhdGlvbkVycm9yEhUKCGRlbGF5X21zGAIgASgNSACIAQESHAoPcGF1c2VfdGVuYW50X21zGAMgASgNSAGIAQFCCwoJX2RlbGF5X21zQhIKEF9wYXVzZV90ZW5hbnRfbXMiXQoJSGVhcnRiZWF0EhAKCGRlbGl2ZXJ5GAEgASgEEhUKCHByb2dyZXNzGAIgASgJSACIAQESEQoEc3RlcBgDIAEoCUgBiAEBQgsKCV9wcm9ncmVzc0IHCgVfc3RlcCIHCgVEcmFpbiI6CgxXb3JrUmVzcG9uc2USKgoGZXZlbnRzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLldvcmtFdmVudCLvAgoJV29ya0V2ZW50Ei8KBm9wZW5lZBgBIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5Xb3JrZXJPcGVuZWRIABIjCgNqb2IYAiABKAsyFC5zcGlsbHdheS5hcHAudjEuSm9iSAASNQoMY2FuY2VsbGF0aW9uGAMgASgLMh0uc3BpbGx3YXkuYXBwLnYxLkNhbmNlbGxhdGlvbkgAEjEKB3JlZnVzZWQYBCABKAsyHi5zcGlsbHdheS5hcHAudjEuU2V0dGxlUmVmdXNlZEgAEi0KCXN1c3BlbmRlZBgFIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKwoHZHJhaW5lZBgGIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5EcmFpbmVkSAASFQoLY29uY3VycmVuY3kYByABKA1IABInCgVzYXZlZBgIIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5TYXZlZEgAQgYKBGtpbmQiIwoMV29ya2VyT3BlbmVkEhMKC2NvbmN1cnJlbmN5GAEgASgNIq4ECgNKb2ISEAoIZGVsaXZlcnkYASABKAQSCgoCaWQYAiABKAkSDwoHYXR0ZW1wdBgDIAEoDRIPCgdyZXF1ZXN0GAQgASgMEhgKC2RlYWRsaW5lX21zGAUgASgNSACIAQESGAoLdHJhY2VwYXJlbnQYBiABKAlIAYgBARIOCgZwYXVzZXMYByABKA0SHwoSc2NoZWR1bGVkX2Vwb2NoX21zGAggASgESAKIAQESFwoPaXNfbGFzdF9hdHRlbXB0GAkgASgIEhEKBGtpbmQYCiABKAlIA4gBARISCgViYXRjaBgLIAEoCUgEiAEBEhcKCmNoZWNrcG9pbnQYDCABKAxIBYgBARISCgpnZW5lcmF0aW9uGA0gASgNEhAKA3J1bhgOIAEoDUgGiAEBEh0KEGNyZWF0ZWRfZXBvY2hfbXMYDyABKAFIB4gBARIVCghmYWlsdXJlcxgQIAEoDUgIiAEBEhkKDG1heF9hdHRlbXB0cxgRIAEoDUgJiAEBEhMKBnRlbmFudBgSIAEoCUgKiAEBQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCFQoTX3NjaGVkdWxlZF9lcG9jaF9tc0IHCgVfa2luZEIICgZfYmF0Y2hCDQoLX2NoZWNrcG9pbnRCBgoEX3J1bkITChFfY3JlYXRlZF9lcG9jaF9tc0ILCglfZmFpbHVyZXNCDwoNX21heF9hdHRlbXB0c0IJCgdfdGVuYW50IlwKDENhbmNlbGxhdGlvbhIQCghkZWxpdmVyeRgBIAEoBBIOCgZyZWFzb24YAiABKAkSGQoMaXNfd2l0aGRyYXduGAMgASgISACIAQFCDwoNX2lzX3dpdGhkcmF3biJGCg1TZXR0bGVSZWZ1c2VkEgoKAmlkGAEgASgJEikKB3JlZnVzYWwYAiABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbCIJCgdEcmFpbmVkMqgBCgtXb3JrU2VydmljZRJQCgdQcm9kdWNlEh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXF1ZXN0GiAuc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VSZXNwb25zZSgBMAESRwoEV29yaxIcLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVxdWVzdBodLnNwaWxsd2F5LmFwcC52MS5Xb3JrUmVzcG9uc2UoATABYgZwcm90bzM", [file_spillway_app_v1_refusal]);
+  fileDesc("ChpzcGlsbHdheS9hcHAvdjEvd29yay5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIlMKCENvbnRyYWN0Eg8KB3JlcXVlc3QYASABKAkSEAoIcmVzcG9uc2UYAiABKAkSFgoOZGVzY3JpcHRvcl9zZXQYAyABKAwSDAoEanNvbhgEIAEoCSKPAQoQQXBwbGljYXRpb25FcnJvchIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJcmV0cnlhYmxlGAMgASgIEg8KB2RldGFpbHMYBCABKAkSEgoFc3RhY2sYBSABKAlIAIgBARIRCgRzdGVwGAYgASgJSAGIAQFCCAoGX3N0YWNrQgcKBV9zdGVwIkMKDlByb2R1Y2VSZXF1ZXN0EjEKCGNvbW1hbmRzGAEgAygLMh8uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VDb21tYW5kIqQCCg5Qcm9kdWNlQ29tbWFuZBItCgRvcGVuGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLk9wZW5Qcm9kdWNlckgAEiMKA2FkZBgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5BZGRIABInCgV3YXRjaBgDIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5XYXRjaEgAEhAKBmNhbmNlbBgEIAEoCUgAEiUKBGNhbGwYBiABKAsyFS5zcGlsbHdheS5hcHAudjEuQ2FsbEgAEikKB3Vud2F0Y2gYByABKAsyFi5zcGlsbHdheS5hcHAudjEuV2F0Y2hIABIpCgZleHBlY3QYCCABKAsyFy5zcGlsbHdheS5hcHAudjEuRXhwZWN0SABCBgoEa2luZCIICgZFeHBlY3QiYAoMT3BlblByb2R1Y2VyEg4KBmRlbWFuZBgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdBITCgtwcm9kdWNlcl9pZBgDIAEoCSKYAQoDQWRkEg4KBm51bWJlchgBIAEoBBIPCgdyZXF1ZXN0GAIgASgMEg4KBnJlcGVhdBgDIAEoCBIZChFjb25maXJtZWRfdGhyb3VnaBgEIAEoBBIXCg93aXRob3V0X291dGNvbWUYBSABKAgSLAoHb3B0aW9ucxgGIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRPcHRpb25zIrgECgpBZGRPcHRpb25zEhwKD2lkZW1wb3RlbmN5X2tleRgBIAEoCUgAiAEBEhkKDG9yZGVyaW5nX2tleRgCIAEoCUgBiAEBEhUKCHByaW9yaXR5GAMgASgNSAKIAQESFQoIZGVsYXlfbXMYBCABKAFIA4gBARIYCgtkZWFkbGluZV9tcxgFIAEoAUgEiAEBEhgKC3RyYWNlcGFyZW50GAYgASgJSAWIAQESEwoGdGVuYW50GAcgASgJSAaIAQESFwoKdW5pcXVlX2tleRgIIAEoCUgHiAEBEhwKD3J1bl9hdF9lcG9jaF9tcxgJIAEoAUgIiAEBEhEKBGtpbmQYCiABKAlICYgBARIZCgxtYXhfYXR0ZW1wdHMYCyABKA1ICogBARIaCg1rZWVwX2V4aXN0aW5nGAwgASgISAuIAQESEQoEY3JvbhgNIAEoCUgMiAEBEhYKCXRpbWVfem9uZRgOIAEoCUgNiAEBQhIKEF9pZGVtcG90ZW5jeV9rZXlCDwoNX29yZGVyaW5nX2tleUILCglfcHJpb3JpdHlCCwoJX2RlbGF5X21zQg4KDF9kZWFkbGluZV9tc0IOCgxfdHJhY2VwYXJlbnRCCQoHX3RlbmFudEINCgtfdW5pcXVlX2tleUISChBfcnVuX2F0X2Vwb2NoX21zQgcKBV9raW5kQg8KDV9tYXhfYXR0ZW1wdHNCEAoOX2tlZXBfZXhpc3RpbmdCBwoFX2Nyb25CDAoKX3RpbWVfem9uZSIjCgVXYXRjaBIOCgZudW1iZXIYASABKAQSCgoCaWQYAiABKAki1QIKBENhbGwSDgoGbnVtYmVyGAEgASgEEhAKBmxvb2t1cBgCIAEoCUgAEhAKBmNhbmNlbBgDIAEoCUgAEikKBGxpc3QYBCABKAsyGS5zcGlsbHdheS5hcHAudjEuTGlzdEpvYnNIABIlCgRidWxrGAUgASgLMhUuc3BpbGx3YXkuYXBwLnYxLkJ1bGtIABIUCgpzZXRfcGF1c2VkGAYgASgISAASKwoFYmF0Y2gYByABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hDYWxsSAASDgoEd2FrZRgIIAEoCUgAEjQKDHJlYWRfdGVuYW50cxgJIAEoCzIcLnNwaWxsd2F5LmFwcC52MS5SZWFkVGVuYW50c0gAEjYKDWNoYW5nZV90ZW5hbnQYCiABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2hhbmdlVGVuYW50SABCBgoEa2luZCK/AgoGQ2FsbGVkEg4KBm51bWJlchgBIAEoBBIpCgNqb2IYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iU3RhdHVzSAASKwoHcmVmdXNhbBgDIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsSAASKAoEcGFnZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5Kb2JQYWdlSAASKwoFc2xpY2UYBSABKAsyGi5zcGlsbHdheS5hcHAudjEuQnVsa1NsaWNlSAASFQoLaGFzX2NoYW5nZWQYBiABKAhIABInCgViYXRjaBgHIAEoCzIWLnNwaWxsd2F5LmFwcC52MS5CYXRjaEgAEi4KB3RlbmFudHMYCCABKAsyGy5zcGlsbHdheS5hcHAudjEuVGVuYW50UGFnZUgAQgYKBGtpbmQiugMKCUpvYlN0YXR1cxINCgVzdGF0ZRgBIAEoCRIQCghhdHRlbXB0cxgCIAEoDRIXCg9mYWlsZWRfYXR0ZW1wdHMYAyABKA0SFQoIcHJvZ3Jlc3MYBCABKAlIAIgBARIpCgdvdXRjb21lGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLk91dGNvbWUSCgoCaWQYBiABKAkSEQoEa2luZBgHIAEoCUgBiAEBEhIKBWJhdGNoGAggASgJSAKIAQESGAoQY3JlYXRlZF9lcG9jaF9tcxgJIAEoARIUCgdyZXF1ZXN0GAogASgMSAOIAQESKQoHZmFpbHVyZRgLIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsEhMKBnRlbmFudBgMIAEoCUgEiAEBEioKB2JhdGNoZXMYDSADKAsyGS5zcGlsbHdheS5hcHAudjEuSm9iQmF0Y2gSKwoIc2NoZWR1bGUYDiABKAsyGS5zcGlsbHdheS5hcHAudjEuU2NoZWR1bGVCCwoJX3Byb2dyZXNzQgcKBV9raW5kQggKBl9iYXRjaEIKCghfcmVxdWVzdEIJCgdfdGVuYW50Im0KCFNjaGVkdWxlEhIKCnVuaXF1ZV9rZXkYASABKAkSDAoEY3JvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkSGgoNbmV4dF9lcG9jaF9tcxgEIAEoAUgAiAEBQhAKDl9uZXh0X2Vwb2NoX21zIjQKCEpvYkJhdGNoEgwKBG5hbWUYASABKAkSDgoGZGVtYW5kGAIgASgJEgoKAmlkGAMgASgJIooDCglKb2JGaWx0ZXISEgoFc3RhdGUYASABKAlIAIgBARIRCgRraW5kGAIgASgJSAGIAQESEgoFYmF0Y2gYAyABKAlIAogBARITCgZ0ZW5hbnQYBCABKAlIA4gBARIRCgRjb2RlGAUgASgJSASIAQESGgoNb2xkZXJfdGhhbl9tcxgGIAEoAUgFiAEBEgsKA2lkcxgHIAMoCRIcCg9pZGVtcG90ZW5jeV9rZXkYCCABKAlIBogBARIXCgp1bmlxdWVfa2V5GAkgASgJSAeIAQESGQoMb3JkZXJpbmdfa2V5GAogASgJSAiIAQESGAoLaXNfc2NoZWR1bGUYCyABKAhICYgBAUIICgZfc3RhdGVCBwoFX2tpbmRCCAoGX2JhdGNoQgkKB190ZW5hbnRCBwoFX2NvZGVCEAoOX29sZGVyX3RoYW5fbXNCEgoQX2lkZW1wb3RlbmN5X2tleUINCgtfdW5pcXVlX2tleUIPCg1fb3JkZXJpbmdfa2V5Qg4KDF9pc19zY2hlZHVsZSJlCghMaXN0Sm9icxIqCgZmaWx0ZXIYASABKAsyGi5zcGlsbHdheS5hcHAudjEuSm9iRmlsdGVyEg0KBWxpbWl0GAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBQgkKB19jdXJzb3IiTwoHSm9iUGFnZRIoCgRqb2JzGAEgAygLMhouc3BpbGx3YXkuYXBwLnYxLkpvYlN0YXR1cxIRCgRuZXh0GAIgASgJSACIAQFCBwoFX25leHQingEKBEJ1bGsSDgoGYWN0aW9uGAEgASgJEioKBmZpbHRlchgCIAEoCzIaLnNwaWxsd2F5LmFwcC52MS5Kb2JGaWx0ZXISCwoDYWxsGAMgASgIEhIKBWxpbWl0GAQgASgNSACIAQESEwoGY3Vyc29yGAUgASgJSAGIAQESDwoHcmVzdGFydBgGIAEoCEIICgZfbGltaXRCCQoHX2N1cnNvciJ1CglCdWxrU2xpY2USKgoGY291bnRzGAEgASgLMhouc3BpbGx3YXkuYXBwLnYxLkpvYkNvdW50cxIPCgdza2lwcGVkGAIgASgNEg8KB2lzX2Z1bGwYAyABKAgSEQoEbmV4dBgEIAEoCUgAiAEBQgcKBV9uZXh0InwKCUpvYkNvdW50cxINCgVyZWFkeRgBIAEoDRIPCgdydW5uaW5nGAIgASgNEg8KB2RlbGF5ZWQYAyABKA0SDAoEZG9uZRgEIAEoDRIMCgRkZWFkGAUgASgNEhEKCWNhbmNlbGxlZBgGIAEoDRIPCgdleHBpcmVkGAcgASgNIngKC1JlYWRUZW5hbnRzEhEKBG5hbWUYASABKAlIAIgBARIPCgdtYW5hZ2VkGAIgASgIEhIKBWxpbWl0GAMgASgNSAGIAQESEwoGY3Vyc29yGAQgASgJSAKIAQFCBwoFX25hbWVCCAoGX2xpbWl0QgkKB19jdXJzb3IiWAoKVGVuYW50UGFnZRIuCgd0ZW5hbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlRlbmFudFN0YXR1cxIRCgRuZXh0GAIgASgJSACIAQFCBwoFX25leHQi3wEKDFRlbmFudFN0YXR1cxIMCgRuYW1lGAEgASgJEi0KBmNvdW50cxgCIAEoCzIdLnNwaWxsd2F5LmFwcC52MS5UZW5hbnRDb3VudHMSHAoUb2xkZXN0X3JlYWR5X3NlY29uZHMYAyABKAESMQoIc2V0dGluZ3MYBCABKAsyHy5zcGlsbHdheS5hcHAudjEuVGVuYW50U2V0dGluZ3MSKwoFcGF1c2UYBSABKAsyHC5zcGlsbHdheS5hcHAudjEuVGVuYW50UGF1c2USFAoMaGVsZF9iYWNrX2J5GAYgAygJIk0KDFRlbmFudENvdW50cxINCgVyZWFkeRgBIAEoDRIPCgdydW5uaW5nGAIgASgNEg8KB2RlbGF5ZWQYAyABKA0SDAoEZGVhZBgEIAEoDSKKAQoOVGVuYW50U2V0dGluZ3MSEwoGd2VpZ2h0GAEgASgBSACIAQESGAoLbWF4X3J1bm5pbmcYAiABKA1IAYgBARIuCgpyYXRlX2xpbWl0GAMgASgLMhouc3BpbGx3YXkuYXBwLnYxLlJhdGVMaW1pdEIJCgdfd2VpZ2h0Qg4KDF9tYXhfcnVubmluZyI9CglSYXRlTGltaXQSEgoKcGVyX3NlY29uZBgBIAEoARISCgVidXJzdBgCIAEoDUgAiAEBQggKBl9idXJzdCJlCgtUZW5hbnRQYXVzZRIOCgZyZWFzb24YASABKAkSFgoOc2luY2VfZXBvY2hfbXMYAiABKAESGwoOdW50aWxfZXBvY2hfbXMYAyABKAFIAIgBAUIRCg9fdW50aWxfZXBvY2hfbXMimwEKDENoYW5nZVRlbmFudBIMCgRuYW1lGAEgASgJEjQKCWNvbmZpZ3VyZRgCIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5UZW5hbnRTZXR0aW5nc0gAEi0KBXBhdXNlGAMgASgLMhwuc3BpbGx3YXkuYXBwLnYxLlBhdXNlVGVuYW50SAASEAoGcmVzdW1lGAQgASgISABCBgoEa2luZCJHCgtQYXVzZVRlbmFudBIOCgZyZWFzb24YASABKAkSGAoLZHVyYXRpb25fbXMYAiABKAFIAIgBAUIOCgxfZHVyYXRpb25fbXMicwoJQmF0Y2hDYWxsEgoKAmlkGAEgASgJEigKBHBhZ2UYAiABKAsyGi5zcGlsbHdheS5hcHAudjEuQmF0Y2hQYWdlEhAKCGlzX3NhdmVkGAMgASgIEhMKBnVucGlucxgEIAEoCEgAiAEBQgkKB191bnBpbnMieQoJQmF0Y2hQYWdlEg4KBm51bWJlchgBIAEoDRIiCgRqb2JzGAIgAygLMhQuc3BpbGx3YXkuYXBwLnYxLkFkZBIRCgRuZXh0GAMgASgJSACIAQESEgoFZmVuY2UYBCABKAFIAYgBAUIHCgVfbmV4dEIICgZfZmVuY2UipQIKBUJhdGNoEhAKCGlzX2tub3duGAEgASgIEg0KBXBhZ2VzGAIgASgNEhMKBmN1cnNvchgDIAEoCUgAiAEBEhEKCWlzX3NlYWxlZBgEIAEoCBIVCg13YXNfY2FuY2VsbGVkGAUgASgIEg0KBWFkZGVkGAYgASgNEgwKBG9wZW4YByABKA0SDAoEZG9uZRgIIAEoDRIMCgRkZWFkGAkgASgNEhEKCWNhbmNlbGxlZBgKIAEoDRIPCgdleHBpcmVkGAsgASgNEhAKCGlzX3NhdmVkGAwgASgIEhIKBWZlbmNlGA0gASgBSAGIAQESFgoJaXNfcGlubmVkGA4gASgISAKIAQFCCQoHX2N1cnNvckIICgZfZmVuY2VCDAoKX2lzX3Bpbm5lZCJACg9Qcm9kdWNlUmVzcG9uc2USLQoGZXZlbnRzGAEgAygLMh0uc3BpbGx3YXkuYXBwLnYxLlByb2R1Y2VFdmVudCL6AQoMUHJvZHVjZUV2ZW50EjEKBm9wZW5lZBgBIAEoCzIfLnNwaWxsd2F5LmFwcC52MS5Qcm9kdWNlck9wZW5lZEgAEicKBWFkZGVkGAIgASgLMhYuc3BpbGx3YXkuYXBwLnYxLkFkZGVkSAASLgoHcmVmdXNlZBgDIAEoCzIbLnNwaWxsd2F5LmFwcC52MS5BZGRSZWZ1c2VkSAASKwoHb3V0Y29tZRgEIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5PdXRjb21lSAASKQoGY2FsbGVkGAUgASgLMhcuc3BpbGx3YXkuYXBwLnYxLkNhbGxlZEgAQgYKBGtpbmQiPwoOUHJvZHVjZXJPcGVuZWQSFwoPd2luZG93X2NvbW1hbmRzGAEgASgNEhQKDHdpbmRvd19ieXRlcxgCIAEoDSIjCgVBZGRlZBIOCgZudW1iZXIYASABKAQSCgoCaWQYAiABKAkiRwoKQWRkUmVmdXNlZBIOCgZudW1iZXIYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIrwBCgdPdXRjb21lEg4KBm51bWJlchgBIAEoBBIKCgJpZBgCIAEoCRILCgNydW4YAyABKA0SDgoGd29ya2VyGAQgASgJEhAKBnJlc3VsdBgFIAEoDEgAEjIKBWVycm9yGAYgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIqCgZzeXN0ZW0YByABKAsyGC5zcGlsbHdheS5hcHAudjEuUmVmdXNhbEgAQgYKBGtpbmQiPQoLV29ya1JlcXVlc3QSLgoIY29tbWFuZHMYASADKAsyHC5zcGlsbHdheS5hcHAudjEuV29ya0NvbW1hbmQigAIKC1dvcmtDb21tYW5kEisKBG9wZW4YASABKAsyGy5zcGlsbHdheS5hcHAudjEuT3BlbldvcmtlckgAEhAKBmNyZWRpdBgCIAEoDUgAEikKBnNldHRsZRgDIAEoCzIXLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVIABIvCgloZWFydGJlYXQYBCABKAsyGi5zcGlsbHdheS5hcHAudjEuSGVhcnRiZWF0SAASJwoFZHJhaW4YBSABKAsyFi5zcGlsbHdheS5hcHAudjEuRHJhaW5IABIlCgRzYXZlGAYgASgLMhUuc3BpbGx3YXkuYXBwLnYxLlNhdmVIAEIGCgRraW5kIk0KCk9wZW5Xb3JrZXISEgoKY2FwYWJpbGl0eRgBIAEoCRIrCghjb250cmFjdBgCIAEoCzIZLnNwaWxsd2F5LmFwcC52MS5Db250cmFjdCLmAQoGU2V0dGxlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCGNvbXBsZXRlGAIgASgMSAASJQoEZmFpbBgDIAEoCzIVLnNwaWxsd2F5LmFwcC52MS5GYWlsSAASMwoGcmVqZWN0GAQgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3JIABIRCgdyZWxlYXNlGAUgASgJSAASJwoFc2xlZXAYBiABKAsyFi5zcGlsbHdheS5hcHAudjEuU2xlZXBIABIWCgx1bmtub3duX2tpbmQYByABKAhIAEIGCgRraW5kIjIKBVNsZWVwEhAKCGRlbGF5X21zGAEgASgNEhcKD2hhc19vbmx5X2xvb2tlZBgCIAEoCCIsCgRTYXZlEhAKCGRlbGl2ZXJ5GAEgASgEEhIKCmNoZWNrcG9pbnQYAiABKAwiRAoFU2F2ZWQSEAoIZGVsaXZlcnkYASABKAQSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIo4BCgRGYWlsEjAKBWVycm9yGAEgASgLMiEuc3BpbGx3YXkuYXBwLnYxLkFwcGxpY2F0aW9uRXJyb3ISFQoIZGVsYXlfbXMYAiABKA1IAIgBARIcCg9wYXVzZV90ZW5hbnRfbXMYAyABKA1IAYgBAUILCglfZGVsYXlfbXNCEgoQX3BhdXNlX3RlbmFudF9tcyJdCglIZWFydGJlYXQSEAoIZGVsaXZlcnkYASABKAQSFQoIcHJvZ3Jlc3MYAiABKAlIAIgBARIRCgRzdGVwGAMgASgJSAGIAQFCCwoJX3Byb2dyZXNzQgcKBV9zdGVwIgcKBURyYWluIjoKDFdvcmtSZXNwb25zZRIqCgZldmVudHMYASADKAsyGi5zcGlsbHdheS5hcHAudjEuV29ya0V2ZW50Iu8CCglXb3JrRXZlbnQSLwoGb3BlbmVkGAEgASgLMh0uc3BpbGx3YXkuYXBwLnYxLldvcmtlck9wZW5lZEgAEiMKA2pvYhgCIAEoCzIULnNwaWxsd2F5LmFwcC52MS5Kb2JIABI1CgxjYW5jZWxsYXRpb24YAyABKAsyHS5zcGlsbHdheS5hcHAudjEuQ2FuY2VsbGF0aW9uSAASMQoHcmVmdXNlZBgEIAEoCzIeLnNwaWxsd2F5LmFwcC52MS5TZXR0bGVSZWZ1c2VkSAASLQoJc3VzcGVuZGVkGAUgASgLMhguc3BpbGx3YXkuYXBwLnYxLlJlZnVzYWxIABIrCgdkcmFpbmVkGAYgASgLMhguc3BpbGx3YXkuYXBwLnYxLkRyYWluZWRIABIVCgtjb25jdXJyZW5jeRgHIAEoDUgAEicKBXNhdmVkGAggASgLMhYuc3BpbGx3YXkuYXBwLnYxLlNhdmVkSABCBgoEa2luZCIjCgxXb3JrZXJPcGVuZWQSEwoLY29uY3VycmVuY3kYASABKA0irgQKA0pvYhIQCghkZWxpdmVyeRgBIAEoBBIKCgJpZBgCIAEoCRIPCgdhdHRlbXB0GAMgASgNEg8KB3JlcXVlc3QYBCABKAwSGAoLZGVhZGxpbmVfbXMYBSABKA1IAIgBARIYCgt0cmFjZXBhcmVudBgGIAEoCUgBiAEBEg4KBnBhdXNlcxgHIAEoDRIfChJzY2hlZHVsZWRfZXBvY2hfbXMYCCABKARIAogBARIXCg9pc19sYXN0X2F0dGVtcHQYCSABKAgSEQoEa2luZBgKIAEoCUgDiAEBEhIKBWJhdGNoGAsgASgJSASIAQESFwoKY2hlY2twb2ludBgMIAEoDEgFiAEBEhIKCmdlbmVyYXRpb24YDSABKA0SEAoDcnVuGA4gASgNSAaIAQESHQoQY3JlYXRlZF9lcG9jaF9tcxgPIAEoAUgHiAEBEhUKCGZhaWx1cmVzGBAgASgNSAiIAQESGQoMbWF4X2F0dGVtcHRzGBEgASgNSAmIAQESEwoGdGVuYW50GBIgASgJSAqIAQFCDgoMX2RlYWRsaW5lX21zQg4KDF90cmFjZXBhcmVudEIVChNfc2NoZWR1bGVkX2Vwb2NoX21zQgcKBV9raW5kQggKBl9iYXRjaEINCgtfY2hlY2twb2ludEIGCgRfcnVuQhMKEV9jcmVhdGVkX2Vwb2NoX21zQgsKCV9mYWlsdXJlc0IPCg1fbWF4X2F0dGVtcHRzQgkKB190ZW5hbnQiXAoMQ2FuY2VsbGF0aW9uEhAKCGRlbGl2ZXJ5GAEgASgEEg4KBnJlYXNvbhgCIAEoCRIZCgxpc193aXRoZHJhd24YAyABKAhIAIgBAUIPCg1faXNfd2l0aGRyYXduIkYKDVNldHRsZVJlZnVzZWQSCgoCaWQYASABKAkSKQoHcmVmdXNhbBgCIAEoCzIYLnNwaWxsd2F5LmFwcC52MS5SZWZ1c2FsIgkKB0RyYWluZWQyqAEKC1dvcmtTZXJ2aWNlElAKB1Byb2R1Y2USHy5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlcXVlc3QaIC5zcGlsbHdheS5hcHAudjEuUHJvZHVjZVJlc3BvbnNlKAEwARJHCgRXb3JrEhwuc3BpbGx3YXkuYXBwLnYxLldvcmtSZXF1ZXN0Gh0uc3BpbGx3YXkuYXBwLnYxLldvcmtSZXNwb25zZSgBMAFiBnByb3RvMw", [file_spillway_app_v1_refusal]);
 
 /**
  * The message types that a program was built with. The sidecar compares them with the manifest, and
@@ -220,6 +220,14 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
      */
     value: Watch;
     case: "unwatch";
+  } | {
+    /**
+     * The program has called `spillway.add` in a transaction, and is about to commit.
+     *
+     * @generated from field: spillway.app.v1.Expect expect = 8;
+     */
+    value: Expect;
+    case: "expect";
   } | { case: undefined; value?: undefined };
 };
 
@@ -229,6 +237,22 @@ export type ProduceCommand = Message<"spillway.app.v1.ProduceCommand"> & {
  */
 export const ProduceCommandSchema: GenMessage<ProduceCommand> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_work, 3);
+
+/**
+ * A hint that lets a queue in PostgreSQL find one new row before its next poll. There is no
+ * response. A queue in memory ignores it, and so does one that gets more than 64 in a second.
+ *
+ * @generated from message spillway.app.v1.Expect
+ */
+export type Expect = Message<"spillway.app.v1.Expect"> & {
+};
+
+/**
+ * Describes the message spillway.app.v1.Expect.
+ * Use `create(ExpectSchema)` to create a new message.
+ */
+export const ExpectSchema: GenMessage<Expect> = /*@__PURE__*/
+  messageDesc(file_spillway_app_v1_work, 4);
 
 /**
  * Names the Demand and the producer.
@@ -264,7 +288,7 @@ export type OpenProducer = Message<"spillway.app.v1.OpenProducer"> & {
  * Use `create(OpenProducerSchema)` to create a new message.
  */
 export const OpenProducerSchema: GenMessage<OpenProducer> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 4);
+  messageDesc(file_spillway_app_v1_work, 5);
 
 /**
  * A new job.
@@ -323,7 +347,7 @@ export type Add = Message<"spillway.app.v1.Add"> & {
  * Use `create(AddSchema)` to create a new message.
  */
 export const AddSchema: GenMessage<Add> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 5);
+  messageDesc(file_spillway_app_v1_work, 6);
 
 /**
  * The options of a new job. Times are whole numbers, and durations count from the add.
@@ -441,7 +465,7 @@ export type AddOptions = Message<"spillway.app.v1.AddOptions"> & {
  * Use `create(AddOptionsSchema)` to create a new message.
  */
 export const AddOptionsSchema: GenMessage<AddOptions> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 6);
+  messageDesc(file_spillway_app_v1_work, 7);
 
 /**
  * Requests the outcome of a job of the stream's Demand. If the job cannot be found, the outcome
@@ -471,7 +495,7 @@ export type Watch = Message<"spillway.app.v1.Watch"> & {
  * Use `create(WatchSchema)` to create a new message.
  */
 export const WatchSchema: GenMessage<Watch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 7);
+  messageDesc(file_spillway_app_v1_work, 8);
 
 /**
  * A call about the stream's Demand. Each gets one `called`, in any order. At most 32 may be without
@@ -573,7 +597,7 @@ export type Call = Message<"spillway.app.v1.Call"> & {
  * Use `create(CallSchema)` to create a new message.
  */
 export const CallSchema: GenMessage<Call> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 8);
+  messageDesc(file_spillway_app_v1_work, 9);
 
 /**
  * The response to a `call`.
@@ -657,7 +681,7 @@ export type Called = Message<"spillway.app.v1.Called"> & {
  * Use `create(CalledSchema)` to create a new message.
  */
 export const CalledSchema: GenMessage<Called> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 9);
+  messageDesc(file_spillway_app_v1_work, 10);
 
 /**
  * A job at the moment of its call.
@@ -771,7 +795,7 @@ export type JobStatus = Message<"spillway.app.v1.JobStatus"> & {
  * Use `create(JobStatusSchema)` to create a new message.
  */
 export const JobStatusSchema: GenMessage<JobStatus> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 10);
+  messageDesc(file_spillway_app_v1_work, 11);
 
 /**
  * The rule of a job that was added with `cron`.
@@ -813,7 +837,7 @@ export type Schedule = Message<"spillway.app.v1.Schedule"> & {
  * Use `create(ScheduleSchema)` to create a new message.
  */
 export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 11);
+  messageDesc(file_spillway_app_v1_work, 12);
 
 /**
  * A batch that a job has begun.
@@ -848,7 +872,7 @@ export type JobBatch = Message<"spillway.app.v1.JobBatch"> & {
  * Use `create(JobBatchSchema)` to create a new message.
  */
 export const JobBatchSchema: GenMessage<JobBatch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 12);
+  messageDesc(file_spillway_app_v1_work, 13);
 
 /**
  * Selects the jobs that match all fields that are set.
@@ -941,7 +965,7 @@ export type JobFilter = Message<"spillway.app.v1.JobFilter"> & {
  * Use `create(JobFilterSchema)` to create a new message.
  */
 export const JobFilterSchema: GenMessage<JobFilter> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 13);
+  messageDesc(file_spillway_app_v1_work, 14);
 
 /**
  * Requests a page of jobs, in the order in which the queue has accepted them.
@@ -976,7 +1000,7 @@ export type ListJobs = Message<"spillway.app.v1.ListJobs"> & {
  * Use `create(ListJobsSchema)` to create a new message.
  */
 export const ListJobsSchema: GenMessage<ListJobs> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 14);
+  messageDesc(file_spillway_app_v1_work, 15);
 
 /**
  * The response to `list`.
@@ -1004,7 +1028,7 @@ export type JobPage = Message<"spillway.app.v1.JobPage"> & {
  * Use `create(JobPageSchema)` to create a new message.
  */
 export const JobPageSchema: GenMessage<JobPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 15);
+  messageDesc(file_spillway_app_v1_work, 16);
 
 /**
  * Handles one slice of the jobs that match a filter, so that the queue goes on meanwhile. Send it
@@ -1067,7 +1091,7 @@ export type Bulk = Message<"spillway.app.v1.Bulk"> & {
  * Use `create(BulkSchema)` to create a new message.
  */
 export const BulkSchema: GenMessage<Bulk> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 16);
+  messageDesc(file_spillway_app_v1_work, 17);
 
 /**
  * The response to `bulk`.
@@ -1109,7 +1133,7 @@ export type BulkSlice = Message<"spillway.app.v1.BulkSlice"> & {
  * Use `create(BulkSliceSchema)` to create a new message.
  */
 export const BulkSliceSchema: GenMessage<BulkSlice> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 17);
+  messageDesc(file_spillway_app_v1_work, 18);
 
 /**
  * The jobs in each state. Those that have ended count while they are retained.
@@ -1172,7 +1196,7 @@ export type JobCounts = Message<"spillway.app.v1.JobCounts"> & {
  * Use `create(JobCountsSchema)` to create a new message.
  */
 export const JobCountsSchema: GenMessage<JobCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 18);
+  messageDesc(file_spillway_app_v1_work, 19);
 
 /**
  * Without `name` and `managed`, it lists the tenants with most ready and most running jobs.
@@ -1214,7 +1238,7 @@ export type ReadTenants = Message<"spillway.app.v1.ReadTenants"> & {
  * Use `create(ReadTenantsSchema)` to create a new message.
  */
 export const ReadTenantsSchema: GenMessage<ReadTenants> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 19);
+  messageDesc(file_spillway_app_v1_work, 20);
 
 /**
  * The response to `read_tenants`.
@@ -1242,7 +1266,7 @@ export type TenantPage = Message<"spillway.app.v1.TenantPage"> & {
  * Use `create(TenantPageSchema)` to create a new message.
  */
 export const TenantPageSchema: GenMessage<TenantPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 20);
+  messageDesc(file_spillway_app_v1_work, 21);
 
 /**
  * A tenant at the moment of its call.
@@ -1300,7 +1324,7 @@ export type TenantStatus = Message<"spillway.app.v1.TenantStatus"> & {
  * Use `create(TenantStatusSchema)` to create a new message.
  */
 export const TenantStatusSchema: GenMessage<TenantStatus> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 21);
+  messageDesc(file_spillway_app_v1_work, 22);
 
 /**
  * The unfinished and the dead jobs of a tenant.
@@ -1342,7 +1366,7 @@ export type TenantCounts = Message<"spillway.app.v1.TenantCounts"> & {
  * Use `create(TenantCountsSchema)` to create a new message.
  */
 export const TenantCountsSchema: GenMessage<TenantCounts> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 22);
+  messageDesc(file_spillway_app_v1_work, 23);
 
 /**
  * What makes a tenant differ from the others.
@@ -1377,7 +1401,7 @@ export type TenantSettings = Message<"spillway.app.v1.TenantSettings"> & {
  * Use `create(TenantSettingsSchema)` to create a new message.
  */
 export const TenantSettingsSchema: GenMessage<TenantSettings> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 23);
+  messageDesc(file_spillway_app_v1_work, 24);
 
 /**
  * How fast jobs are given to workers. Every attempt counts.
@@ -1405,7 +1429,7 @@ export type RateLimit = Message<"spillway.app.v1.RateLimit"> & {
  * Use `create(RateLimitSchema)` to create a new message.
  */
 export const RateLimitSchema: GenMessage<RateLimit> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 24);
+  messageDesc(file_spillway_app_v1_work, 25);
 
 /**
  * While a tenant is paused, none of its jobs starts. Adds and running jobs go on.
@@ -1440,7 +1464,7 @@ export type TenantPause = Message<"spillway.app.v1.TenantPause"> & {
  * Use `create(TenantPauseSchema)` to create a new message.
  */
 export const TenantPauseSchema: GenMessage<TenantPause> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 25);
+  messageDesc(file_spillway_app_v1_work, 26);
 
 /**
  * At most 10,000 tenants of a Demand may have settings, or a pause from this call. One more is
@@ -1493,7 +1517,7 @@ export type ChangeTenant = Message<"spillway.app.v1.ChangeTenant"> & {
  * Use `create(ChangeTenantSchema)` to create a new message.
  */
 export const ChangeTenantSchema: GenMessage<ChangeTenant> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 26);
+  messageDesc(file_spillway_app_v1_work, 27);
 
 /**
  * See ChangeTenant.pause.
@@ -1521,7 +1545,7 @@ export type PauseTenant = Message<"spillway.app.v1.PauseTenant"> & {
  * Use `create(PauseTenantSchema)` to create a new message.
  */
 export const PauseTenantSchema: GenMessage<PauseTenant> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 27);
+  messageDesc(file_spillway_app_v1_work, 28);
 
 /**
  * A batch is a group of jobs that another job, its parent, adds in pages and then waits for.
@@ -1567,7 +1591,7 @@ export type BatchCall = Message<"spillway.app.v1.BatchCall"> & {
  * Use `create(BatchCallSchema)` to create a new message.
  */
 export const BatchCallSchema: GenMessage<BatchCall> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 28);
+  messageDesc(file_spillway_app_v1_work, 29);
 
 /**
  * See BatchCall.page.
@@ -1613,7 +1637,7 @@ export type BatchPage = Message<"spillway.app.v1.BatchPage"> & {
  * Use `create(BatchPageSchema)` to create a new message.
  */
 export const BatchPageSchema: GenMessage<BatchPage> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 29);
+  messageDesc(file_spillway_app_v1_work, 30);
 
 /**
  * One committed state of a batch. It has ended when it is sealed and no job is open.
@@ -1725,7 +1749,7 @@ export type Batch = Message<"spillway.app.v1.Batch"> & {
  * Use `create(BatchSchema)` to create a new message.
  */
 export const BatchSchema: GenMessage<Batch> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 30);
+  messageDesc(file_spillway_app_v1_work, 31);
 
 /**
  * A batch of events for a producer.
@@ -1746,7 +1770,7 @@ export type ProduceResponse = Message<"spillway.app.v1.ProduceResponse"> & {
  * Use `create(ProduceResponseSchema)` to create a new message.
  */
 export const ProduceResponseSchema: GenMessage<ProduceResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 31);
+  messageDesc(file_spillway_app_v1_work, 32);
 
 /**
  * One event for a producer.
@@ -1807,7 +1831,7 @@ export type ProduceEvent = Message<"spillway.app.v1.ProduceEvent"> & {
  * Use `create(ProduceEventSchema)` to create a new message.
  */
 export const ProduceEventSchema: GenMessage<ProduceEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 32);
+  messageDesc(file_spillway_app_v1_work, 33);
 
 /**
  * The flow-control window. If a producer exceeds it, the sidecar closes the stream.
@@ -1835,7 +1859,7 @@ export type ProducerOpened = Message<"spillway.app.v1.ProducerOpened"> & {
  * Use `create(ProducerOpenedSchema)` to create a new message.
  */
 export const ProducerOpenedSchema: GenMessage<ProducerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 33);
+  messageDesc(file_spillway_app_v1_work, 34);
 
 /**
  * The response to an `add` or a `watch`.
@@ -1863,7 +1887,7 @@ export type Added = Message<"spillway.app.v1.Added"> & {
  * Use `create(AddedSchema)` to create a new message.
  */
 export const AddedSchema: GenMessage<Added> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 34);
+  messageDesc(file_spillway_app_v1_work, 35);
 
 /**
  * The response to an `add` that was refused.
@@ -1891,7 +1915,7 @@ export type AddRefused = Message<"spillway.app.v1.AddRefused"> & {
  * Use `create(AddRefusedSchema)` to create a new message.
  */
 export const AddRefusedSchema: GenMessage<AddRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 35);
+  messageDesc(file_spillway_app_v1_work, 36);
 
 /**
  * How a job finished.
@@ -1964,7 +1988,7 @@ export type Outcome = Message<"spillway.app.v1.Outcome"> & {
  * Use `create(OutcomeSchema)` to create a new message.
  */
 export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 36);
+  messageDesc(file_spillway_app_v1_work, 37);
 
 /**
  * A batch of a worker's commands.
@@ -1985,7 +2009,7 @@ export type WorkRequest = Message<"spillway.app.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 37);
+  messageDesc(file_spillway_app_v1_work, 38);
 
 /**
  * One command of a worker.
@@ -2055,7 +2079,7 @@ export type WorkCommand = Message<"spillway.app.v1.WorkCommand"> & {
  * Use `create(WorkCommandSchema)` to create a new message.
  */
 export const WorkCommandSchema: GenMessage<WorkCommand> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 38);
+  messageDesc(file_spillway_app_v1_work, 39);
 
 /**
  * Names the Capability.
@@ -2083,7 +2107,7 @@ export type OpenWorker = Message<"spillway.app.v1.OpenWorker"> & {
  * Use `create(OpenWorkerSchema)` to create a new message.
  */
 export const OpenWorkerSchema: GenMessage<OpenWorker> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 39);
+  messageDesc(file_spillway_app_v1_work, 40);
 
 /**
  * The settlement of an attempt.
@@ -2160,7 +2184,7 @@ export type Settle = Message<"spillway.app.v1.Settle"> & {
  * Use `create(SettleSchema)` to create a new message.
  */
 export const SettleSchema: GenMessage<Settle> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 40);
+  messageDesc(file_spillway_app_v1_work, 41);
 
 /**
  * See Settle.sleep. The job keeps its ordering key.
@@ -2188,7 +2212,7 @@ export type Sleep = Message<"spillway.app.v1.Sleep"> & {
  * Use `create(SleepSchema)` to create a new message.
  */
 export const SleepSchema: GenMessage<Sleep> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 41);
+  messageDesc(file_spillway_app_v1_work, 42);
 
 /**
  * Replaces the checkpoint of a job, which each later delivery has. Each `save` gets one `saved`.
@@ -2220,7 +2244,7 @@ export type Save = Message<"spillway.app.v1.Save"> & {
  * Use `create(SaveSchema)` to create a new message.
  */
 export const SaveSchema: GenMessage<Save> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 42);
+  messageDesc(file_spillway_app_v1_work, 43);
 
 /**
  * The response to a `save`.
@@ -2250,7 +2274,7 @@ export type Saved = Message<"spillway.app.v1.Saved"> & {
  * Use `create(SavedSchema)` to create a new message.
  */
 export const SavedSchema: GenMessage<Saved> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 43);
+  messageDesc(file_spillway_app_v1_work, 44);
 
 /**
  * A failed attempt.
@@ -2286,7 +2310,7 @@ export type Fail = Message<"spillway.app.v1.Fail"> & {
  * Use `create(FailSchema)` to create a new message.
  */
 export const FailSchema: GenMessage<Fail> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 44);
+  messageDesc(file_spillway_app_v1_work, 45);
 
 /**
  * Reports the progress of an attempt.
@@ -2322,7 +2346,7 @@ export type Heartbeat = Message<"spillway.app.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 45);
+  messageDesc(file_spillway_app_v1_work, 46);
 
 /**
  * Stops the delivery of jobs.
@@ -2337,7 +2361,7 @@ export type Drain = Message<"spillway.app.v1.Drain"> & {
  * Use `create(DrainSchema)` to create a new message.
  */
 export const DrainSchema: GenMessage<Drain> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 46);
+  messageDesc(file_spillway_app_v1_work, 47);
 
 /**
  * A batch of events for a worker.
@@ -2358,7 +2382,7 @@ export type WorkResponse = Message<"spillway.app.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 47);
+  messageDesc(file_spillway_app_v1_work, 48);
 
 /**
  * One event for a worker.
@@ -2443,7 +2467,7 @@ export type WorkEvent = Message<"spillway.app.v1.WorkEvent"> & {
  * Use `create(WorkEventSchema)` to create a new message.
  */
 export const WorkEventSchema: GenMessage<WorkEvent> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 48);
+  messageDesc(file_spillway_app_v1_work, 49);
 
 /**
  * The stream is open.
@@ -2464,7 +2488,7 @@ export type WorkerOpened = Message<"spillway.app.v1.WorkerOpened"> & {
  * Use `create(WorkerOpenedSchema)` to create a new message.
  */
 export const WorkerOpenedSchema: GenMessage<WorkerOpened> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 49);
+  messageDesc(file_spillway_app_v1_work, 50);
 
 /**
  * An attempt at a job.
@@ -2605,7 +2629,7 @@ export type Job = Message<"spillway.app.v1.Job"> & {
  * Use `create(JobSchema)` to create a new message.
  */
 export const JobSchema: GenMessage<Job> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 50);
+  messageDesc(file_spillway_app_v1_work, 51);
 
 /**
  * The producer has cancelled the job, or its lease was lost.
@@ -2640,7 +2664,7 @@ export type Cancellation = Message<"spillway.app.v1.Cancellation"> & {
  * Use `create(CancellationSchema)` to create a new message.
  */
 export const CancellationSchema: GenMessage<Cancellation> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 51);
+  messageDesc(file_spillway_app_v1_work, 52);
 
 /**
  * Why a `settle` did not take effect.
@@ -2668,7 +2692,7 @@ export type SettleRefused = Message<"spillway.app.v1.SettleRefused"> & {
  * Use `create(SettleRefusedSchema)` to create a new message.
  */
 export const SettleRefusedSchema: GenMessage<SettleRefused> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 52);
+  messageDesc(file_spillway_app_v1_work, 53);
 
 /**
  * No job follows.
@@ -2683,7 +2707,7 @@ export type Drained = Message<"spillway.app.v1.Drained"> & {
  * Use `create(DrainedSchema)` to create a new message.
  */
 export const DrainedSchema: GenMessage<Drained> = /*@__PURE__*/
-  messageDesc(file_spillway_app_v1_work, 53);
+  messageDesc(file_spillway_app_v1_work, 54);
 
 /**
  * Pull work. Open one stream for each Demand and each Capability that the program uses.

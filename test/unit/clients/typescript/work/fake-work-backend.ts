@@ -65,6 +65,7 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   readonly watched: string[] = [];
   readonly unwatched: string[] = [];
   readonly cancelled: string[] = [];
+  hints = 0;
   window = { windowCommands: 1_000, windowBytes: 1_000_000 };
   /** Accepts each add at once, with the job id `id-NUMBER`. */
   autoAccept = true;
@@ -92,6 +93,7 @@ export class FakeDemandEndpoint extends FakeEndpoint<ProduceCommand, ProduceEven
   protected handleCommand({ kind }: ProduceCommand): void {
     if (kind.case === "open") this.send({ case: "opened", value: this.window });
     if (kind.case === "cancel") this.cancelled.push(kind.value);
+    if (kind.case === "expect") this.hints += 1;
     if (kind.case === "call") this.calls.push(kind.value);
     if (kind.case === "watch") {
       this.watched.push(kind.value.id);

@@ -60,6 +60,16 @@ test("the program of a standby can neither see the Demand, add to it nor await i
   expect(await pods.code(work.add("echo", new Uint8Array(), {}))).toBe("UNKNOWN_DEMAND");
 });
 
+test("the hint of a program reaches only the store of a Demand that selects its pod", async () => {
+  const { standby } = await start();
+  const hinted: string[] = [];
+  for (const { name, store } of standby.node.demands.hosts.values()) {
+    store.expect = () => void hinted.push(name);
+  }
+  for (const name of ["echo", "secret", "unknown"]) standby.work.expect(name);
+  expect(hinted).toEqual(["secret"]);
+});
+
 test("no call on the channel of one Demand reaches a job of another", async () => {
   const { pods, standby, producer } = await start();
   const { time } = pods.cluster;

@@ -240,6 +240,26 @@ test("a primary that drains resigns its term, and claims no other", () => {
   expect([pod.isDrained, pod.nextDeadlineMs()]).toEqual([true, Infinity]);
 });
 
+test("a pod drops a hint while it knows no term, and then passes it on to the primary", () => {
+  const { tick, end } = newPod();
+  const sent = (nowMs: number) =>
+    tick(nowMs, { type: "expect" }).filter(({ type }) => type === "sendToPod");
+  expect(sent(0)).toEqual([]);
+  end(10, "claim", claimed(other));
+  expect(sent(20)).toMatchObject([{ to: other.nodeId, message: { kind: { case: "expect" } } }]);
+});
+
+test("a primary scans at a hint of its own pod, until it has loaded a row", () => {
+  const rig = primaryPod();
+  const { running, tick, end } = rig;
+  end(1_003, "scan", { lanes: [], overdueRowIds: [], addRowIds: [] });
+  tick(1_010, { type: "expect" });
+  expect(running.has("scan")).toBe(true);
+  fill(rig, new Uint8Array(1), 1_011);
+  tick(1_090);
+  expect(running.has("scan")).toBe(false);
+});
+
 const mebibyte = 1_048_576;
 let lastId = 0;
 

@@ -39,7 +39,7 @@ async function rig() {
   };
   const add = (demand: string) => cluster.after(cluster.add(web, demand), 1_000);
   const lookUp = (id: string) => call({ case: "lookup", value: id });
-  return { add, call, lookUp, stream };
+  return { add, call, lookUp, send, events, stream };
 }
 
 test("a lookup finds the job of another pod, but never one of another Demand", async () => {
@@ -72,6 +72,13 @@ test("an invalid call is refused, and the stream goes on", async () => {
   ];
   const refused = { kind: { case: "refusal", value: { code: "INVALID_ARGUMENT" } } };
   for (const kind of calls) expect(await call(kind)).toMatchObject(refused);
+  expect(stream.end).not.toHaveBeenCalled();
+});
+
+test("a queue in memory ignores hints, and they use nothing of the window", async () => {
+  const { send, events, stream } = await rig();
+  for (let count = 0; count < 20_000; count++) send({ case: "expect", value: {} });
+  expect(events).toMatchObject([{ case: "opened" }]);
   expect(stream.end).not.toHaveBeenCalled();
 });
 
