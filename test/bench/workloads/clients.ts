@@ -1,5 +1,6 @@
 /** The client library of each queue, behind one interface. */
 import { join } from "node:path";
+import type { PoolClient } from "pg";
 import type { ConstructorOptions, WorkOptions } from "pg-boss";
 import type * as Sdk from "../../../clients/typescript/index.ts";
 
@@ -35,6 +36,8 @@ export interface Client {
     jobs: readonly [Job, ...Job[]],
     optionsOf?: (index: number) => AddOptions,
   ): Promise<unknown>;
+  /** Adds a job in the open transaction of `sql`. */
+  addInTransaction?(sql: PoolClient, queue: string, job: Job): Promise<unknown>;
   /** Removes the jobs that wait. */
   clear?(queue: string): Promise<unknown>;
   /** Works for all queues. @returns a function that stops the worker. */
@@ -78,6 +81,7 @@ async function spillway({ address, queues, checkout = "" }: ClientSetup): Promis
       jobs.length === 1
         ? demandOf(name).add(jobs[0], optionsOf?.(0))
         : demandOf(name).addMany(jobs, optionsOf && ((_, index) => optionsOf(index))),
+    addInTransaction: (sql, name, job) => demandOf(name).addInTransaction(sql, job),
     tenant: (name, tenant) => demandOf(name).tenant(tenant),
     clear: (name) => demandOf(name).cancelMany({ all: true }),
     async work(concurrency, run) {
@@ -101,6 +105,8 @@ async function graphile({ address, queues }: ClientSetup, worker = {}): Promise<
       jobs.length === 1
         ? utils.addJob(identifier, jobs[0])
         : utils.addJobs(jobs.map((payload) => ({ identifier, payload }))),
+    addInTransaction: (sql, name, job) =>
+      sql.query("select graphile_worker.add_job($1, $2::json)", [name, JSON.stringify(job)]),
     async work(concurrency, run) {
       const task = (job: unknown) => run(job as Job);
       const taskList = Object.fromEntries(queues.map((name) => [name, task]));
@@ -133,6 +139,10 @@ async function boss(
         name,
         jobs.map((data, index) => ({ data, ...(addOptionsOf && fieldsOf(addOptionsOf(index))) })),
       ),
+    addInTransaction: (sql, name, data) =>
+      client.insert(name, [{ data }], {
+        db: { executeSql: (text, values) => sql.query(text, values) },
+      }),
     clear(name) {
       places.clear();
       return client.deleteQueuedJobs(name);

@@ -20,6 +20,7 @@ import { managed } from "./managed.ts";
 import { demands, postgres } from "./postgres.ts";
 import { plans } from "./rounds.ts";
 import { tenants } from "./tenants.ts";
+import { transactions } from "./transactions.ts";
 
 export const runBench: BenchRun = (size, _progress, parts) => {
   const args = ["--net", process.execPath, import.meta.filename, size, ...parts];
@@ -34,7 +35,7 @@ if (import.meta.main) {
   execFileSync("ip", ["link", "set", "lo", "up"]);
   const [size, ...parts] = process.argv.slice(2);
   const run = benchOf(
-    { postgres, demands, slots, sizes, express, tenants, managed, before },
+    { postgres, transactions, demands, slots, sizes, express, tenants, managed, before },
     plans,
   );
   process.send?.(await run(size as BenchSize, (line) => process.stderr.write(`${line}\n`), parts));

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { atRate, type Rate } from "../sessions/load.ts";
 import { type ClientName, type ClientSetup, clients, type Job } from "./clients.ts";
+import { commitCommands } from "./commits.ts";
 import { floodCommands, trialCommands } from "./floods.ts";
 
 /** One call adds at most this much. */
@@ -23,6 +24,7 @@ function jobOf(sizeBytes: number): Job {
 const commands = {
   ...floodCommands(client, setup.queues),
   ...trialCommands(client),
+  ...commitCommands(client, setup.queues),
 
   /** Adds jobs to the first queue, of `tenants` tenants in turn. @returns the jobs per second. */
   async fill(backlog: { count: number; sizeBytes: number; tenants?: number | undefined }) {

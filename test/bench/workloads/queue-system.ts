@@ -20,7 +20,16 @@ import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 type Input<Name extends keyof Commands> = Parameters<Commands[Name]>[0];
 
-const producerCommands = ["fill", "trickle", "flood", "addSmall", "clear", "manage"];
+const producerCommands = [
+  "fill",
+  "trickle",
+  "flood",
+  "addSmall",
+  "clear",
+  "manage",
+  "commitAtRate",
+  "commitToOthers",
+];
 
 const quiet: Spawn = (command, args) => spawn(command, args, { stdio: "ignore" });
 
@@ -47,6 +56,11 @@ export class QueueSystem {
     const database = 1_000 * (server?.cpuMs() ?? 0);
     const others = idleCpuTimeUs([producer.pid ?? 0, worker.pid ?? 0, ...pids]);
     return { all: database + others, database };
+  }
+
+  /** It is empty for a system without PostgreSQL. */
+  get databaseUri(): string {
+    return this.#parts.database?.uriOf() ?? "";
   }
 
   ask<Name extends keyof Commands>(name: Name, input: Input<Name>) {
