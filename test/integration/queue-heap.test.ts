@@ -1,5 +1,6 @@
 /** This test needs its own process, because V8's object layout depends on what ran before. */
 import { expect, test } from "vitest";
+import { contiguous } from "../../runtime/pure/collections/gathered-bytes.ts";
 import { decodePodMessage, encodePodMessage } from "../../sidecar/work/wire/pod-codec.ts";
 import { collectGarbage } from "../support/collect-garbage.ts";
 import { PodsRig } from "../unit/sidecar/work/replication/pods-rig.ts";
@@ -12,7 +13,7 @@ function usedHeapBytes(rig: PodsRig): number {
 
 test("two replicas of a job together take less heap than one is charged", () => {
   const rig = new PodsRig();
-  rig.carry = (message) => decodePodMessage(encodePodMessage(message));
+  rig.carry = (message) => decodePodMessage(contiguous(encodePodMessage(message)));
   const options = { kind: "mail", delayMs: 5e9, deadlineMs: 5.1e9, traceparent: "0".repeat(55) };
   const beforeBytes = usedHeapBytes(rig);
   for (let page = 0; page < 20; page++) {

@@ -7,6 +7,7 @@
  */
 import type { PodMessage } from "../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { ToDemand, ToWorker } from "../../proto/gen/spillway/work/v1/work_pb.ts";
+import { contiguous } from "../../runtime/pure/collections/gathered-bytes.ts";
 import { SlabAllocator } from "../../runtime/pure/collections/slab-allocator.ts";
 import type { Member } from "../../sidecar/terms/queue-term.ts";
 import type { ContractComparer } from "../../sidecar/work/core/ports.ts";
@@ -205,7 +206,7 @@ export class SimSidecar {
 
   #sendToPod(demand: string, to: string, sent: PodMessage): void {
     const { isEncoded, network } = this.#components;
-    const message = isEncoded ? decodePodMessage(encodePodMessage(sent)) : sent;
+    const message = isEncoded ? decodePodMessage(contiguous(encodePodMessage(sent))) : sent;
     if (message === undefined) throw new Error("a pod has sent a message that others refuse");
     const input = { type: "podMessage", from: this.self, message } as const;
     const deliver = (pod: SimSidecar) => pod.queues.get(demand)?.handle(input);
@@ -226,7 +227,9 @@ export class SimSidecar {
     if (channel === undefined) return;
     const { connection, workerChannelId } = channel;
     const isEncoded = this.#components.isEncoded && sent !== undefined;
-    const message = isEncoded ? validated(decodeToWorker(encodeToWorker(sent), slabs)) : sent;
+    const message = isEncoded
+      ? validated(decodeToWorker(contiguous(encodeToWorker(sent)), slabs))
+      : sent;
     if (message !== undefined) this.onSentToWorker(message);
     const { nowMs } = this.world;
     connection.send(() => connection.peer.#receiveFromQueue(workerChannelId, message, nowMs));

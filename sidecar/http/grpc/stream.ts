@@ -4,6 +4,7 @@
  */
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Codec, Init } from "../../../runtime/protobuf/codec.ts";
+import { spares } from "../../../runtime/spare-buffers.ts";
 import type { Refusal } from "../../refusals/refusal.ts";
 
 /** The sidecar's end of a stream. */
@@ -36,6 +37,8 @@ export interface BatchCodec<Entry> {
   encode(entries: Entry[]): readonly Uint8Array[];
   /** @throws {Error} if the bytes are malformed. Payloads are views of `bytes`. */
   decode(bytes: Uint8Array): readonly Entry[];
+  /** Whether messages may be assembled in spare buffers. See `withSpares`. */
+  readonly usesSpares?: boolean;
 }
 
 /**
@@ -67,5 +70,25 @@ export function batchCodec<Batch, Entry>(
     encode: (entries) =>
       copies ? [codec.encode(wrap(entries))] : codec.encodeChunks(wrap(entries)),
     decode: (bytes) => unwrap(codec.decode(bytes)),
+  };
+}
+
+/**
+ * Lets the messages of a codec be assembled in spare buffers (runtime/spare-buffers.ts).
+ * @param isTransient whether the receiver retains no view of this entry's payloads when it returns.
+ *   A message with any other entry is copied out of its spare.
+ */
+export function withSpares<Entry>(
+  codec: BatchCodec<Entry>,
+  isTransient: (entry: Entry) => boolean,
+): BatchCodec<Entry> {
+  return {
+    ...codec,
+    usesSpares: true,
+    decode(bytes) {
+      const entries = codec.decode(bytes);
+      const isSafe = !spares.has(bytes) || entries.every(isTransient);
+      return isSafe ? entries : codec.decode(new Uint8Array(bytes));
+    },
   };
 }

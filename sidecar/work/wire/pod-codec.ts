@@ -15,6 +15,7 @@ import {
   type Term,
   type Version,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import type { MessageBytes } from "../../../runtime/pure/collections/gathered-bytes.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import { isJobId } from "../core/job-id.ts";
 import { isCounter, isTime, isValidInfo, isValidRecord } from "./record-codec.ts";
@@ -23,9 +24,9 @@ import { workMessageLimits } from "./work-messages.ts";
 /** Decoded payloads share these slabs, because they are freed in about the order of arrival. */
 const payloads = new SlabAllocator();
 
-/** @returns bytes that the caller owns. */
-export function encodePodMessage(message: PodMessage): Uint8Array {
-  return podMessageCodec.encode(message);
+/** The result refers to the message's long payloads. */
+export function encodePodMessage(message: PodMessage): MessageBytes {
+  return podMessageCodec.encodeGathered(message);
 }
 
 /**

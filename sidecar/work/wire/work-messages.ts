@@ -6,6 +6,7 @@ import { toDemandCodec, toWorkerCodec } from "../../../proto/gen/codecs/work-wor
 import type { ToDemand, ToWorker } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import type { Codec } from "../../../runtime/protobuf/codec.ts";
+import type { MessageBytes } from "../../../runtime/pure/collections/gathered-bytes.ts";
 import { SlabAllocator } from "../../../runtime/pure/collections/slab-allocator.ts";
 import { maxHeldLeases } from "../core/credit-limits.ts";
 
@@ -34,13 +35,13 @@ export function encodeToDemand(message: ToDemand): Uint8Array {
   return toDemandCodec.encode(message);
 }
 
-/** @returns bytes that the caller owns. */
-export function encodeToWorker(message: ToWorker): Uint8Array {
-  return toWorkerCodec.encode(message);
+/** The result refers to the message's long payloads. */
+export function encodeToWorker(message: ToWorker): MessageBytes {
+  return toWorkerCodec.encodeGathered(message);
 }
 
 /**
- * @param bytes may be a view that is only valid in this tick. Payloads are copied.
+ * @param bytes may be a view that is only valid during the call. Payloads are copied.
  * @param slabs the queue's allocator for these copies.
  */
 export function decodeToDemand(
@@ -51,7 +52,7 @@ export function decodeToDemand(
 }
 
 /**
- * @param bytes may be a view that is only valid in this tick. Payloads are copied.
+ * @param bytes may be a view that is only valid during the call. Payloads are copied.
  * @param slabs the pool's allocator for these copies.
  */
 export function decodeToWorker(

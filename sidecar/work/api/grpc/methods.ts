@@ -12,15 +12,24 @@ import {
   type WorkEvent,
   WorkService,
 } from "../../../../proto/gen/spillway/app/v1/work_pb.ts";
-import { batchCodec, methodPath, type StreamMethod } from "../../../http/grpc/stream.ts";
+import {
+  batchCodec,
+  methodPath,
+  type StreamMethod,
+  withSpares,
+} from "../../../http/grpc/stream.ts";
 
 /** Adds jobs and receives their outcomes. */
 export const produceMethod: StreamMethod<ProduceCommand, ProduceEvent> = {
   path: methodPath(WorkService.method.produce),
-  commands: batchCodec(
-    produceRequestCodec,
-    (commands) => ({ commands }),
-    ({ commands }) => commands,
+  commands: withSpares(
+    batchCodec(
+      produceRequestCodec,
+      (commands) => ({ commands }),
+      ({ commands }) => commands,
+    ),
+    // `ProgramContract.accept` copies the request of an add at once.
+    ({ kind }) => kind.case === "add",
   ),
   events: batchCodec(
     produceResponseCodec,

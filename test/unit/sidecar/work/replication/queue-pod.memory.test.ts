@@ -5,6 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { contiguous } from "../../../../../runtime/pure/collections/gathered-bytes.ts";
 import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { PodsRig } from "./pods-rig.ts";
@@ -15,7 +16,7 @@ const mib = 1_048_576;
 /** Each pod has its own copy of what it receives. */
 function encodedRig(): PodsRig {
   const rig = new PodsRig();
-  rig.carry = (message) => decodePodMessage(encodePodMessage(message));
+  rig.carry = (message) => decodePodMessage(contiguous(encodePodMessage(message)));
   return rig;
 }
 

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { contiguous } from "../../../../../runtime/pure/collections/gathered-bytes.ts";
 import { isJobId } from "../../../../../sidecar/work/core/job-id.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
 import { PodsRig } from "../replication/pods-rig.ts";
@@ -87,7 +88,7 @@ function useQueue(rig: PodsRig): void {
 /** @returns what another pod would get, or undefined if it would refuse it or it cannot be sent. */
 function carried(message: PodMessage): PodMessage | undefined {
   try {
-    return decodePodMessage(encodePodMessage(message));
+    return decodePodMessage(contiguous(encodePodMessage(message)));
   } catch {
     return undefined;
   }
@@ -141,7 +142,7 @@ test("no message that is accepted makes a pod throw, hang, or show an invalid jo
       let index = -1;
       rig.carry = (message) => {
         index += 1;
-        let result = decodePodMessage(encodePodMessage(message));
+        let result = decodePodMessage(contiguous(encodePodMessage(message)));
         for (const [at, place, choice] of planned) {
           const copy = at === index && result ? carried(result) : undefined;
           if (copy === undefined) continue;

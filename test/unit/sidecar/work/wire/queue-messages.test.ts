@@ -6,6 +6,7 @@ import type {
   RecordSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
+import { contiguous } from "../../../../../runtime/pure/collections/gathered-bytes.ts";
 import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 import { largestPayloadBytes } from "../../../../../sidecar/work/core/limits.ts";
 import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
@@ -19,7 +20,9 @@ type RecordInit = MessageInitShape<typeof RecordSchema>["kind"];
 
 function bytesOfRecord(kind: RecordInit) {
   const value = { version: {}, records: { records: [{ sequence: 1n, kind }] } };
-  return encodePodMessage(create(PodMessageSchema, { kind: { case: "changes", value } }));
+  return contiguous(
+    encodePodMessage(create(PodMessageSchema, { kind: { case: "changes", value } })),
+  );
 }
 
 function told(job: MessageInitShape<typeof JobSchema>) {

@@ -4,6 +4,7 @@ import {
   ToDemandSchema,
   ToWorkerSchema,
 } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
+import { contiguous } from "../../../../../runtime/pure/collections/gathered-bytes.ts";
 import { credit } from "../../../../../sidecar/work/core/messages.ts";
 import {
   decodeToDemand,
@@ -41,7 +42,7 @@ describe("work messages", () => {
     });
     const value = { revision: BigInt(count), delivered: BigInt(count) };
     const taken = create(ToWorkerSchema, { kind: { case: "creditTaken", value } });
-    expect(decodeToWorker(encodeToWorker(taken))).toEqual({ ok: true, value: taken });
+    expect(decodeToWorker(contiguous(encodeToWorker(taken)))).toEqual({ ok: true, value: taken });
   });
 
   test("refuses a message that exceeds a limit", () => {
@@ -49,7 +50,7 @@ describe("work messages", () => {
       lease: { sequence: 1n, delivery: 1 },
     }));
     const many = create(ToWorkerSchema, { kind: { case: "deliver", value: { jobs } } });
-    expect(decodeToWorker(encodeToWorker(many))).toEqual({
+    expect(decodeToWorker(contiguous(encodeToWorker(many)))).toEqual({
       ok: false,
       reason: expect.stringMatching(/ 1001 jobs.* 1000/),
     });
@@ -60,7 +61,7 @@ describe("work messages", () => {
         value: { jobs: [{ lease: { sequence: 1n, delivery: 1 }, id }] },
       },
     });
-    expect(decodeToWorker(encodeToWorker(long))).toEqual({
+    expect(decodeToWorker(contiguous(encodeToWorker(long)))).toEqual({
       ok: false,
       reason: expect.stringMatching(/ id .*513.* 512/),
     });
@@ -99,7 +100,9 @@ describe("work messages", () => {
     ],
     ["a long state", { case: "settled", value: { state: "x".repeat(513) } }],
   ])("%s of a demand is refused", (_, kind) => {
-    expect(decodeToWorker(encodeToWorker(create(ToWorkerSchema, { kind })))).toMatchObject({
+    expect(
+      decodeToWorker(contiguous(encodeToWorker(create(ToWorkerSchema, { kind })))),
+    ).toMatchObject({
       ok: false,
     });
   });

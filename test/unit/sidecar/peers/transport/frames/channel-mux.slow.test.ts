@@ -4,6 +4,7 @@ import { ChannelMux } from "../../../../../../sidecar/peers/transport/frames/cha
 import { FrameDecoder } from "../../../../../../sidecar/peers/transport/frames/frame-decoder.ts";
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
 import { ByteBudget } from "../../../../../../runtime/byte-budget.ts";
+import { GatheredBytes } from "../../../../../../runtime/pure/collections/gathered-bytes.ts";
 import { SlabPool } from "../../../../../../sidecar/peers/transport/frames/slab-pool.ts";
 import type { ProtocolViolation } from "../../../../../../sidecar/peers/transport/frames/protocol-violation.ts";
 import { checkWireLimits } from "../../../../../../sidecar/peers/transport/frames/wire-limits.ts";
@@ -105,6 +106,12 @@ function filled(sizeBytes: number, seed: number): Uint8Array {
   return Uint8Array.from({ length: sizeBytes }, (_, i) => (seed + i) & 0xff);
 }
 
+function inParts(bytes: Uint8Array, partBytes: number): GatheredBytes {
+  const parts: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += partBytes) parts.push(bytes.slice(at, at + partBytes));
+  return new GatheredBytes(parts);
+}
+
 describe("ChannelMux", () => {
   test("delivers messages intact and in order under any sends, pauses and closes", () => {
     const step = fc.record({
@@ -128,7 +135,8 @@ describe("ChannelMux", () => {
           if (what === "send") {
             const message = filled(size, i);
             const before = self.mux.queuedBytes;
-            if (!self.mux.send(channel, i % 3 === 0 ? () => message : message))
+            const bytes = i % 2 === 0 ? message : inParts(message, 1 + 10 * pick);
+            if (!self.mux.send(channel, i % 3 === 0 ? () => bytes : bytes))
               throw new Error("over a bound");
             expect(self.mux.queuedBytes).toBeGreaterThanOrEqual(before);
             const list = sent[side as 0 | 1].get(channel) ?? [];
