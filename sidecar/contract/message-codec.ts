@@ -29,7 +29,10 @@ export interface MessageCodec<M> {
   readonly typeName: string;
   /** Turns a plain object into a message. A message is returned unchanged. */
   create(input: MessageInput<M>): M;
-  /** @throws {Error} naming the field whose value its type cannot hold, or another type. */
+  /**
+   * @returns new bytes, which share no buffer with the message.
+   * @throws {Error} naming the field whose value its type cannot hold, or another type.
+   */
   toBinary(message: M): Uint8Array;
   /** @throws {Error} if the bytes are not a valid message of this type. */
   fromBinary(bytes: Uint8Array): M;
