@@ -184,19 +184,30 @@ export function jsonExcess(json: Uint8Array, limits: ValueLimits): string | unde
 }
 
 /**
- * Reads a JSON string four bytes at a time. That pays only in long strings, so callers try it once
- * in 512 bytes. Source: S. E. Anderson, "Bit Twiddling Hacks", `hasless` and `haszero`.
+ * Like `afterPlainBytes`. Its view pays only in long strings, so callers try it once in 512 bytes.
  * @returns a number of bytes that have no quote, backslash or control character.
  */
 export function plainBytesAt(json: Uint8Array, from: number): number {
   const view = new DataView(json.buffer, json.byteOffset, json.length);
+  return afterPlainBytes(view, from, json.length) - from;
+}
+
+/**
+ * Reads a JSON string four bytes at a time. Source: S. E. Anderson, "Bit Twiddling Hacks",
+ * `hasless` and `haszero`.
+ * @returns the offset of the next quote, backslash or control character, or else of the last
+ *   bytes before `end`, which are fewer than four.
+ */
+export function afterPlainBytes(view: DataView, from: number, end: number): number {
   let at = from;
-  for (const last = json.length - 4; at <= last; at += 4) {
+  for (const last = end - 4; at <= last; at += 4) {
     const word = view.getInt32(at, true);
     const equal = ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
-    if (((equal | (word - 0x20202020)) & ~word & 0x80808080) !== 0) break;
+    const flags = (equal | (word - 0x20202020)) & ~word & 0x80808080;
+    // The lowest flag is that of the first such byte.
+    if (flags !== 0) return at + ((31 - Math.clz32(flags & -flags)) >> 3);
   }
-  return at - from;
+  return at;
 }
 
 function tooDeep({ maxDepth }: ValueLimits): string {

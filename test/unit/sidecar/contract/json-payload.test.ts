@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { createJsonCodec } from "../../../../sidecar/contract/json-payload.ts";
+import { scanJson } from "../../../../sidecar/contract/json-scan.ts";
 import { payloadLimits } from "../../../../sidecar/contract/payload-rules.ts";
 
 const codec = createJsonCodec("json:mail");
@@ -14,6 +15,14 @@ function parses(text: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** The scan is asked by itself too, because the codec would hide a valid text that it refuses. */
+function agrees(text: string): boolean {
+  // The bytes around a view must not count.
+  const view = Buffer.from(`[${text}0"]`).subarray(1, -3);
+  const isValid = parses(text);
+  return scanJson(view) === isValid && (codec.check(view) === undefined) === isValid;
 }
 
 describe("a payload of a JSON contract", () => {
@@ -30,12 +39,32 @@ describe("a payload of a JSON contract", () => {
         const at = position % (text.length + 1);
         return (text.slice(0, at) + inserted + text.slice(at + removed)).toWellFormed();
       });
-    const agrees = (text: string) => (ruleOf(text) === undefined) === parses(text);
+    const spaced = fc
+      .tuple(fc.jsonValue({ maxDepth: 3 }), fc.constantFrom(" ", "\t", "\r", "\f", "\u00a0"))
+      .map(([value, space]) => JSON.stringify(value).replace(/[[\]{},:]/g, `${space}$&${space}`));
     const examples = ["", " ", '"\\x"', '{"\\u12":1}', '{"\\ud800":1}', "01", "NaN", "1 2"];
-    fc.assert(fc.property(damaged, agrees), {
-      numRuns: 2_000,
+    fc.assert(fc.property(fc.oneof(damaged, damaged, spaced), agrees), {
+      numRuns: 3_000,
       examples: examples.map((it) => [it]),
     });
+  });
+
+  test.each([
+    ["structure", [..."[]{},:", '"a"', '"a":', "1"], 5],
+    ["numbers", [..."-+01.eE/:"], 4],
+    ["words", ["true", "fals", "null", "nul", ..."e ,"], 3],
+    ["escapes", ['"', "\\", "\\u", "\\u0aF", ..."9gG/b\u001f"], 4],
+  ])("agrees with JSON.parse on every short text of %s", (_what, tokens, maxLength) => {
+    let texts = [""];
+    for (let length = 1; length <= maxLength; length++) {
+      texts = texts.flatMap((text) => tokens.map((token) => text + token));
+      const { stackTraceLimit } = Error;
+      // Most texts are invalid, and their stacks would take most of the time.
+      Error.stackTraceLimit = 0;
+      const differing = texts.filter((text) => scanJson(Buffer.from(text)) !== parses(text));
+      Error.stackTraceLimit = stackTraceLimit;
+      expect(differing).toEqual([]);
+    }
   });
 
   test("must be UTF-8", () => {
@@ -46,8 +75,10 @@ describe("a payload of a JSON contract", () => {
     const { maxDepth, maxValues } = payloadLimits;
     const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
     expect(ruleOf(nested(maxDepth))).toBeUndefined();
+    expect(ruleOf(nested(maxDepth + 1))).toContain(`${maxDepth} levels`);
     expect(ruleOf(nested(100_000))).toContain(`${maxDepth} levels`);
-    expect(ruleOf(`[${"0,".repeat(maxValues)}0]`)).toContain(`at most ${maxValues}`);
+    expect(scanJson(Buffer.from(`[${"0,".repeat(maxValues - 2)}{}]`))).toBe(true);
+    expect(ruleOf(`[${"0,".repeat(maxValues - 1)}{}]`)).toContain(`at most ${maxValues}`);
   });
 
   test("has its byte order mark stripped, and shares no memory with a larger body", () => {
@@ -87,7 +118,7 @@ test("a long string hides neither an invalid byte nor the nesting after it", () 
   for (let length = 506; length < 524; length++) {
     for (const inserted of [...ascii, '\\"', "\\\\", "¢", "é\n", "ܜ"]) {
       const text = `"${"x".repeat(length)}${inserted}xxxxxxxx"`;
-      expect(ruleOf(text) === undefined).toBe(parses(text));
+      expect(agrees(text)).toBe(true);
       if (parses(text)) expect(ruleOf(`[${text},${deep}]`)).toContain("nested");
     }
   }
