@@ -10,6 +10,7 @@ import {
   checkWireLimits,
   receiveBudgetBytes,
   sendBudgetBytes,
+  windowBudgetBytes,
   type WireLimits,
   wireLimits,
 } from "./frames/wire-limits.ts";
@@ -109,6 +110,7 @@ export class ConnectionManager implements PeerTransport, ConnectionEvents {
       limits: checkWireLimits({ ...wireLimits, ...options.limits }),
       timing: { ...connectionTiming, ...options.timing },
       receiveBudget: this.receiveBudget,
+      windowBudget: new ByteBudget(windowBudgetBytes),
       sendBudget: new ByteBudget(options.sendBudgetBytes ?? sendBudgetBytes),
       slabs: new SlabPool(),
       clock,

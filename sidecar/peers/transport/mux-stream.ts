@@ -34,6 +34,7 @@ export interface MuxStreamComponents {
   readonly limits: WireLimits;
   readonly slabs: SlabPool;
   readonly receiveBudget: ByteBudget;
+  readonly windowBudget: ByteBudget;
   readonly sendBudget: ByteBudget;
   readonly timers: Timers;
   readonly ticks: TickScheduler;
@@ -57,7 +58,7 @@ export class MuxStream implements DataStream {
   #stopped = false;
 
   constructor(components: MuxStreamComponents) {
-    const { byteStream, limits, receiveBudget, sendBudget } = components;
+    const { byteStream, limits, receiveBudget, windowBudget, sendBudget } = components;
     this.#byteStream = byteStream;
     this.#owner = components.owner;
     this.#limits = limits;
@@ -75,6 +76,7 @@ export class MuxStream implements DataStream {
       dialled: components.dialled,
       limits,
       receiveBudget,
+      windowBudget,
       sendBudget,
       writer: this.#writer,
       listener: this.#channelListener(),

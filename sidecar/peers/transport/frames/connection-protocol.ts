@@ -44,7 +44,7 @@
  * others. If a message does not fit, its channel *overflows*: it sends the earlier messages and
  * closes, and the protocol above resends unconfirmed messages on a new channel. A sender that holds
  * a payload anyway avoids this with a *lazy* message, a function that encodes it when the peer is
- * ready.
+ * ready. A channel that carries large messages gets a window of 1 MiB (channel-receiver.ts).
  *
  * **Duplicates.** Two nodes may dial each other at the same time, or a node may dial again before
  * its peer has noticed the loss. At admission, both sides keep the same one of the two connections

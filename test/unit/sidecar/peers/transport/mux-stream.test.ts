@@ -31,6 +31,7 @@ function stream() {
     limits: wireLimits,
     slabs: new SlabPool(),
     receiveBudget: new ByteBudget(1_000),
+    windowBudget: new ByteBudget(1_000),
     sendBudget: new ByteBudget(1_000),
     timers: new FakeTime(),
     ticks: { afterTick: () => undefined, atTickEnd: (callback) => ticks.push(callback) },

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ChannelMux } from "../../../../../../sidecar/peers/transport/frames/channel-mux.ts";
+import { frameType } from "../../../../../../sidecar/peers/transport/frames/frame.ts";
 import { FrameDecoder } from "../../../../../../sidecar/peers/transport/frames/frame-decoder.ts";
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
 import { ByteBudget } from "../../../../../../runtime/byte-budget.ts";
@@ -15,12 +16,18 @@ const limits = checkWireLimits({
   segmentBytes: 100,
   maxMessageBytes: 5_000,
   windowBytes: 300,
+  wideWindowBytes: 900,
   frameCostBytes: 10,
   queuedCostBytes: 10,
   maxChannels: 4,
   unreservedBytes: 1_000,
   sendTimeoutMs: 30_000,
 });
+
+const addedBytes = limits.wideWindowBytes - limits.windowBytes;
+
+/** It has room for eight wide channels, and for two of one stream. */
+const newWindowBudget = () => new ByteBudget(8 * addedBytes);
 
 class Side {
   readonly budget = new ByteBudget(100_000);
@@ -35,7 +42,7 @@ class Side {
   readonly #writer: FrameWriter;
   #out: Uint8Array[] = [];
 
-  constructor(dialled: boolean) {
+  constructor(dialled: boolean, windowBudget = newWindowBudget()) {
     this.#writer = new FrameWriter({
       slabs: new SlabPool(1_000),
       headroomBytes: 0,
@@ -45,6 +52,7 @@ class Side {
       dialled,
       limits,
       receiveBudget: this.budget,
+      windowBudget,
       writer: this.#writer,
       sendBudget: this.sendBudget,
       listener: {
@@ -94,9 +102,10 @@ function settle(a: Side, b: Side): void {
   }
 }
 
-function pair(): [Side, Side] {
+/** @param windowBudget is that of the second side. */
+function pair(windowBudget?: ByteBudget): [Side, Side] {
   const a = new Side(true);
-  const b = new Side(false);
+  const b = new Side(false, windowBudget);
   a.mux.start();
   b.mux.start();
   return [a, b];
@@ -373,5 +382,89 @@ describe("ChannelMux", () => {
       ),
       { numRuns: 500 },
     );
+  });
+});
+
+describe("a wide window", () => {
+  /** Opens a channel, and sends one message on it. */
+  function used([a, b]: [Side, Side], sizeBytes = 101): number {
+    const channel = a.mux.openChannel() ?? 0;
+    a.mux.send(channel, filled(sizeBytes, 1));
+    settle(a, b);
+    return channel;
+  }
+
+  /** Whether the channel buffers more than the usual window while it is paused. */
+  function isWide([a, b]: [Side, Side], channel: number): boolean {
+    b.mux.pause(channel);
+    for (let count = 0; count < 100; count++) a.mux.send(channel, filled(20, count));
+    settle(a, b);
+    const bufferedBytes = 100 * 30 - a.mux.queuedBytes;
+    expect(bufferedBytes).toBeLessThanOrEqual(limits.wideWindowBytes);
+    b.mux.resume(channel);
+    settle(a, b);
+    expect([a.mux.queuedBytes, a.violations, b.violations]).toEqual([0, [], []]);
+    return bufferedBytes > limits.windowBytes;
+  }
+
+  test("is given only to a channel that has carried a segmented message", () => {
+    const sides = pair();
+    expect(isWide(sides, used(sides, limits.segmentBytes))).toBe(false);
+    expect(isWide(sides, used(sides, limits.segmentBytes + 1))).toBe(true);
+  });
+
+  test("is not given for a message that is only announced", () => {
+    const budget = newWindowBudget();
+    const [, b] = pair(budget);
+    expect(b.mux.onFrame(frameType.first, 0, Uint8Array.of(120, 1))).toBe(true);
+    expect(budget.usedBytes).toBe(0);
+  });
+
+  test("is given to only a few channels of a peer, and to another when one closes", () => {
+    const sides = pair();
+    const channels = [used(sides), used(sides), used(sides)];
+    expect(channels.map((it) => isWide(sides, it))).toEqual([true, true, false]);
+    sides[0].mux.closeChannel(channels[0] ?? 0);
+    expect(isWide(sides, used(sides))).toBe(true);
+    expect(isWide(sides, used(sides))).toBe(false);
+  });
+
+  test("is limited for all peers together, and returned when a connection ends", () => {
+    const budget = newWindowBudget();
+    const peers = Array.from({ length: 6 }, () => pair(budget));
+    const areWide = peers.flatMap((it) => [isWide(it, used(it)), isWide(it, used(it))]);
+    expect(areWide.filter((it) => it)).toHaveLength(8);
+    for (const [, b] of peers) b.mux.stop();
+    expect(budget.usedBytes).toBe(0);
+  });
+
+  test("does not let a peer send more than its credit", () => {
+    const sides = pair();
+    const [, b] = sides;
+    const channel = used(sides);
+    b.mux.pause(channel);
+    let takenBytes = 0;
+    while (takenBytes < 2_000 && b.mux.onFrame(frameType.message, channel, filled(90, 1))) {
+      takenBytes += 100;
+    }
+    expect(takenBytes).toBe(limits.wideWindowBytes);
+    expect(b.violations).toMatchObject([{ code: "LIMIT_EXCEEDED" }]);
+  });
+
+  test("makes a larger message wait for the receive budget, and then delivers it", async () => {
+    const sides = pair();
+    const [a, b] = sides;
+    const channel = used(sides);
+    const other = b.budget.open();
+    other.tryReserve(b.budget.limitBytes);
+    const messages = [filled(limits.wideWindowBytes, 2), filled(limits.wideWindowBytes + 1, 3)];
+    for (const message of messages) a.mux.send(channel, message);
+    settle(a, b);
+    expect(b.received.get(channel)).toHaveLength(2);
+    other.close();
+    await new Promise(setImmediate);
+    settle(a, b);
+    expect(b.received.get(channel)?.slice(1)).toEqual(messages.map((it) => [...it]));
+    expect(b.budget.usedBytes).toBe(0);
   });
 });

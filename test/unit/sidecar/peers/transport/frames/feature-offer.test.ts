@@ -46,5 +46,5 @@ test("random bytes result in an agreement or a violation, never an exception", (
 test("a peer that lacks a feature gets its baseline", () => {
   const bare = Uint8Array.from([...Buffer.from("DHS1\0\0CAP\u0001", "latin1"), ...[0, 0, 0, 0]]);
   const result = new FeatureOffer().agree(bare);
-  expect(result).toMatchObject({ ok: true, agreed: { framing: 3, maxFrameBytes: 262_144 } });
+  expect(result).toMatchObject({ ok: true, agreed: { framing: 4, maxFrameBytes: 262_144 } });
 });
