@@ -37,7 +37,7 @@ import { sessionsMethod } from "../../../sidecar/sessions/api/grpc/method.ts";
 import { tagAt } from "../../../sidecar/sessions/protocol/value-paths.ts";
 import { pause } from "../retry.ts";
 import { SdkError, type SdkErrorCode } from "../sdk-error.ts";
-import { grpcEndpoint } from "../sidecar-backend/grpc-stream.ts";
+import { backgroundSocket, grpcEndpoint } from "../sidecar-backend/grpc-stream.ts";
 import type {
   ManagedSessions,
   SessionEntry,
@@ -108,7 +108,7 @@ export class SharedSessions implements ManagedSessions {
   constructor(table: CacheTable, location: TierPlace, settings: SharedSettings) {
     this.#table = table;
     this.#location = location;
-    const endpoint = grpcEndpoint(location.socketPath, sessionsMethod, { unref: true });
+    const endpoint = grpcEndpoint(() => backgroundSocket(location.socketPath), sessionsMethod);
     this.#client = new SessionsClient(endpoint, location.tier);
     this.#settings = settings;
     if (!settings.isShared) return;

@@ -38,6 +38,10 @@ test("jobs of all sizes keep their own bytes", async () => {
   expect(await echoAll([...usual, ...usual, ...largest, ...usual, ...largest])).toEqual([]);
 });
 
+test("a worker and its sidecar do not deadlock when jobs and results are both large", async () => {
+  expect(await echoAll(Array<number>(100).fill(400_000))).toEqual([]);
+});
+
 test("a large checkpoint can be read after its message was overwritten", async () => {
   const { web, pod } = await streamRig();
   const demand = at(web, () => new Demand<null, string>(contract));

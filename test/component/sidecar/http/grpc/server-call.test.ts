@@ -1,6 +1,7 @@
 /** A stream of numbers between the SDK and the server. Neither can encode a negative one. */
 import { once } from "node:events";
 import { createServer } from "node:http2";
+import { createConnection } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClientStreamEnd } from "../../../../../clients/typescript/client-stream.ts";
@@ -51,7 +52,7 @@ async function exchange(command: number, respond: (stream: ServerStream<number>)
   const path = join(temporaryFolder(), "socket");
   await once(server.listen(path), "listening");
   const { code } = await new Promise<ClientStreamEnd>((onEnd) => {
-    grpcEndpoint(path, method)
+    grpcEndpoint(() => createConnection(path), method)
       .open({ onEvent: (it) => void received.push(it), onEnd })
       .send(command);
   });
