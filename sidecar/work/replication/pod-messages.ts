@@ -22,7 +22,7 @@ export function chargeToMessage(charge: Charge): ChargeMessage {
 
 export function confirmedMessage(primarySince: number, stream: number, index: number): Confirmed {
   const $typeName = "spillway.queues.v1.Confirmed";
-  return { $typeName, primarySince, stream, index, isDeclined: false };
+  return { $typeName, primarySince, stream, index, isDeclined: false, lacksRequest: false };
 }
 
 /** Splits a list, in order, into parts that each fit in a message. */

@@ -1,6 +1,7 @@
 /** The effects of a `QueuePod`'s tick: its messages, its requests for a term, and its replies. */
 import type {
   Changes,
+  Confirmed,
   PodMessage,
   Term as TermMessage,
 } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
@@ -76,9 +77,15 @@ export class PodOutbox {
   }
 
   /** Tells a primary to try another pod. */
-  decline(to: NodeId, { version, records }: Changes, nowMs: number): void {
-    const response = confirmedMessage(version?.primarySince ?? 0, records?.stream ?? 0, 0);
-    this.send(to, { case: "confirmed", value: { ...response, isDeclined: true } }, nowMs);
+  decline(to: NodeId, changes: Changes, nowMs: number): void {
+    const value = { ...nothingConfirmed(changes), isDeclined: true };
+    this.send(to, { case: "confirmed", value }, nowMs);
+  }
+
+  /** Tells a primary to send its messages in flight again, with the requests that it left out. */
+  askForRequests(to: NodeId, changes: Changes, nowMs: number): void {
+    const value = { ...nothingConfirmed(changes), lacksRequest: true };
+    this.send(to, { case: "confirmed", value }, nowMs);
   }
 
   /** Tells the backup that this pod is about to be its primary. */
@@ -118,4 +125,8 @@ export class PodOutbox {
     const reply = { kind: "refused", refusal } as const;
     for (const call of calls) this.#effects.push({ type: "reply", call, reply });
   }
+}
+
+function nothingConfirmed({ version, records }: Changes): Confirmed {
+  return confirmedMessage(version?.primarySince ?? 0, records?.stream ?? 0, 0);
 }

@@ -91,6 +91,14 @@ export class Replica {
     return index === 1 && base === undefined;
   }
 
+  /** Whether the message is the first of a new stream, or the next one of the present stream. */
+  isNext({ index, version, records }: Changes): boolean {
+    const stream = this.#stream;
+    const isSame =
+      stream?.primarySince === version?.primarySince && stream?.number === records?.stream;
+    return index === 1 + (isSame ? (stream?.index ?? 0) : 0);
+  }
+
   /** @returns undefined if the message belongs to no stream that this pod follows. */
   receive(changes: Changes, term: Term, nowMs: number): Confirmed | undefined {
     const { records, version, index } = changes;

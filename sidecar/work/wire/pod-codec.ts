@@ -69,6 +69,7 @@ function isValidChanges(changes: Changes): boolean {
   const { records, version, base, index, proposedIn, lastSequence, lastOutcome } = changes;
   return (
     [index, proposedIn, lastSequence, lastOutcome].every(isCounter) &&
+    changes.forwardedNumbers.every(isCounter) &&
     isValidCharge(changes.charge) &&
     isValidVersion(version) &&
     isValidVersion(base ?? version) &&

@@ -36,10 +36,26 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "backup-forgets-a-large-request",
-    checker: "one-id",
+    checker: "request",
     file: `${folder}replica.ts`,
     from: "sent.hasSameRequest ?",
     to: "false ?",
+  },
+  {
+    name: "backup-confirms-a-request-that-it-lacks",
+    checker: "request",
+    firstSeed: 42,
+    file: `${folder}forwarded-requests.ts`,
+    from: "add?.id !== job.id) return false;",
+    to: "add?.id !== job.id) return true;",
+  },
+  {
+    name: "lacking-request-is-not-sent",
+    checker: "wait",
+    firstSeed: 10,
+    file: `${folder}queue-pod.ts`,
+    from: "this.#role.primary?.resend(from.nodeId) ?? []",
+    to: "[]",
   },
   {
     name: "former-primary-is-confirmed",

@@ -140,6 +140,10 @@ export class Promises {
     this.awaitOutcome(caller, reply.id);
   }
 
+  addCancelled(call: Call): void {
+    this.#calls.delete(call);
+  }
+
   awaitOutcome(caller: Caller, id: string): void {
     this.#awaited.set(caller, (this.#awaited.get(caller) ?? new Set<string>()).add(id));
   }

@@ -22,6 +22,8 @@ export interface Dependencies extends SidecarComponents {
   readonly gatherMs: number;
   /** Large requests spread the changes of one tick over several messages. */
   readonly requestBytes: number;
+  /** Most callers go away at once, so a backup lacks requests that it has forwarded. */
+  readonly cancelsAdds?: boolean;
   /** Whether programs ask for an outcome only when they have the job id. */
   readonly watchesLate: boolean;
   /** Each primary believes that its pair has many other queues, and soon moves this one. */

@@ -77,6 +77,7 @@ function run(
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
     gatherMs: random.pick([0, 2, 20]),
     requestBytes: seed % 8 === 2 && !hasShortJobs && options.queue.maxBytes > 1_024 ? 140_000 : 2,
+    cancelsAdds: seed % 16 === 10,
     isEncoded: seed % 32 === 1,
     watchesLate: seed % 10 === 6,
     isCrowded: seed % 6 === 5,

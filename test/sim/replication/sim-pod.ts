@@ -168,7 +168,12 @@ export class SimPod extends CheckedPod {
     this.#calls.set(this.#lastNumber, this.#dependencies.promises.addBegan(job, this));
     const request = new Uint8Array(this.#dependencies.requestBytes);
     request.set([job.number >> 8, job.number]);
-    this.handle({ type: "add", call: this.#lastNumber, request, options, caller });
+    const call = this.#lastNumber;
+    this.handle({ type: "add", call, request, options, caller });
+    if (this.#dependencies.cancelsAdds === true && job.number % 3 !== 0) {
+      const afterMs = this.#dependencies.gatherMs + 1;
+      this.world.after(afterMs, () => this.run(() => this.#cancelAdd(call)));
+    }
   }
 
   /** The records of a fill take time. Later changes are few, and take none. */
@@ -180,6 +185,15 @@ export class SimPod extends CheckedPod {
     if (records.isCaughtUp) this.#fills.delete(to);
     const recordsMs = records.records.length * this.#dependencies.recordMs;
     return { transferMs: Math.min(maxFillMessageMs, recordsMs) };
+  }
+
+  /** The caller goes away, unless it has its response. The job may exist all the same. */
+  #cancelAdd(number: number): void {
+    const call = this.#calls.get(number);
+    if (call === undefined) return;
+    this.#calls.delete(number);
+    this.#dependencies.promises.addCancelled(call);
+    this.handle({ type: "addCancelled", call: number });
   }
 
   #endIfDrained(): void {

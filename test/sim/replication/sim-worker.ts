@@ -112,6 +112,9 @@ export class SimWorker extends SimSidecar {
     const { lease, request } = pulled;
     const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
     const isScheduled = isRun(pulled);
+    if (!isScheduled && request.length !== this.#dependencies.requestBytes) {
+      throw new Violation("request", `${this.id} got a request of ${String(request.length)} bytes`);
+    }
     const job = isScheduled ? promises.jobOfRun(pulled) : promises.jobs[number];
     if (job === undefined) throw new Error("a worker got a request that nobody added");
     world.note(() => `${this.id} runs job ${String(job.number)}`);
