@@ -6,6 +6,8 @@ import type * as Sdk from "../../../clients/typescript/index.ts";
 
 export interface Job {
   readonly text: string;
+  /** A payload of many small values. They cost much more to validate and to parse than `text`. */
+  readonly records?: readonly object[];
   /** When its add was called, on the machine's monotonic clock. */
   readonly addedAtMs?: number;
   /** These three are those of floods.ts. */

@@ -1,8 +1,9 @@
 /**
  * The default queue beside BullMQ, whose Redis has no replica, no TLS and no disk. Jobs are JSON.
  * The part `slots` drains jobs that sleep. The part `sizes` adds and drains jobs that do nothing.
+ * Their payload is one string, or small records. With `BEFORE`, it also compares the two checkouts.
  */
-import { ratio } from "../report.ts";
+import { type BenchRatio, ratio } from "../report.ts";
 import type { Figures, Part } from "../sessions/part.ts";
 import { measurePickup, type QueueSystem, startRival, startSpillways } from "./queue-system.ts";
 import { addRoundTrip } from "./round-trip.ts";
@@ -17,10 +18,19 @@ const sleeps = [
   { title: "+1 ms: jobs of 1 to 80 ms, 8 slots", slots: 8, runsMs: varyingMs, count: 400 },
 ] as const;
 
+/** `add` and `drain` are the goals for the rates ÷ those of `BEFORE`. */
 const backlogs = [
-  { size: "128 bytes", sizeBytes: 128, count: 15_000 },
-  { size: "5 KB", sizeBytes: 5_000, count: 5_000 },
-  { size: "50 KB", sizeBytes: 50_000, count: 1_000 },
+  { size: "128 bytes", sizeBytes: 128, count: 15_000, add: 0.95, drain: 0.95 },
+  { size: "5 KB", sizeBytes: 5_000, count: 5_000, add: 1.25, drain: 0.95 },
+  { size: "50 KB", sizeBytes: 50_000, count: 1_000, add: 1.5, drain: 1.25 },
+  {
+    size: "50 KB of records",
+    sizeBytes: 50_000,
+    count: 1_000,
+    add: 2,
+    drain: 1.25,
+    hasRecords: true,
+  },
 ] as const;
 
 async function start(stack: AsyncDisposableStack): Promise<QueueSystem[]> {
@@ -30,6 +40,11 @@ async function start(stack: AsyncDisposableStack): Promise<QueueSystem[]> {
 function besideBullMq(figures: Figures, title: string, least: number) {
   const share = figures.median(title, "spillway") / figures.median(title, "bullmq");
   return ratio(`${title} ÷ BullMQ`, share, `>= ${least}`);
+}
+
+function besideBefore(figures: Figures, title: string, least: number) {
+  const share = figures.median(title, "spillway") / figures.median(title, "before");
+  return ratio(`${title} ÷ before`, share, `>= ${least}`);
 }
 
 export const slots: Part<Plan> = async (plan, figures) => {
@@ -62,12 +77,16 @@ export const slots: Part<Plan> = async (plan, figures) => {
 export const sizes: Part<Plan> = async (plan, figures) => {
   await using stack = new AsyncDisposableStack();
   const systems = await start(stack);
-  for (const { size, sizeBytes, count: usual } of backlogs) {
-    const count = plan.share * usual;
+  const ratios: BenchRatio[] = [];
+  for (const { size, add, drain, ...backlog } of backlogs) {
+    const count = plan.share * backlog.count;
+    const titles = { add: `bulk add of ${size}`, drain: `drain of ${size}` };
     await inRounds(plan, figures, systems, async (system, own) => {
-      await system.measureRate(own, `bulk add of ${size}`, "fill", { count, sizeBytes });
-      await system.measureRate(own, `drain of ${size}`, "drain", { count, slots: 16 });
+      await system.measureRate(own, titles.add, "fill", { ...backlog, count });
+      await system.measureRate(own, titles.drain, "drain", { count, slots: 16 });
     });
+    if (!process.env["BEFORE"]) continue;
+    ratios.push(besideBefore(figures, titles.add, add), besideBefore(figures, titles.drain, drain));
   }
-  return [besideBullMq(figures, "drain of 50 KB", 0.7)];
+  return [besideBullMq(figures, "drain of 50 KB", 0.7), ...ratios];
 };

@@ -1,5 +1,5 @@
 /** `program.ts CLIENT SETUP` is a producer or a worker. It runs the commands of its parent. */
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomInt } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { atRate, type Rate } from "../sessions/load.ts";
@@ -21,17 +21,36 @@ function jobOf(sizeBytes: number): Job {
   return { text: randomBytes(length).toString("base64").slice(0, length) };
 }
 
+/** Like `jobOf`, but nearly all of it is records of about 100 bytes, with five fields each. */
+function jobOfRecords(sizeBytes: number): Job {
+  const records = Array.from({ length: Math.floor(sizeBytes / 102) }, (_, index) => ({
+    id: 100_000 + index,
+    name: randomBytes(6).toString("hex"),
+    email: `${randomBytes(5).toString("hex")}@example.com`,
+    isActive: index % 2 === 0,
+    score: randomInt(100_000) / 100,
+  }));
+  const recordsBytes = JSON.stringify({ records }).length - "}".length;
+  return { ...jobOf(sizeBytes - recordsBytes), records };
+}
+
+interface Backlog {
+  readonly count: number;
+  readonly sizeBytes: number;
+  readonly hasRecords?: boolean | undefined;
+  readonly tenants?: number | undefined;
+}
+
 const commands = {
   ...floodCommands(client, setup.queues),
   ...trialCommands(client),
   ...commitCommands(client, setup.queues),
 
   /** Adds jobs to the first queue, of `tenants` tenants in turn. @returns the jobs per second. */
-  async fill(backlog: { count: number; sizeBytes: number; tenants?: number | undefined }) {
-    const { count, sizeBytes, tenants } = backlog;
+  async fill({ count, sizeBytes, hasRecords, tenants }: Backlog) {
     let added = 0;
     const optionsOf = tenants ? () => ({ tenant: `tenant-${added++ % tenants}` }) : undefined;
-    const job = jobOf(sizeBytes);
+    const job = hasRecords ? jobOfRecords(sizeBytes) : jobOf(sizeBytes);
     const startMs = nowMs();
     const pageJobs = Math.min(page.jobs, Math.ceil(page.bytes / sizeBytes));
     for (let left = count; left > 0; left -= pageJobs) {
