@@ -81,6 +81,14 @@ const promises: Record<string, (running: Running) => Promise<void>> = {
     await eventually(async () => (await other.get("dora")) === undefined);
     expect(await one.getEntry("cleo")).toMatchObject({ version: before?.version });
   },
+  "a touch shortens a session that another pod has prolonged": async ({ one, other }) => {
+    const ttlMs = 1_800_000;
+    await one.set("jo", "signed in", { ttlMs });
+    await cacheAt(one, "jo");
+    await other.touch("jo", { ttlMs: 10 * ttlMs });
+    await one.touch("jo", { ttlMs });
+    expect((await other.getEntry("jo"))?.ttlMs).toBeLessThan(2 * ttlMs);
+  },
   "a revoked id takes no more writes": async ({ one, other }) => {
     await one.set("eve", "signed in");
     await other.revoke({ id: "eve" });

@@ -192,7 +192,7 @@ export function afterExpire(
   const { nowMs, lifetime } = context;
   const expiresAtMs = Math.min(nowMs + (ownTtlMs ?? lifetime.ttlMs), found.hardExpiresAtMs);
   const next = { ...found, expiresAtMs, formerExpiryMs: latestExpiryMs(found), ownTtlMs };
-  // Cache entries that still have the TTL must be invalidated, because their hits send no touch.
+  // The new version tells a RENAME in progress that its copy must not have the TTL.
   if (ownTtlMs === undefined) return { ...next, version: nextVersion(context) };
   if (expiresAtMs === found.expiresAtMs && found.ownTtlMs !== undefined) return found;
   // Among records of one version the later expiry wins, so any other needs a new version.

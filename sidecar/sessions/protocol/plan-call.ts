@@ -1,5 +1,5 @@
 /** Decides what one call does to the record of its key. */
-import { compareStamps, isExpected, noStamp, stampMs } from "../../../runtime/pure/stamp.ts";
+import { isExpected, noStamp, stampMs } from "../../../runtime/pure/stamp.ts";
 import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../store/records/index.ts";
 import {
   tombstoneOf,
@@ -27,10 +27,10 @@ export interface Plan {
   /** To be stored under the current term. Absent: the record stays as it is. */
   readonly record?: SessionRecord | undefined;
   /**
-   * `none`: programs see no change, so the call may be repeated. `expiry`: the session lives
-   * longer, and cache entries stay right. `version`: they must be invalidated.
+   * Whether programs can see a change, if only of the expiry. Cache entries must then be
+   * invalidated. Otherwise the call may be repeated.
    */
-  readonly changes: "none" | "expiry" | "version";
+  readonly isChange: boolean;
 }
 
 /** A touch that would add less than this share of the time to live is not replicated. */
@@ -51,9 +51,8 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   if (record === undefined) {
     // A write that failed in an earlier term may remain at one owner. This keeps it from surfacing.
     const rewritten = found === undefined || isCommitted ? undefined : { ...found, term };
-    return { result, record: rewritten, changes: "none" };
+    return { result, record: rewritten, isChange: false };
   }
-  const isSameVersion = found !== undefined && compareStamps(found.version, record.version) === 0;
   const earlierTags = [...(found?.tags ?? []), ...((isCommitted ? [] : found?.formerTags) ?? [])];
   const isUnlisted = (tag: string): boolean =>
     record.tags?.includes(tag) !== true && findRetained(record, tag, context.nowMs) === undefined;
@@ -62,7 +61,7 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   );
   if (found !== undefined && lostTags.length > maxFormerTags) {
     // Once `found` is committed, its former tags are gone for good. The front sends the call again.
-    return { result: { type: "moved" }, record: { ...found, term }, changes: "none" };
+    return { result: { type: "moved" }, record: { ...found, term }, isChange: false };
   }
   // A renewal drops the retained tags, and it may fail too. They get the room that is left.
   const dropped = found?.retainedTags
@@ -72,14 +71,10 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
     ? [...new Set([...lostTags, ...dropped])].slice(0, maxFormerTags)
     : lostTags;
   const formerExpiryMs = found && latestExpiryMs(found);
-  return {
-    result,
-    record: { ...record, term, formerTags, formerExpiryMs },
-    changes: isSameVersion ? "expiry" : "version",
-  };
+  return { result, record: { ...record, term, formerTags, formerExpiryMs }, isChange: true };
 }
 
-function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
+function decide(call: KeyCall, context: RecordContext): Omit<Plan, "isChange"> {
   const { found, nowMs } = context;
   switch (call.type) {
     case "read":
@@ -131,7 +126,7 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "changes"> {
 function decideRetain(
   { tags, expected, prefixes }: Extract<KeyCall, { type: "retain" }>,
   context: RecordContext,
-): Omit<Plan, "changes"> {
+): Omit<Plan, "isChange"> {
   const { found, nowMs } = context;
   const live = isAlive(found, nowMs) ? found : undefined;
   if (expected !== undefined && !isExpected(live?.version ?? noStamp, expected)) {
@@ -147,7 +142,7 @@ function decideRetain(
 function decideChange(
   call: Extract<KeyCall, { type: "change" }>,
   context: RecordContext,
-): Omit<Plan, "changes"> {
+): Omit<Plan, "isChange"> {
   const { found, nowMs } = context;
   const applied = applyChange(call, context);
   if (applied === undefined) return { result: { type: "refused", reason: "large" } };
@@ -166,7 +161,7 @@ function decideChange(
 function decideEnd(
   call: Extract<KeyCall, { type: "end" }>,
   context: RecordContext,
-): Omit<Plan, "changes"> {
+): Omit<Plan, "isChange"> {
   const { found, nowMs } = context;
   const { revokes, ifTagged: tag } = call;
   const wasAlive = isAlive(found, nowMs);

@@ -5,7 +5,8 @@
  * A call *loads* its record, and checks that its term still lasts. If it changes the record, it
  * then *stores* the new one and invalidates the holders at the same time, and responds after both.
  * Reads wait in the same queue, so nobody sees a record before the write of it could be
- * acknowledged.
+ * acknowledged. A longer life is a change too: a front that still knew the former expiry would
+ * take a touch back to it for a small one, and skip it.
  *
  * **Overload.** Calls queue here, where waiting is harmless. If they queued with the votes and
  * acknowledgements, the delay would make primaries lose their terms.
@@ -249,7 +250,7 @@ export class Primary implements BackendClient {
     this.#countSlots(running, plan.record.value?.length ?? 0);
     this.#lastVersion = laterStamp(this.#lastVersion, plan.record.version);
     emit({ type: "store", entry: [key, plan.record], term, over: found.record });
-    if (plan.changes !== "version") return;
+    if (!plan.isChange) return;
     running.isInvalidated = false;
     const onDone = (atMs: number): void => {
       running.isInvalidated = true;
@@ -294,7 +295,7 @@ export class Primary implements BackendClient {
     }
     const sizeBytes = resultBytesOf(result);
     if (sizeBytes <= maxResponseBytes) return result === plan.result ? plan : { ...plan, result };
-    return { result: { type: "oversized", sizeBytes }, changes: "none" };
+    return { result: { type: "oversized", sizeBytes }, isChange: false };
   }
 
   #countSlots(running: Running, valueBytes: number): void {
@@ -434,7 +435,7 @@ function costOf(call: KeyCall): number {
 }
 
 /** A call that has changed nothing that programs can see may be sent again. */
-function failureOf({ changes }: Plan, stored: Exclude<Stored, "stored">): CallResult {
-  if (changes === "none" || stored === "rejected") return moved;
+function failureOf({ isChange }: Plan, stored: Exclude<Stored, "stored">): CallResult {
+  if (!isChange || stored === "rejected") return moved;
   return stored === "unknown" ? { type: "unknown" } : { type: "refused", reason: stored };
 }

@@ -170,7 +170,7 @@ export const sessionsBreaks: readonly SourceBreak[] = [
     file: `${engine}primary.ts`,
     from: "if (queue !== undefined) queue.push(running);",
     to:
-      'if (call.type === "read" && this.#running.get(call.key)?.plan?.changes === "version") {\n' +
+      'if (call.type === "read" && this.#running.get(call.key)?.plan?.isChange) {\n' +
       "      const { record } = this.#running.get(call.key)?.plan ?? {};\n" +
       "      const context = { found: record, nowMs: this.#options.epochMsOf(nowMs) };\n" +
       "      const { result } = planCall(call, 0, context);\n" +

@@ -27,14 +27,10 @@ const field = (name: string): Operation => ({
 });
 const { record: stored } = change([set(50_000)]);
 
-test("EXPIRE is exact to the millisecond, and only a shorter TTL invalidates", () => {
-  expect(change([expire(50_001)], stored)).toMatchObject({
-    changes: "expiry",
-    record: { expiresAtMs: 50_001 },
-  });
-  expect(change([expire(49_999)], stored)).toMatchObject({
-    changes: "version",
-    record: { expiresAtMs: 49_999 },
+test.for([50_001, 49_999])("EXPIRE to %i ms is exact, and invalidates", (ttlMs) => {
+  expect(change([expire(ttlMs)], stored)).toMatchObject({
+    isChange: true,
+    record: { expiresAtMs: ttlMs },
   });
 });
 
@@ -58,7 +54,7 @@ test("a key without a TTL reports none, until it gets one", () => {
 test("taking a TTL away starts the idle timeout, and invalidates", () => {
   const persist: Operation = { type: "persist" };
   expect(change([persist, persist, { type: "ttl" }], stored, 1_000)).toMatchObject({
-    changes: "version",
+    isChange: true,
     record: { expiresAtMs: 101_000, ownTtlMs: undefined },
     result: { outcomes: [1, 0, -1] },
   });
@@ -87,7 +83,7 @@ test("a change that makes a value too large has no effect, but an oversized valu
     refused,
   );
   const large = stored && { ...stored, value: new Uint8Array(30) };
-  expect(change([{ type: "set", value: new Uint8Array(25) }], large).changes).toBe("version");
+  expect(change([{ type: "set", value: new Uint8Array(25) }], large).isChange).toBe(true);
 });
 
 test("a record has its kind and its prefixes", () => {

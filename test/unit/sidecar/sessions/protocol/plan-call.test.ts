@@ -32,14 +32,16 @@ const crowded = session && {
 test("a touch that extends the TTL keeps the version, and a small extension stores nothing", () => {
   const late = plan({ type: "touch", key }, session, { nowMs: 20_000 });
   expect(late).toMatchObject({
-    changes: "expiry",
+    isChange: true,
     record: { version: session?.version, expiresAtMs: 120_000 },
   });
   expect(plan({ type: "touch", key }, session, { nowMs: 5_000 }).record).toBeUndefined();
 });
 
 test("a touch that shortens the TTL is a write", () => {
-  expect(plan({ type: "touch", key, ttlMs: 10 }, session).changes).toBe("version");
+  const { record } = plan({ type: "touch", key, ttlMs: 10 }, session);
+  expect(record?.expiresAtMs).toBe(10);
+  expect(record?.version).not.toEqual(session?.version);
 });
 
 test("a background touch only extends, and only a session without a TTL", () => {

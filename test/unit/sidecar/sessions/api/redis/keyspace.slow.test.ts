@@ -43,11 +43,10 @@ async function startFronts(maxStalenessMs = 0) {
   return { rig, one: frontOf(rig, "web-0"), other: frontOf(rig, "web-1") };
 }
 
-test("a cache entry that has expired is a miss, because another pod may have extended the key", async () => {
+test("a key lives for as long as another pod has extended it", async () => {
   const { rig, one, other } = await startFronts();
   await one.apply("k", set("a", 2_000));
   await other.apply("k", { type: "expire", ttlMs: 5_000 });
-  expect(one.keyspace.readCached(one.keyOf("k"))).toBeDefined();
   await rig.cluster.time.elapse(3_000);
   expect(await one.apply("k", plainRead)).toBe("a");
   await rig.cluster.time.elapse(2_000);
@@ -100,6 +99,7 @@ test("a hit does not extend a key that another pod has given a TTL", async () =>
   const { rig, one, other } = await startFronts();
   await one.apply("k", set("a"));
   await other.apply("k", { type: "expire", ttlMs: idleMs + 1_000 });
+  await one.apply("k", plainRead);
   await rig.cluster.time.elapse(idleMs / 2);
   // The front rests by now. Misses of other keys renew its leases.
   for (let key = 0; key < 20; key += 1) await one.apply(`other ${key}`, plainRead);
