@@ -206,6 +206,13 @@ export const mutations: readonly Mutation[] = [
     to: "void partition;",
   },
   {
+    name: "generation-goes-back-with-the-date",
+    checker: "test/unit/sidecar/sessions/ring/owner.slow.test.ts",
+    file: "sidecar/sessions/ring/owner.ts",
+    from: "state.last?.generation ?? 0",
+    to: "0",
+  },
+  {
     name: "failed-write-keeps-the-term",
     checker: "test/unit/sidecar/sessions/protocol/primary.test.ts",
     file: "sidecar/sessions/protocol/primary.ts",

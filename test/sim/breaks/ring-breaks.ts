@@ -6,7 +6,7 @@ const ring = "sidecar/sessions/ring/";
  * Each rule of replication, restarts and fencing taken away, with the checker that must notice.
  * Rules whose harm needs minutes or a very rare schedule have tests of their own in
  * `test/unit/sidecar`: hints, the periodic repair, the deletion of others' records, the saved
- * epoch, and the silence of a replaced pod.
+ * epoch, the silence of a replaced pod, and a generation that grows although the date goes back.
  */
 export const ringBreaks: readonly SourceBreak[] = [
   {
@@ -112,14 +112,6 @@ export const ringBreaks: readonly SourceBreak[] = [
     firstSeed: 73,
   },
   {
-    name: "generation-goes-back-with-the-date",
-    checker: "recovery",
-    file: `${ring}owner.ts`,
-    from: "state.last?.generation ?? 0",
-    to: "0",
-    firstSeed: 93_631_147,
-  },
-  {
     name: "in-sync-marked-before-the-copy",
     checker: "replicas",
     file: `${ring}anti-entropy.ts`,
@@ -189,7 +181,7 @@ export const ringBreaks: readonly SourceBreak[] = [
     file: "test/sim/sessions/power-cuts.ts",
     from: "pod.disk = flushed.snapshot();",
     to: "pod.disk = Object.assign(flushed.snapshot(), { saved: pod.disk.saved });",
-    firstSeed: 11_011,
+    firstSeed: 53_011,
   },
   {
     name: "loss-not-reported",
