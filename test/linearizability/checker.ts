@@ -192,6 +192,7 @@ function apply(state: State, operation: Operation): State | undefined {
     case "put": {
       const { value, ttlMs = Infinity, isTagged = false } = operation;
       const tag = isTagged ? "current" : "none";
+      if (operation.isSkipped === true) return { value, tag, ...afterTouch(operation, ttlMs) };
       return { value, tag, aliveUntilMs: startMs + ttlMs, goneAfterMs: endMs + ttlMs };
     }
     case "cas": {
@@ -217,9 +218,14 @@ function apply(state: State, operation: Operation): State | undefined {
     case "touch": {
       const exists = state.value !== null;
       if (exists !== (isUnknown || operation.succeeded)) return undefined;
-      const aliveUntilMs = startMs + touch.leastShare * operation.ttlMs;
-      const goneAfterMs = endMs + operation.ttlMs + touch.extraMs;
-      return exists ? { ...state, aliveUntilMs, goneAfterMs } : state;
+      return exists ? { ...state, ...afterTouch(operation, operation.ttlMs) } : state;
     }
   }
+}
+
+function afterTouch({ startMs, endMs }: Operation, ttlMs: number) {
+  return {
+    aliveUntilMs: startMs + touch.leastShare * ttlMs,
+    goneAfterMs: (endMs ?? Infinity) + ttlMs + touch.extraMs,
+  };
 }

@@ -128,6 +128,30 @@ async function outlivePrimary({ tier, users }: Running): Promise<void> {
   expect(tier.crashes).toEqual([]);
 }
 
+async function saveUnchanged({ tier }: Running): Promise<void> {
+  const connect = (front: string): Redis => {
+    const redis = new Redis(tier.redisSocketOf(front));
+    onTestFinished(() => redis.disconnect());
+    return redis;
+  };
+  const [one, other] = [connect("web-0"), connect("web-1")];
+  const session = '{"user":"kim"}';
+  const save = () => one.set("kim", session, "EX", 1_800);
+  // A stored save raises the TTL. A new primary may recall the first cache entries.
+  await eventually(async () => {
+    await save();
+    await eventually(async () => (await other.pttl("kim")) < 1_799_500);
+    await save();
+    return (await other.pttl("kim")) < 1_799_500;
+  });
+  await other.expire("kim", 18_000);
+  await save();
+  expect(await other.ttl("kim")).toBeLessThanOrEqual(1_800);
+  expect(await other.call("SPILLWAY.REVOKE", "kim")).toBe(1);
+  await save();
+  expect([await one.get("kim"), await one.expire("kim", 1_800)]).toEqual([null, 0]);
+}
+
 /** The two sources of a session's tags. Each is tested with one way to revoke. */
 const settings = {
   tagsOf: ({ one, other }: Running): RaceSetting => ({
@@ -164,6 +188,10 @@ export function testContract(
     for (const end of ends.toReversed()) await end();
   });
   test.each(Object.entries(promises))("%s", (_name, check) => check(running));
+  if (hasRedis) {
+    test("an unchanged save is skipped, but not after a new expiry or a revocation", () =>
+      saveUnchanged(running));
+  }
 
   const sources = hasRedis ? (["tagsOf", "redis.tags"] as const) : (["tagsOf"] as const);
   const variants = sources.flatMap((source) => [

@@ -7,9 +7,9 @@ import { Semaphore } from "../../../runtime/semaphore.ts";
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import { maxTags } from "../store/records/index.ts";
-import type { SessionResult } from "../protocol/messages.ts";
-import { type Change, isRead, type KeyValue } from "../protocol/operations.ts";
+import { type Change, isRead, type KeyValue, type Operation } from "../protocol/operations.ts";
 import { isWorthTouching } from "../protocol/plan-call.ts";
+import { isRedundant, type KeyLifetime } from "../protocol/redundant-writes.ts";
 import { callTimeoutMs, type RouterResult } from "../protocol/router.ts";
 import { expectedStamp } from "../local/session-calls.ts";
 import { handleOf, handlePattern, keyOfHandle } from "../keys/session-handles.ts";
@@ -52,8 +52,6 @@ export interface SharedTierOptions extends FrontOptions {
   /** `spec.indexes`. @default none */
   readonly indexes?: SessionTierSettings["indexes"];
 }
-
-type KeyLifetime = Pick<SessionResult, "expiresInMs" | "hardExpiresInMs" | "ownTtlMs">;
 
 const handleRegExp = new RegExp(handlePattern);
 
@@ -151,6 +149,12 @@ export class SharedTier implements TierSessions {
     const found = table?.getCachedKey(id, mayBeStale ? this.#maxStalenessMs : 0);
     if (table !== undefined && found !== undefined) this.#keepAlive(id, table.readKeyLifetime);
     return found;
+  }
+
+  /** Whether the table shows that an operation need not be sent. */
+  isRedundant(id: string, operation: Operation): boolean {
+    const cached = this.#host.table?.peekCachedKey(id);
+    return cached !== undefined && isRedundant(operation, cached);
   }
 
   /** Has the primary of a session apply operations. It never rejects. */

@@ -322,6 +322,15 @@ export class SharedTable {
     return value && { value, isHash: table.readIsHash };
   }
 
+  /** A string or a hash with its approximate lifetime, for a write. It counts no hit. */
+  peekCachedKey(id: string) {
+    if (!this.#isReady()) return undefined;
+    const { table, key } = this.#attachment;
+    key.load(id);
+    const value = table.peekCached(key);
+    return value && { value, isHash: table.readIsHash, ...this.readKeyLifetime };
+  }
+
   /** The approximate lifetime of the key that `getCachedKey` returned last. */
   get readKeyLifetime() {
     const { remainingMs, slackMs, ownTtlMs } = this.#attachment.table.readLifetime;

@@ -197,6 +197,11 @@ export class SessionTable<Value extends Uint8Array> {
     return this.#value;
   }
 
+  /** Like `getCached` with `acceptsHash` and a lease that lasts, but it counts no hit. */
+  peekCached(key: TableKey): Value | undefined {
+    return this.#read(key, this.#machineClock.nowMs(), "all", 0) === true ? this.#value : undefined;
+  }
+
   /** `readLifetime` of a cache entry. */
   cachedLifetime(key: TableKey, staleMs: number) {
     if (this.#read(key, this.#machineClock.nowMs(), "nothing", staleMs) !== true) return undefined;

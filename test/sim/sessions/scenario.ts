@@ -14,6 +14,7 @@
  * (power-cuts.ts): those with the remainder 16 on a calm network, and those with 11 in a storm.
  * Fronts rest at random moments in the seeds that end in 250 to 499, or in 750 to 999. In those
  * that end in 200 to 299, sessions are also renewed while their tag is revoked (renewals.ts).
+ * In those that end in 300 to 399, fronts skip the writes that change next to nothing (resaves.ts).
  * Seeds that end in 35 have a burst on slow processors (burst.ts) in place of their single fault.
  * In those whose hundreds are odd, the members change meanwhile. In the seeds that end in 70 to 99,
  * half of the values are too large to cache.
@@ -36,7 +37,7 @@
  * - `lost-value`: 5 s after a Valkey has lost a value, no front serves it.
  *
  * With a Valkey, the faults of server-faults.ts are added to all of these. They lose no key that
- * is reserved or renewed.
+ * is reserved, renewed or resaved.
  */
 import { sessionTierSettings } from "../../../resources/settings/index.ts";
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
@@ -55,6 +56,7 @@ import { PowerCuts } from "./power-cuts.ts";
 import { Primaries } from "./primaries.ts";
 import { type Key, Observations, Program } from "./program.ts";
 import { raceRenewals, renewedPrefix } from "./renewals.ts";
+import { raceResaves, resavedPrefix } from "./resaves.ts";
 import { raceReservations } from "./reservations.ts";
 import { Replicas } from "./replicas.ts";
 import { epochMsOf, type Limits, ReliefPods, type Simulation } from "./relief-pods.ts";
@@ -66,6 +68,8 @@ export interface SessionsFacts {
   /** The history of the keys that Porcupine's model covers. */
   readonly registers: readonly Operation[];
   readonly hits: number;
+  /** The saves that a front has answered from its cache. */
+  readonly skippedSaves: number;
   readonly unknown: number;
   readonly epochs: number;
   /** How many members lost power together, for each power cut. */
@@ -225,6 +229,7 @@ class Run {
         ({ key }) => this.#registers.includes(key) || key.startsWith(renewedPrefix),
       ),
       hits: seen.hits,
+      skippedSaves: history.filter((it) => it.kind === "put" && it.isSkipped === true).length,
       unknown: history.filter(({ endMs }) => endMs === null).length,
       epochs: this.#tier.epoch.number - 1,
       powerCuts: this.#powerCuts?.sizes ?? [],
@@ -254,9 +259,10 @@ class Run {
   #startPrograms(keys: readonly Key[]): void {
     const { random, server } = this.#simulation;
     if (!this.#hasWrongClocks) this.#serverFaults?.watchQuietKey();
-    if (server) server.isDurable = (key) => /^(?:reserved|renewed)-/.test(key);
+    if (server) server.isDurable = (key) => /^(?:reserved|renewed|resaved)-/.test(key);
     if (hasLimits(this.#seed)) raceReservations(this.#simulation, this.#fronts);
     if (hasRenewals(this.#seed)) raceRenewals(this.#simulation, this.#fronts, this.#seen.history);
+    if (hasResaves(this.#seed)) raceResaves(this.#simulation, this.#fronts, this.#seen.history);
     for (const [index, front] of this.#fronts.entries()) {
       if (this.#kind % 500 >= 250) front.restAtRandom();
       // A front that never writes keeps its entries for long.
@@ -297,7 +303,8 @@ class Run {
       if (entry === undefined) continue;
       this.#primaries.checkUsable(entry);
       // An expired record is not copied.
-      if (!this.#expiring.includes(key) && this.#powerCuts?.mayShowLost(key) !== true)
+      const expires = this.#expiring.includes(key) || key.startsWith(resavedPrefix);
+      if (!expires && this.#powerCuts?.mayShowLost(key) !== true)
         this.#replicas.shown(key, entry.version);
       if (!this.#keys.some(({ name }) => name === key)) continue;
       const client = front.process.name;
@@ -412,8 +419,16 @@ function hasBurst(seed: number): boolean {
 }
 
 /** Wrong clocks and power cuts would need a weaker model. */
+function mayRace(seed: number): boolean {
+  return seed % 5 !== 4 && !hasPowerCuts(seed);
+}
+
 function hasRenewals(seed: number): boolean {
-  return Math.floor(seed / 100) % 10 === 2 && seed % 5 !== 4 && !hasPowerCuts(seed);
+  return Math.floor(seed / 100) % 10 === 2 && mayRace(seed);
+}
+
+function hasResaves(seed: number): boolean {
+  return Math.floor(seed / 100) % 10 === 3 && mayRace(seed);
 }
 
 function hasLargeValues(seed: number): boolean {
@@ -446,7 +461,8 @@ function extremesOf(seed: number): Partial<Simulation> {
   const maxInFlight = Math.ceil((4 * 1_048_576) / table.entrySizeBytes);
   const limits = { ...limitsOf(seed), maxInFlight, window: Math.min(1_024, maxInFlight) };
   // The checkers of these runs assume that a session without a TTL stays.
-  const mustStay = seed % 5 === 4 || [hasPowerCuts, hasRedis, hasRenewals].some((has) => has(seed));
+  const mustStay =
+    seed % 5 === 4 || [hasPowerCuts, hasRedis, hasRenewals, hasResaves].some((has) => has(seed));
   if (mustStay && ttl.idleMs < times.stormMs) return { limits };
   return { limits, lifetime: { ttlMs: ttl.idleMs, maxAgeMs: ttl.absoluteMs } };
 }

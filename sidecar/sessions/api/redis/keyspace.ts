@@ -39,7 +39,7 @@ export interface KeyspaceComponents {
 /** A read has failed. Any reply would be taken for "no session", so the connection is closed. */
 export class ReadFailure extends Error {}
 
-/** The only operation that the table may serve. */
+/** The only read that the table may serve. */
 export const plainRead: Operation = { type: "read" };
 /** The only operation that accepts a handle. */
 export const plainDelete: Operation = { type: "delete" };
@@ -112,6 +112,7 @@ export class Keyspace {
     const only = operations.length === 1 ? operations[0] : undefined;
     const cached = only === plainRead ? this.readCached(key) : undefined;
     if (cached !== undefined) return [cached];
+    if (only && key.id !== undefined && this.#tier.isRedundant(key.id, only)) return [1];
     const handle = only === plainDelete ? handleIn(key.text) : undefined;
     if (handle !== undefined) return [await this.#revoke(handle)];
     const { outcomes = [] } = await this.#change(key, operations);

@@ -6,6 +6,7 @@ import type { Operation } from "../../../../../sidecar/sessions/protocol/operati
 import { planCall } from "../../../../../sidecar/sessions/protocol/plan-call.ts";
 import {
   latestExpiryMs,
+  newerRecord,
   type SessionRecord,
 } from "../../../../../sidecar/sessions/store/records/index.ts";
 
@@ -32,6 +33,11 @@ test.for([50_001, 49_999])("EXPIRE to %i ms is exact, and invalidates", (ttlMs) 
     isChange: true,
     record: { expiresAtMs: ttlMs },
   });
+});
+
+test("a shorter TTL wins over the record with the later expiry", () => {
+  const { record } = change([expire(49_999)], stored);
+  expect(newerRecord(stored, record)).toBe(record);
 });
 
 test("a read stores nothing, so it extends nothing", () => {
