@@ -1,6 +1,6 @@
 /**
- * One replica of an Express app: `express-process.ts spillway SOCKET TIER` or `express-process.ts
- * redis PORT`. Only the store differs. It sends its port to the parent.
+ * One replica of an Express app: `express-process.ts spillway SOCKET TIER`, or `express-process.ts
+ * redis ADDRESS` with a port or a socket. Only the store differs. It sends its port to the parent.
  */
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -20,7 +20,10 @@ declare module "express-session" {
 
 async function openStore([kind, address = "", tier = ""]: readonly string[]): Promise<Store> {
   if (kind === "redis") {
-    const client = await createClient({ url: `redis://127.0.0.1:${address}` }).connect();
+    const socket = address.startsWith("/")
+      ? ({ path: address, tls: false } as const)
+      : { host: "127.0.0.1", port: Number(address) };
+    const client = await createClient({ socket }).connect();
     return new RedisStore({ client, prefix: "myapp:" });
   }
   const sessions = new SessionCacheManager({ sidecar: { socketPath: address, tier } });

@@ -21,17 +21,28 @@ const cases = [
   { requests: "Express, users stay at one replica", isSticky: true, goal: ">= 1.1" },
 ] as const;
 
-/** Starts both apps, and warms each up with this many requests. */
-export async function startApps(stack: AsyncDisposableStack, warmCalls: number) {
-  const fleet = stack.use(await Fleet.start({ fronts: 2 }));
+/**
+ * Starts both apps, and warms each up with this many requests.
+ * @param usesListener whether our app has connect-redis too, on the sockets of the Redis listeners.
+ */
+export async function startApps(
+  stack: AsyncDisposableStack,
+  warmCalls: number,
+  { usesListener = false } = {},
+) {
+  const spec = usesListener ? { redis: { port: 0 } } : {};
+  const fleet = stack.use(await Fleet.start({ fronts: 2, spec }));
   await fleet.connect(0);
   const sidecars = sdkClient(fleet, await fleet.connect(1)).pids;
   const redis = await startRedis((port, folder) => ["--port", String(port), "--dir", folder]);
   stack.defer(() => redis.close());
   const ours = stack.use(new App(sidecars));
   const theirs = stack.use(new App({ server: redis.pids }));
-  for (const { socketPath, tier } of [fleet.sidecarOf(0), fleet.sidecarOf(1)]) {
-    await ours.addReplica(["spillway", socketPath, tier]);
+  for (const front of fleet.tier.fronts) {
+    const { socketPath, tier } = fleet.tier.sidecarOf(front);
+    await ours.addReplica(
+      usesListener ? ["redis", fleet.tier.redisSocketOf(front)] : ["spillway", socketPath, tier],
+    );
     await theirs.addReplica(["redis", String(redis.setup.port)]);
   }
   const apps = Object.entries({ spillway: ours, "connect-redis": theirs });

@@ -1,7 +1,8 @@
 /**
  * The two Express apps of ../sessions/express.ts get 200 requests a second, and users switch
  * replicas on every request. The added latency is between an app and its store, and not between the
- * users and the app.
+ * users and the app. In the part `listener`, both apps have connect-redis, which sends an EXPIRE in
+ * each request that only reads. Ours reaches the Redis listener of its pod on a unix socket.
  */
 import { eventually } from "../../support/eventually.ts";
 import { socketCall } from "../../support/socket-client.ts";
@@ -9,25 +10,29 @@ import { cpuTimeUs } from "../cpu-time.ts";
 import { quantile } from "../quantile.ts";
 import { ratio } from "../report.ts";
 import { startApps } from "../sessions/express.ts";
-import { atRate } from "../sessions/load.ts";
-import type { Part } from "../sessions/part.ts";
+import { atRate, forEachIndex } from "../sessions/load.ts";
+import { activeSessions, type Figures, type Part } from "../sessions/part.ts";
 import { addRoundTrip } from "./round-trip.ts";
 import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 /** A table of this size has dropped a session when its user comes back. */
 const tinyEntryCount = 64;
 
-export const express: Part<Plan> = async (plan, figures) => {
-  await using stack = new AsyncDisposableStack();
-  const { fleet, ours, apps } = await startApps(stack, plan.share * 20_000);
+/** Starts both apps behind the added latency, and warms them up. */
+async function startRig(
+  stack: AsyncDisposableStack,
+  plan: Plan,
+  figures: Figures,
+  options?: Parameters<typeof startApps>[2],
+) {
+  const { fleet, ours, apps } = await startApps(stack, plan.share * 20_000, options);
   const ports = apps.flatMap(([, app]) => app.ports);
   stack.use(await addRoundTrip(0.5, figures, ports));
   const rate = { perSecond: 200, durationMs: plan.share * 3_000 };
   const warmUp = { ...rate, durationMs: warmUpMs(plan) };
   await Promise.all(apps.map(([, app]) => atRate(warmUp, () => app.request(2))));
-  const measure = (mix: string, writesEvery: number) =>
+  const measure = (title: string, writesEvery: number) =>
     inRounds({ ...plan, warmRounds: 0 }, figures, apps, async ([name, app], own) => {
-      const title = `+0.5 ms: Express, ${mix}`;
       const pids = Object.values(app.pids).flat();
       const beforeUs = cpuTimeUs(pids);
       const timesMs = await atRate(rate, () => app.request(writesEvery));
@@ -35,8 +40,14 @@ export const express: Part<Plan> = async (plan, figures) => {
       own.add(`${title}, p99`, name, "ms", quantile(timesMs, 0.99));
       own.add(`${title}, CPU`, name, "µs/request", (cpuTimeUs(pids) - beforeUs) / timesMs.length);
     });
-  await measure("1 request in 20 writes", 20);
-  await measure("every request writes", 1);
+  return { fleet, ours, apps, measure };
+}
+
+export const express: Part<Plan> = async (plan, figures) => {
+  await using stack = new AsyncDisposableStack();
+  const { fleet, ours, measure } = await startRig(stack, plan, figures);
+  await measure("+0.5 ms: Express, 1 request in 20 writes", 20);
+  await measure("+0.5 ms: Express, every request writes", 1);
   for (const front of fleet.tier.fronts) {
     await fleet.tier.resizeTable(front, tinyEntryCount);
     const { socketPath, tier } = fleet.tier.sidecarOf(front);
@@ -45,6 +56,20 @@ export const express: Part<Plan> = async (plan, figures) => {
       return JSON.parse(text).capacity < 2 * tinyEntryCount;
     });
   }
-  await measure("every request misses", Infinity);
+  await measure("+0.5 ms: Express, every request misses", Infinity);
   return [ratio("Express responses with an old cart", ours.wrongCarts, "<= 0")];
+};
+
+export const listener: Part<Plan> = async (plan, figures) => {
+  await using stack = new AsyncDisposableStack();
+  const { ours, apps, measure } = await startRig(stack, plan, figures, { usesListener: true });
+  // The writes of the warm-up have invalidated half of the sessions, so each user comes once more.
+  for (const [, app] of apps) await forEachIndex(activeSessions, 1, () => app.request(20));
+  const title = "+0.5 ms: Express through the Redis listener, 1 request in 20 writes";
+  await measure(title, 20);
+  const medianMsOf = (system: string): number => figures.median(`${title}, p50`, system);
+  return [
+    ratio(`${title}, p50 ÷ Redis`, medianMsOf("spillway") / medianMsOf("connect-redis"), "<= 0.7"),
+    ratio("responses through the Redis listener with an old cart", ours.wrongCarts, "<= 0"),
+  ];
 };
