@@ -209,12 +209,13 @@ export class DatabaseModel {
     const old = this.#term;
     const isOwn = old?.primary.nodeId === primary.nodeId;
     const isFree = isOwn || (mayTake && (old?.expiresAtMs ?? -1) < nowMs);
-    if (held > 0 ? this.#holds(held) : isFree) {
+    const isGranted = held > 0 ? this.#holds(held) : isFree;
+    if (isGranted) {
       const number = held || Math.max((old?.number ?? 0) + 1, Math.floor(nowMs));
       this.#term = { number, primary, expiresAtMs: nowMs + termMs, serverStart: this.#serverStart };
     }
     const now = this.#term;
-    const isLost = now === undefined || (now.number === held && !this.#holds(held));
+    const isLost = now === undefined || (isOwn && !isGranted);
     const term = isLost
       ? undefined
       : {
