@@ -1,5 +1,5 @@
 /** The recipe of docs/jobs/recipes.md that updates a row, with real sidecars and real crashes. */
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test } from "vitest";
@@ -38,7 +38,6 @@ async function checkRecipe(command: readonly string[]): Promise<void> {
   const runtimeFolder = temporaryFolder();
   installPacked(folder, [], ["spillway"]);
   writePageFiles(readFileSync(join(top, "docs/jobs/recipes.md"), "utf8"), folder);
-  rmSync(join(folder, "webhooks.yaml"));
   const apps = [{ name: "studio", labels: { app: "studio" }, command }];
   writeFiles(folder, { ...programs, "apps.yaml": stringify({ apps }) });
   const db = new DatabaseSync(join(folder, "videos.db"), { timeout: 5_000 });
