@@ -252,18 +252,20 @@ window.scenario("a bulk call sees the leases that share a record", manySlots, as
 });
 
 window.scenario(
-  "a new primary continues the leases that share a record",
+  "a new primary continues the leases that share a record, except those that have ended",
   manySlots,
   async (queue) => {
     const { ids, stored } = await leaseMany(queue);
+    for (const id of ids.slice(0, 5)) await queue.finish(id);
+    await queue.result(ids[4] ?? "");
     const endTerm =
       "update spillway.terms set server = '' from spillway.demands where demand = id and name = $1";
     await queue.sql(endTerm, queue.name);
     expect(await stored()).toEqual({ pages: 1, running: 0 });
-    await queue.until(async () => (await stored()).running === 20);
-    for (const id of ids) await queue.finish(id);
+    await queue.until(async () => (await stored()).pages === 0);
+    expect(await stored()).toEqual({ pages: 0, running: 15 });
+    for (const id of ids.slice(5)) await queue.finish(id);
     for (const id of ids) await queue.result(id);
-    expect([await stored(), idsStarted(queue)]).toEqual([{ pages: 0, running: 0 }, ids]);
-    expect(queue.events("cancelled")).toEqual([]);
+    expect([idsStarted(queue), queue.events("cancelled")]).toEqual([ids, []]);
   },
 );

@@ -96,6 +96,14 @@ export const mutations: readonly Mutation[] = [
     to: "job.recorded_at + target.default_deadline",
   },
   {
+    name: "the-journal-leases-an-ended-job",
+    checker: pgliteTest,
+    tests: "a new primary continues the leases",
+    file: "sidecar/work/window/journal.ts",
+    from: "row?.job?.sequence !== 0",
+    to: "row?.job === undefined",
+  },
+  {
     name: "sql-write-is-not-fenced",
     checker: pgliteTest,
     tests: "a primary that was replaced",
