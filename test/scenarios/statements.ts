@@ -379,13 +379,13 @@ rule(
       const text = `select ${columnNames}, spillway.load_packed(${named}, $2) as packed
       from spillway.load(${named}, 99)`;
       const rows = await queue.sql(text, bare.id, maxRowBytes);
-      return { rows: rows.map(({ packed: _, ...columns }) => columns), packed: rows[0].packed };
+      return { rows, packed: rows[0].packed };
     };
     const { rows, packed } = await load(4);
     const near = (it: unknown) => (typeof it === "number" ? expect.closeTo(it, 2) : it);
     const expected = rows.map((row) => {
       // Only the debounce of a unique key needs this column.
-      const columns = Object.entries({ ...row, added_ms_ago: null });
+      const columns = Object.entries({ ...row, added_ms_ago: null, packed: undefined });
       return Object.fromEntries(columns.map(([name, value]) => [name, near(value)]));
     });
     expect([rows.length, unpack(packed, lanes)]).toEqual([4, expected]);

@@ -1,10 +1,10 @@
 /**
- * A backlog of small jobs is loaded as one binary value. Otherwise the database would print, and the
- * sidecar would parse, 28 columns of text for each row.
+ * A backlog of small jobs is loaded as one binary value. Otherwise the database would print, and
+ * the sidecar would parse, 28 columns of text for each row.
  *
- * Rows with an ordering key or a unique key need the lookups of `spillway.load`, and large ones need
- * its count of bytes. A packed load that meets one returns nothing, and costs a round trip. So it is
- * tried only if the last load had many rows, and could have been packed.
+ * Rows with an ordering key or a unique key need the lookups of `spillway.load`, and large ones
+ * need its count of bytes. A packed load that meets one returns nothing, and costs a round trip. So
+ * it is tried only if the last load had many rows, and could have been packed.
  *
  * The value has the time of the statement, and then each row as PostgreSQL's `record_send` writes
  * it: the number of fields, and for each its type, its length or -1 for null, and its bytes.
@@ -27,7 +27,7 @@ export class PackedLoads {
   /** @returns the bytes that each row may have, or undefined if the load is not to be packed. */
   maxRowBytes({ lanes, maxBytes }: Statement<"load">): number | undefined {
     const rows = lanes.reduce((sum, { count }) => sum + count, 0);
-    // `rowOf` copies only a request of this size, and a larger one would keep the whole value alive.
+    // `rowOf` copies only a request of this size. A larger one would keep the whole value alive.
     const bytes = Math.min(Buffer.poolSize - 1, Math.min(maxBytes, maxPackedBytes) / rows);
     return this.#largestBytes <= bytes ? Math.floor(bytes) : undefined;
   }
@@ -78,7 +78,7 @@ function readRow(fields: Fields, lanes: readonly Lane[]): Columns {
     ready_in_ms: (readyUs - recordedUs) / 1_000,
     deadline_in_ms: deadlineUs === null ? null : (deadlineUs - recordedUs) / 1_000,
     run_at_ms: runAtUs === null ? null : (runAtUs + epochUs) / 1_000,
-    options: options === null ? null : JSON.parse(options),
+    options: options === null ? null : (JSON.parse(options) as Columns["options"]),
     // A job retains parts of its record, such as a checkpoint.
     record: record && Buffer.from(record),
     due_in_ms: null, added_ms_ago: null, ordering_key: null, unique_key: null,

@@ -143,7 +143,9 @@ function callOf(name: string, named: Arguments, earlierValues = 0): string {
   return `spillway.${name}(${parameters.join(", ")})`;
 }
 
-/** An array argument without its last nulls. `unnest` fills an array that is too short with nulls. */
+/**
+ * An array argument without its last nulls. `unnest` fills an array that is too short with nulls.
+ */
 export function sparseOf<Item, Value>(
   items: readonly Item[],
   of: (item: Item) => Value | undefined,

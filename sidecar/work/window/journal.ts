@@ -1,15 +1,15 @@
 /**
  * A short job changes its row once, and not twice. The first leases that a large write grants are
- * listed in one record, a *page* of the journal, and their rows stay ready. A job's next change, which
- * is mostly its end, is written to its row. A lease that lasts for 100 ms is moved there too.
+ * listed in one record, a *page* of the journal, and their rows stay ready. A job's next change,
+ * which is mostly its end, is written to its row. A lease that lasts for 100 ms is moved there too.
  *
- * **Invariant.** A row that has never been written has a lease exactly if a page lists it. So a page is
- * never edited, and is deleted in the write that reaches the last of its rows. Each has a sequence of
- * its own, because an old transaction would keep all versions of one record in the way.
+ * **Invariant.** A row that has never been written has a lease exactly if a page lists it. So a
+ * page is never edited, and is deleted in the write that reaches the last of its rows. Each has a
+ * sequence of its own, because an old transaction would keep all versions of one record in the way.
  *
- * **Who sees a lease.** The engine has it, so lookups and cancels do. A new primary fetches the rows of
- * all pages before it starts. A search in the database first has the journal emptied. Only the counts
- * of a report may take such a job for ready.
+ * **Who sees a lease.** The engine has it, so lookups and cancels do. A new primary fetches the
+ * rows of all pages before it starts. A search in the database first has the journal emptied. Only
+ * the counts of a report may take such a job for ready.
  *
  * Jobs with an ordering key or a unique key are left out, because statements act on their state.
  */
@@ -99,7 +99,9 @@ export class Journal {
     this.#isDeleting = false;
   }
 
-  /** The first write of a term deletes the pages of earlier ones, and so must have all their rows. */
+  /**
+   * The first write of a term deletes the pages of earlier ones, and so must have all their rows.
+   */
   takeOver({ states }: ResultOf<"start">): void {
     for (const { record, sequence } of states) {
       if (record.case === "journal") this.#addPage(sequence, [], 0);

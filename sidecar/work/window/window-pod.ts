@@ -168,8 +168,8 @@ export class WindowPod {
   }
 
   /**
-   * Lets the next write move all leases of the journal to their rows. It may be called between ticks.
-   * @returns false if they are there already.
+   * Lets the next write move all leases of the journal to their rows. It may be called between
+   * ticks. @returns false if they are there already.
    */
   flushJournal(): boolean {
     const journal = this.#window?.journal;
