@@ -34,7 +34,7 @@ async function rig(delayMs: number, held: { readonly small: number; readonly lar
 }
 
 test("hundreds of leases are renewed while large results of another worker wait", async () => {
-  const { cluster, worker, leases } = await rig(50, { small: 400, large: 2 });
+  const { cluster, worker, leases } = await rig(200, { small: 400, large: 2 });
   const { capabilities } = worker.node;
   const ended: string[] = [];
   for (const lease of leases[0] ?? []) {
