@@ -243,7 +243,7 @@ rule("plain adds as arrays get the rows that they would get otherwise", async (b
   const register = "select id from spillway.register($1, 'shop', 5000)";
   const demandIds = [bare.id, (await queue.sql(register, `${bare.name}-2`))[0].id];
   const stored = `select to_jsonb(jobs) - '{row_id, secret, recorded_at, added_at, ready_at, deadline_at}'::text[]
-      as columns, spillway.in_ms(deadline_at - added_at) as ms, row_id, secret, state
+      as columns, spillway.in_ms(deadline_at - added_at) as ms, row_id::int, secret, state
     from spillway.jobs where demand = any ($1) order by row_id`;
   const results = (await addPlain(queue, demandIds, "a")).flat();
   const asArrays = await queue.sql(stored, demandIds);
@@ -385,7 +385,11 @@ rule(
     const near = (it: unknown) => (typeof it === "number" ? expect.closeTo(it, 2) : it);
     const expected = rows.map((row) => {
       // Only the debounce of a unique key needs this column.
-      const columns = Object.entries({ ...row, added_ms_ago: null, packed: undefined });
+      const unused = { added_ms_ago: null, packed: undefined };
+      // The driver of a scenario may return a bigint as text.
+      const { row_id, ready_us, sequence } = row;
+      const numbers = { row_id: +row_id, ready_us: +ready_us, sequence: sequence && +sequence };
+      const columns = Object.entries({ ...row, ...numbers, ...unused });
       return Object.fromEntries(columns.map(([name, value]) => [name, near(value)]));
     });
     expect([rows.length, unpack(packed, lanes)]).toEqual([4, expected]);

@@ -64,9 +64,10 @@ export const postgresBreaks: readonly SourceBreak[] = [
   {
     name: "an-insert-forgets-the-unique-key",
     checker: "one-lease",
+    firstSeed: 10,
     file: "test/sim/postgres/database-model.ts",
     from: 'row.state = "unmerged";',
-    to: "Object.assign(row, { uniqueKey: undefined });",
+    to: 'Object.assign(row, given.options ? { state: "unmerged" } : { uniqueKey: undefined });',
   },
   {
     name: "a-grant-supersedes-no-dead-job",

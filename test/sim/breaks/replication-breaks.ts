@@ -59,8 +59,8 @@ export const replicationBreaks: readonly SourceBreak[] = [
   },
   {
     name: "former-primary-is-confirmed",
-    checker: "one-id",
-    firstSeed: 694,
+    checker: "job-lost",
+    firstSeed: 862,
     file: `${folder}queue-pod.ts`,
     from: "        return term && this.#role.receiveChanges(from, kind.value, term, nowMs);",
     to: `if (term !== undefined && !isFromPrimary) {

@@ -13,7 +13,7 @@ async function reportsStall(limits: PartialDemandOptions, prepare?: (rig: Demand
   const options = { ...limits, lease: { durationMs: 600_000 } };
   const time = new FakeTime();
   const rig = new DemandRig(options);
-  const call = ([, restricted]: [number, string[]]) =>
+  const call = ({ restricted_tenants: restricted }: { restricted_tenants: string[] }) =>
     Promise.resolve([{ counts: { free: restricted.includes("a") ? 0 : 1 }, tookMs: 0 }]);
   const components = {
     database: () => ({
