@@ -84,7 +84,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 623,
+    firstSeed: 232,
     file: "sidecar/work/queue/held-effects.ts",
     from: "    this.#uncommitted.add(effects, position);",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
@@ -159,7 +159,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "no-witness-needed",
     checker: "wait",
-    firstSeed: 398,
+    firstSeed: 13,
     file: `${folder}witnesses.ts`,
     from: "this.#heardAtMs > silence.sinceMs + inFlightMs",
     to: "true",
@@ -175,7 +175,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "switchover-waits-for-the-operator",
     checker: "wait",
-    firstSeed: 1176,
+    firstSeed: 486,
     file: `${folder}pod-state.ts`,
     from: "const maxPauseMs = 2_000;",
     to: "const maxPauseMs = Infinity;",
@@ -337,10 +337,10 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "delayed-job-leaves-its-key",
     checker: "order",
-    firstSeed: 72,
+    firstSeed: 141,
     file: "sidecar/work/queue/restore.ts",
     from: "  // The waiting time continues from the previous primary.\n",
-    to: '  if (job.state === "delayed") store.ready.remove(job, true);\n',
+    to: '  if (job.state === "delayed" && job.orderingKey) store.ready.remove(job, true);\n',
   },
   {
     name: "no-schedule-can-be-cancelled",
