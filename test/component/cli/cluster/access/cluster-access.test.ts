@@ -1,44 +1,19 @@
 import { writeFileSync } from "node:fs";
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { RequestListener } from "node:http";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ClusterAccess } from "../../../../../cli/cluster/access/cluster-access.ts";
 import { types } from "../../../../../cli/cluster/resources.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
+import { fakeCluster } from "../fake-cluster.ts";
 
 afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-/** An API server that is played, and access to it by a kubeconfig. */
 async function accessTo(answer: RequestListener): Promise<ClusterAccess> {
-  const server = createServer(answer);
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  const path = join(temporaryFolder(), "kubeconfig");
-  const config = {
-    clusters: [
-      {
-        name: "c",
-        cluster: {
-          server: `http://127.0.0.1:${String(port)}`,
-          // The client library takes plain HTTP only so.
-          "insecure-skip-tls-verify": true,
-        },
-      },
-    ],
-    users: [{ name: "u", user: { token: "t" } }],
-    contexts: [{ name: "x", context: { cluster: "c", user: "u" } }],
-    "current-context": "x",
-  };
-  writeFileSync(path, JSON.stringify(config));
-  const access = await ClusterAccess.open({ path });
-  onTestFinished(async () => {
-    await access.close();
-    server.closeAllConnections();
-    server.close();
-  });
+  const access = await ClusterAccess.open({ path: await fakeCluster(answer) });
+  onTestFinished(() => access.close());
   return access;
 }
 
