@@ -9,7 +9,7 @@ function project(name: string, folders: readonly string[], options: Options, mor
   return { extends: true, test: { name, include, ...options } } as const;
 }
 
-const slowUnitTests = "test/unit/**/*.slow.test.ts";
+const slowTests = "test/{unit,scenarios}/**/*.slow.test.ts";
 const built = { globalSetup: ["test/support/build-once.ts"] };
 /** One process takes many files, because a process for each would triple their CPU time. */
 const sharingProcesses = { isolate: false };
@@ -29,10 +29,10 @@ export default defineConfig({
     testTimeout: 180_000,
     hookTimeout: 120_000,
     projects: [
-      project("unit", ["unit"], { ...quick, exclude: [slowUnitTests] }),
-      project("slow", ["sim", "conformance"], sharingProcesses, [slowUnitTests]),
+      project("unit", ["unit"], { ...quick, exclude: [slowTests] }),
+      project("slow", ["sim", "conformance"], sharingProcesses, [slowTests]),
       // Projects begin in the order of their names, so these two long ones do not end the run.
-      project("scenarios", ["scenarios"], quick),
+      project("scenarios", ["scenarios"], { ...quick, exclude: [slowTests] }),
       project("story", ["story"], built),
       project("tidy", ["tidy"], { ...built, ...sharingProcesses }),
       project("component", ["component"], { ...built, ...parallel, ...sharingProcesses }),

@@ -3,7 +3,7 @@
  * Demand and a worker of its own, and runs on every store. If stores differ, repair one, or add the
  * difference to differences.ts.
  *
- * `npm test` runs them on a virtual clock, in engine.test.ts and pglite.test.ts. The files of
+ * engine.test.ts and the files of PGlite run them on a virtual clock. The files of
  * test/integration/scenarios run them through HTTP and both clients on real sidecars with a real
  * server, and in Python's test mode. rig/queue.ts has all that a scenario can do.
  */
@@ -56,8 +56,8 @@ export const subjects = [
 ];
 
 /** Declares a test for each scenario that the target can run. */
-export function testScenarios(target: Target): void {
-  for (const subject of subjects) {
+export function testScenarios(target: Target, chosen = subjects): void {
+  for (const subject of chosen) {
     const scenarios = subject.scenariosFor(target);
     if (scenarios.length === 0) continue;
     describe(subject.name, { concurrent: target.isConcurrent === true }, () => {

@@ -1,0 +1,6 @@
+/** Schedules in SQL are slow, because a queue polls 600 times in each minute that they wait. */
+import { pgliteTarget } from "./rig/pglite-target.ts";
+import { schedules } from "./schedules.ts";
+import { testScenarios } from "./subjects.ts";
+
+testScenarios(pgliteTarget(), [schedules]);
