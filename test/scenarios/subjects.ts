@@ -3,7 +3,7 @@
  * Demand and a worker of its own, and runs on every store. If stores differ, repair one, or add the
  * difference to differences.ts.
  *
- * engine.test.ts and the files of PGlite run them on a virtual clock. The files of
+ * engine.test.ts and pglite*.test.ts run them on a virtual clock. The files of
  * test/integration/scenarios run them through HTTP and both clients on real sidecars with a real
  * server, and in Python's test mode. rig/queue.ts has all that a scenario can do.
  */
