@@ -33,6 +33,7 @@ export const problemStatus = {
   STALE_LEASE: 409,
   CONTRACT_MISMATCH: 409,
   ID_REVOKED: 409,
+  TENANT_ERASED: 409,
   QUEUE_LOST: 410,
   OUTCOME_DROPPED: 410,
   SESSION_REVOKED: 410,
@@ -72,6 +73,8 @@ export interface Refusal {
   readonly value?: number | string;
   /** How long to wait before a retry. */
   readonly retryAfterMs?: number;
+  /** With `OUTCOME_DROPPED`: a limit may have forced the outcome out before its age. */
+  readonly isEarly?: boolean;
 }
 
 const selectedKinds = {

@@ -6,6 +6,7 @@ import type * as pb from "../spillway/app/v1/refusal_pb.ts";
 
 export function writeRefusal(to: WireWriter, it: Init<pb.Refusal>): number {
   const end = to.size;
+  if (it.isEarly !== undefined) to.bool(32, it.isEarly);
   if (it.retryAfterMs !== undefined && it.retryAfterMs !== 0) to.uint32(24, it.retryAfterMs);
   if (it.message !== undefined && it.message !== "") to.string(18, it.message);
   if (it.code !== undefined && it.code !== "") to.string(10, it.code);
@@ -13,12 +14,13 @@ export function writeRefusal(to: WireWriter, it: Init<pb.Refusal>): number {
 }
 
 export function readRefusal(from: WireReader, end: number): pb.Refusal {
-  from.count(3);
-  const it: pb.Refusal = { $typeName: "spillway.app.v1.Refusal", code: "", message: "", retryAfterMs: 0 };
+  from.count(4);
+  const it: pb.Refusal = { $typeName: "spillway.app.v1.Refusal", code: "", message: "", retryAfterMs: 0, isEarly: undefined };
   for (let tag; from.hasMore(end); ) switch (tag = from.uint32()) {
     case 10: it.code = from.string(); break;
     case 18: it.message = from.string(); break;
     case 24: it.retryAfterMs = from.uint32(); break;
+    case 32: it.isEarly = from.bool(); break;
     default: from.skip(tag);
   }
   return it;

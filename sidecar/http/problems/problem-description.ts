@@ -87,6 +87,11 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
     meaning: "The idempotency key was already used with another payload.",
     remedy: "Use a new key for a new job, or the same payload for the same job.",
   },
+  TENANT_ERASED: {
+    title: "Tenant erased",
+    meaning: "The job's tenant was erased in the last 24 hours, so nothing was added.",
+    remedy: "Drop the job. If the tenant has come back, resume it first.",
+  },
   CONTRACT_MISMATCH: {
     title: "Contract mismatch",
     meaning: "The contract that a program names on a gRPC stream does not fit the manifest's.",

@@ -9,6 +9,7 @@ export type WorkRefusalCode =
   | "UNKNOWN_PRESENCE"
   | "ALREADY_ENDED"
   | "IDEMPOTENCY_CONFLICT"
+  | "TENANT_ERASED"
   | "STALE_LEASE"
   | "QUEUE_LOST"
   | "OUTCOME_DROPPED"
@@ -51,6 +52,14 @@ export function removedDemand(name: string): WorkRefusal {
     "to add jobs.";
   return { code: "UNKNOWN_DEMAND", detail };
 }
+
+/** The refusal of an add whose tenant has a tombstone. ../host/erasure.ts explains those. */
+export const erasedTenant: WorkRefusal = {
+  code: "TENANT_ERASED",
+  detail:
+    "The job's tenant was erased in the last 24 hours, so nothing was added. Drop the job, or " +
+    "resume the tenant if it has come back.",
+};
 
 /** Expected refusals are returned, not thrown. */
 export type WorkResult<T> =

@@ -70,6 +70,11 @@ export abstract class MemoryStore {
     return { ok: true, value } as const;
   }
 
+  async setTombstone(tenant: string, isSet: boolean): Promise<Result<boolean>> {
+    const set = await this.host.administer({ case: "setTombstone", value: { tenant, isSet } });
+    return set.ok ? { ok: true, value: set.value.value === true } : set;
+  }
+
   failureGroups(state: "dead" | "delayed"): FailureGroup[] {
     return state === "dead" ? this.host.queue().deadGroups() : this.host.queue().retryGroups();
   }

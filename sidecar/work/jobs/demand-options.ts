@@ -4,7 +4,6 @@ import { largestPayloadBytes } from "../core/limits.ts";
 /** The settings of a Demand, plus limits that users cannot configure. */
 export interface DemandOptions extends Omit<DemandSettings, "schedules"> {
   readonly queue: DemandSettings["queue"] & typeof waitingLimits;
-  readonly deadLetter: Required<DemandSettings["deadLetter"]> & typeof deadLetterLimits;
   /** At most 32, with different names. */
   readonly schedules?: readonly Schedule[];
 }
@@ -37,10 +36,7 @@ const waitingLimits: {
   maxPayloadBytes: largestPayloadBytes,
 };
 
-/** Dead jobs retain their requests, so they need a byte limit. */
-const deadLetterLimits: { readonly maxBytes: number } = { maxBytes: 256 * mebibyte };
-
-/** Adds the fixed limits and the defaults to a Demand's settings. */
+/** Adds the fixed limits to a Demand's settings. */
 export function demandOptions(
   settings: DemandSettings,
   schedules: readonly Schedule[] = [],
@@ -49,11 +45,5 @@ export function demandOptions(
     ...settings,
     schedules,
     queue: { ...settings.queue, ...waitingLimits },
-    deadLetter: {
-      ...settings.deadLetter,
-      // If an outage fails a whole queue, every job must remain available for a redrive.
-      maxJobs: settings.deadLetter.maxJobs ?? settings.queue.maxJobs,
-      ...deadLetterLimits,
-    },
   };
 }

@@ -130,7 +130,7 @@ export class RetainedKeys {
 
   /** Evicts the keys that exceed the limits. */
   trim({ retention }: DemandOptions, nowMs: number): void {
-    const { maxJobs, maxAgeMs } = retention.keys;
+    const { maxJobs = Infinity, maxAgeMs } = retention.keys;
     for (let oldest = this.#byAge.peek(); oldest !== undefined; oldest = this.#byAge.peek()) {
       if (oldest.addedAtMs + maxAgeMs <= nowMs) this.#remove(oldest);
       else if (this.#byAge.size <= maxJobs) return;

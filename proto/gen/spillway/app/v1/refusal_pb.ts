@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file spillway/app/v1/refusal.proto.
  */
 export const file_spillway_app_v1_refusal: GenFile = /*@__PURE__*/
-  fileDesc("Ch1zcGlsbHdheS9hcHAvdjEvcmVmdXNhbC5wcm90bxIPc3BpbGx3YXkuYXBwLnYxIkAKB1JlZnVzYWwSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhYKDnJldHJ5X2FmdGVyX21zGAMgASgNYgZwcm90bzM");
+  fileDesc("Ch1zcGlsbHdheS9hcHAvdjEvcmVmdXNhbC5wcm90bxIPc3BpbGx3YXkuYXBwLnYxImQKB1JlZnVzYWwSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhYKDnJldHJ5X2FmdGVyX21zGAMgASgNEhUKCGlzX2Vhcmx5GAQgASgISACIAQFCCwoJX2lzX2Vhcmx5YgZwcm90bzM");
 
 /**
  * Why the sidecar refused one command. The stream stays open.
@@ -38,6 +38,13 @@ export type Refusal = Message<"spillway.app.v1.Refusal"> & {
    * @generated from field: uint32 retry_after_ms = 3;
    */
   retryAfterMs: number;
+
+  /**
+   * With `OUTCOME_DROPPED`: a limit has forced outcomes out before their age, and this may be one.
+   *
+   * @generated from field: optional bool is_early = 4;
+   */
+  isEarly?: boolean | undefined;
 };
 
 /**
