@@ -6,7 +6,7 @@
  */
 import { schemas } from "./check.ts";
 import { type PrintedColumn, printedColumns } from "./printed-columns.ts";
-import { dependentDefaultKeyword } from "./schema/rule.ts";
+import { dependentDefaultKeyword, unstoredDefaultsKeyword } from "./schema/rule.ts";
 import { apiGroup } from "./schema/resource.ts";
 import type { SchemaDocument } from "./schema/schema-document.ts";
 import { orderKeyword } from "./schema/order.ts";
@@ -179,6 +179,7 @@ const omittedKeywords: ReadonlySet<string> = new Set([
   exampleKeyword,
   orderKeyword,
   dependentDefaultKeyword,
+  unstoredDefaultsKeyword,
 ]);
 
 /**
@@ -194,7 +195,7 @@ function structural(part: SchemaDocument): SchemaDocument {
   });
   const fields = Object.entries(properties(part)).map(([name, field]): [string, SchemaDocument] => [
     name,
-    structural(field),
+    structural(field[unstoredDefaultsKeyword] === true ? withoutDefaults(field) : field),
   ]);
   return {
     ...Object.fromEntries<unknown>(keywords),
@@ -207,6 +208,16 @@ function structural(part: SchemaDocument): SchemaDocument {
       ? { additionalProperties: structural(additionalProperties) }
       : {}),
   };
+}
+
+/** Moves each default into its description, where `kubectl explain` still shows it. */
+function withoutDefaults({ default: value, ...part }: SchemaDocument): SchemaDocument {
+  const fields = Object.entries(properties(part)).map(
+    ([name, field]) => [name, withoutDefaults(field)] as const,
+  );
+  if (fields.length > 0) return { ...part, properties: Object.fromEntries(fields) };
+  if (value === undefined) return part;
+  return { ...part, description: `${part.description} The default is ${JSON.stringify(value)}.` };
 }
 
 /** A default with its nested defaults. The API server validates it before it fills those in. */

@@ -29,7 +29,10 @@ const unsupported = {
   remedy: "Remove it, or use store Memory.",
 };
 
-/** Each field, and the value that it has if it is not written. */
+/**
+ * Each field, and the value that it may have although no manifest sets it. Earlier CRDs have stored
+ * the two counts under `retention` in every Demand.
+ */
 const fields: readonly (readonly [path: string, unwritten?: string | number])[] = [
   ["queue.maxJobs", 100_000],
   ["queue.overflow", "Refuse"],
@@ -47,17 +50,18 @@ export const postgresRules = {
     for (const [field, unwritten] of fields) {
       const path = field.split(".");
       const value = path.reduce<unknown>(propertyOf, spec);
-      if (value !== unwritten) context.addIssue({ code: "custom", path, message, params });
+      if (value === undefined || value === unwritten) continue;
+      context.addIssue({ code: "custom", path, message, params });
     }
   },
   rules: fields.map(([field, unwritten]) => {
     const literal = typeof unwritten === "string" ? `'${unwritten}'` : String(unwritten);
-    const isUnwritten =
-      unwritten === undefined ? `!has(self.${field})` : `self.${field} == ${literal}`;
-    return celRule(
-      `!has(self.store) || self.store != 'Postgres' || ${isUnwritten}`,
-      unsupported,
-      field,
-    );
+    const names = field.split(".");
+    const conditions = [
+      "!has(self.store) || self.store != 'Postgres'",
+      ...names.map((_, index) => `!has(self.${names.slice(0, index + 1).join(".")})`),
+      ...(unwritten === undefined ? [] : [`self.${field} == ${literal}`]),
+    ];
+    return celRule(conditions.join(" || "), unsupported, field);
   }),
 };

@@ -116,7 +116,11 @@ describe("manifests", () => {
     expect(first["spec"].retry).toEqual({ maxAttempts: 8, backoff });
     // The longest delay is at least the first one: it is filled in on reading.
     const retry = { maxAttempts: 8, backoff: { ...backoff, max: "10m" } };
-    expect(demandRead).toEqual({ ...first["spec"], retry });
+    expect(first["spec"]).not.toHaveProperty("retention");
+    expect(first["spec"]).not.toHaveProperty("deadLetter");
+    const retention = { maxAge: "1h", maxBytes: "64Mi", keys: { maxAge: "24h" } };
+    const deadLetter = { maxAge: "168h" };
+    expect(demandRead).toEqual({ ...first["spec"], retry, retention, deadLetter });
     const said = await cluster.admin.kubectl(["apply", ...exampleFiles]);
     expect(said.match(/ unchanged$/gm)).toHaveLength(2);
     const again = await cluster.admin.api.get(`${demandsPath}/thumbnails`);

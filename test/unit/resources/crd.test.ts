@@ -95,3 +95,10 @@ test("an object's default includes its nested defaults, because rules validate i
   expect(retry.default).toEqual({ maxAttempts: maxAttempts.default, backoff: backoff.default });
   expect(backoff.default.factor).toBe(backoff.properties.factor.default);
 });
+
+test("the API server stores no default under retention or deadLetter, and explain names each", () => {
+  const { retention, deadLetter } = schemaOf("Demand").properties.spec.properties;
+  const all = [...parts(retention, "retention"), ...parts(deadLetter, "deadLetter")];
+  expect(all.filter(([, part]) => "default" in part).map(([path]) => path)).toEqual([]);
+  expect(retention.properties.keys.properties.maxAge.description).toContain('default is "24h"');
+});

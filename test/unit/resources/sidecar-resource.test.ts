@@ -43,10 +43,9 @@ describe("a resource as it is sent to a sidecar", () => {
       queue: { maxJobs: 100_000, maxBytes: "256Mi", overflow: "Refuse" },
       deadLetter: { maxAge: "168h" },
       retention: {
-        maxJobs: 10_000,
         maxBytes: "64Mi",
         maxAge: "1h",
-        keys: { maxJobs: 100_000, maxAge: "24h" },
+        keys: { maxAge: "24h" },
       },
       paused: false,
     });

@@ -62,22 +62,22 @@ spec:
                 - rule: has(self.store)
                   message: "is missing. Add `store: Memory` or `store: Postgres`. With Memory, the queue is in the sidecars, and lives as long as one pod of the application keeps running. With Postgres, jobs are rows in your database, and outlive all pods."
                   fieldPath: .store
-                - rule: "!has(self.store) || self.store != 'Postgres' || self.queue.maxJobs == 100000"
+                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.queue) || !has(self.queue.maxJobs) || self.queue.maxJobs == 100000"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .queue.maxJobs
-                - rule: "!has(self.store) || self.store != 'Postgres' || self.queue.overflow == 'Refuse'"
+                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.queue) || !has(self.queue.overflow) || self.queue.overflow == 'Refuse'"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .queue.overflow
-                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.deadLetter.maxJobs)"
+                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.deadLetter) || !has(self.deadLetter.maxJobs)"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .deadLetter.maxJobs
-                - rule: "!has(self.store) || self.store != 'Postgres' || self.retention.maxJobs == 10000"
+                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.retention) || !has(self.retention.maxJobs) || self.retention.maxJobs == 10000"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .retention.maxJobs
-                - rule: "!has(self.store) || self.store != 'Postgres' || self.retention.maxBytes == '64Mi'"
+                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.retention) || !has(self.retention.maxBytes) || self.retention.maxBytes == '64Mi'"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .retention.maxBytes
-                - rule: "!has(self.store) || self.store != 'Postgres' || self.retention.keys.maxJobs == 100000"
+                - rule: "!has(self.store) || self.store != 'Postgres' || !has(self.retention) || !has(self.retention.keys) || !has(self.retention.keys.maxJobs) || self.retention.keys.maxJobs == 100000"
                   message: is not supported with store Postgres, whose only limit is the database's disk. Remove it, or use store Memory.
                   fieldPath: .retention.keys.maxJobs
                 - rule: "!has(self.contract) || !has(self.contract.sqs) || !has(self.maxRunning) || !has(self.maxRunning.perTenant) || type(self.maxRunning.perTenant) == int"
@@ -360,7 +360,7 @@ spec:
                     standbys: true
                   properties:
                     maxJobs:
-                      description: "Most jobs that the queue may have at once: ready, delayed and running. A tenant may have eight times what it leaves free."
+                      description: "Most jobs that the queue may have at once: ready, delayed, running, and dead unless `deadLetter.maxJobs` is set. A tenant may have eight times what it leaves free."
                       type: integer
                       minimum: 1
                       maximum: 1000000
@@ -399,11 +399,9 @@ spec:
                 deadLetter:
                   type: object
                   description: How many dead jobs are kept, and for how long.
-                  default:
-                    maxAge: 168h
                   properties:
                     maxJobs:
-                      description: Most dead jobs that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most. If absent, it is `queue.maxJobs`.
+                      description: Most dead jobs that are kept. Beyond it, the oldest are deleted before their age, first those of a tenant that has most. If absent, none is, and dead jobs count against `queue.maxJobs` and `queue.maxBytes`.
                       type: integer
                       minimum: 0
                       maximum: 1000000
@@ -411,75 +409,59 @@ spec:
                     maxAge:
                       type: string
                       maxLength: 32
-                      description: How long a dead job is kept. From 1s to 720h.
+                      description: How long a dead job is kept. From 1s to 720h. The default is "168h".
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))"
                           message: is out of range. Write a duration from 1s to 720h.
-                      default: 168h
                 retention:
                   type: object
                   description: How many outcomes are kept, and for how long.
-                  default:
-                    maxJobs: 10000
-                    maxBytes: 64Mi
-                    maxAge: 1h
-                    keys:
-                      maxJobs: 100000
-                      maxAge: 24h
                   properties:
                     maxJobs:
-                      description: Most outcomes that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most.
+                      description: Most outcomes that are kept. Beyond it, the oldest are deleted before their age, first those of a tenant that has most. If absent, their number has no limit.
                       type: integer
                       minimum: 0
                       maximum: 1000000
-                      default: 10000
                       format: int32
                     maxBytes:
                       type: string
                       maxLength: 18
-                      description: Most bytes that these outcomes may take. From 1Ki to 16Gi.
+                      description: Most bytes that these outcomes may take. From 1Ki to 16Gi. The default is "64Mi".
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$')
                           message: is malformed. Write an amount of bytes such as 64Ki, 256Mi or "1048576".
                         - rule: "!self.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || (quantity(self).compareTo(quantity('1Ki')) >= 0 && quantity(self).compareTo(quantity('16Gi')) <= 0)"
                           message: is out of range. Write an amount of bytes from 1Ki to 16Gi.
-                      default: 64Mi
                     maxAge:
                       type: string
                       maxLength: 32
-                      description: How long an outcome is kept. From 1s to 720h.
+                      description: How long an outcome is kept. From 1s to 720h. The default is "1h".
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))"
                           message: is out of range. Write a duration from 1s to 720h.
-                      default: 1h
                     keys:
                       type: object
                       description: Idempotency keys whose outcomes were deleted. An add with such a key still gets the first id.
-                      default:
-                        maxJobs: 100000
-                        maxAge: 24h
                       properties:
                         maxJobs:
-                          description: Most such keys that are kept. Beyond it, the oldest are deleted, first those of a tenant that has most.
+                          description: Most such keys that are kept. Beyond it, the oldest are deleted before their age, first those of a tenant that has most. If absent, none is, and new keys are refused when the memory for keys is full.
                           type: integer
                           minimum: 0
                           maximum: 1000000
-                          default: 100000
                           format: int32
                         maxAge:
                           type: string
                           maxLength: 32
-                          description: How long after its add a key is kept. From 1s to 720h.
+                          description: How long after its add a key is kept. From 1s to 720h. The default is "24h".
                           x-kubernetes-validations:
                             - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                               message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                             - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('720h'))"
                               message: is out of range. Write a duration from 1s to 720h.
-                          default: 24h
                 maxRunning:
                   type: object
                   description: How many jobs may run at once.

@@ -24,10 +24,9 @@ const demandDefaults = {
   queue: { maxJobs: 100_000, maxBytes: 268_435_456, overflow: "refuse" },
   deadLetter: { maxAgeMs: 7 * 86_400_000 },
   retention: {
-    maxJobs: 10_000,
     maxBytes: 67_108_864,
     maxAgeMs: 3_600_000,
-    keys: { maxJobs: 100_000, maxAgeMs: 86_400_000 },
+    keys: { maxAgeMs: 86_400_000 },
   },
   schedules: [],
   paused: false,
