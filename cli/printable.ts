@@ -10,3 +10,8 @@ export function printable(text: string): string {
 function escaped(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
+
+/** Quotes an argument of a command that users paste into a shell. */
+export function shellWord(text: string): string {
+  return /^[-\w.:/@]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}

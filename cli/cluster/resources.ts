@@ -81,6 +81,9 @@ export interface ConfigMap extends ApiObject {
 
 /** A Demand, Capability or SessionTier. */
 export interface OwnResource extends ApiObject {
+  readonly metadata: ApiObject["metadata"] & {
+    readonly managedFields?: readonly { readonly operation?: string; readonly fieldsV1?: object }[];
+  };
   /** Only a Demand or a Capability has these fields. */
   readonly spec?: {
     readonly selector?: Selector;

@@ -14,6 +14,7 @@ import {
   type SidecarEndpoint,
   withNames,
 } from "../inspect/index.ts";
+import { shellWord } from "../printable.ts";
 import { failureRows, historyPoint } from "./activity-rows.ts";
 import type { DemandDetail, Overview, StalledBatchRow, WorkerList } from "./api.ts";
 import { demandRow, kindRows, pauseRows, queuesByDemand, workerRows } from "./demand-rows.ts";
@@ -141,8 +142,4 @@ function resumeHint(target: ConsoleSource["target"], name: string): DemandDetail
     text: `To resume it, run this command. If Argo CD or Flux manages it, ${change} instead.`,
     command: `kubectl${context} -n ${target.name} patch demand ${name} --type merge -p '${patch}'`,
   };
-}
-
-function shellWord(text: string): string {
-  return /^[-\w.:/@]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,0 +1,103 @@
+/**
+ * Finds harmful defaults that an earlier CRD has stored in resources. They look like the user's
+ * choice, so they stay in effect until a patch removes them. No I/O.
+ */
+import type { KubeconfigOptions } from "../../../operator/kubernetes/index.ts";
+import { apiGroup } from "../../../resources/index.ts";
+import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
+import { shellWord } from "../../printable.ts";
+import type { OwnResource } from "../resources.ts";
+import type { CheckLine } from "./check-line.ts";
+import type { FoundResource } from "./resource-checks.ts";
+
+type Path = readonly string[];
+
+interface FormerDefaults {
+  readonly kind: FoundResource["kind"];
+  readonly isAffected: (object: OwnResource) => boolean;
+  readonly values: readonly (readonly [Path, string | number])[];
+  /** What they do, as a clause. */
+  readonly harm: string;
+}
+
+const formerDefaults: readonly FormerDefaults[] = [
+  {
+    kind: "Demand",
+    isAffected: ({ spec }) => spec?.store === "Memory",
+    values: [
+      [["spec", "retention", "maxJobs"], 10_000],
+      [["spec", "retention", "keys", "maxJobs"], 100_000],
+    ],
+    harm: "drop outcomes and idempotency keys before their age",
+  },
+];
+
+/** Returns a warning, and a line with the command for each resource that has such a default. */
+export function checkStoredDefaults(
+  found: readonly FoundResource[],
+  kubeconfig: KubeconfigOptions,
+): CheckLine[] {
+  return formerDefaults.flatMap(({ kind, isAffected, values, harm }) => {
+    const commands = found.flatMap((resource) => {
+      const { object } = resource;
+      if (resource.kind !== kind || !isAffected(object)) return [];
+      const paths = values
+        .filter(([path, value]) => valueAt(object, path) === value && !isChosen(object, path))
+        .map(([path]) => path);
+      return paths.length === 0 ? [] : patchCommand(resource, paths, kubeconfig);
+    });
+    if (commands.length === 0) return [];
+    const warning =
+      `an earlier release has stored its defaults in each ${kind} below, and they ${harm}. ` +
+      "Unless its manifest sets these values, remove them:";
+    return [warning, ...commands].map(
+      (text): CheckLine => ({ status: "warning", subject: "stored defaults", text }),
+    );
+  });
+}
+
+/**
+ * Only an apply proves that a manifest has a field. The manager of a create or an update, such as
+ * Helm 3, also owns the defaults that the API server has filled in.
+ */
+function isChosen({ metadata }: OwnResource, path: Path): boolean {
+  const owned = path.map((name) => `f:${name}`);
+  const isApplied = metadata.managedFields?.some(
+    ({ operation, fieldsV1 }) => operation === "Apply" && valueAt(fieldsV1, owned) !== undefined,
+  );
+  if (isApplied === true) return true;
+  const manifest = metadata.annotations?.["kubectl.kubernetes.io/last-applied-configuration"];
+  try {
+    return valueAt(JSON.parse(manifest ?? "{}"), path) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+function valueAt(value: unknown, path: Path): unknown {
+  return path.reduce<unknown>(propertyOf, value);
+}
+
+function patchCommand(
+  { kind, object: { metadata } }: FoundResource,
+  paths: readonly Path[],
+  { path, context }: KubeconfigOptions,
+): string {
+  const words = [
+    "kubectl",
+    ...(path === undefined ? [] : ["--kubeconfig", path]),
+    ...(context === undefined ? [] : ["--context", context]),
+    ...["-n", metadata.namespace ?? "", "patch", `${kind.toLowerCase()}.${apiGroup}`],
+    ...[metadata.name, "--type", "merge", "-p", JSON.stringify(removalOf(paths))],
+  ];
+  return words.map(shellWord).join(" ");
+}
+
+/** A merge patch (RFC 7386) that removes these fields, whether or not they still exist. */
+function removalOf(paths: readonly Path[]): object | null {
+  if (paths.some((path) => path.length === 0)) return null;
+  const groups = [...Map.groupBy(paths, ([name = ""]) => name)];
+  return Object.fromEntries(
+    groups.map(([name, below]) => [name, removalOf(below.map((path) => path.slice(1)))]),
+  );
+}

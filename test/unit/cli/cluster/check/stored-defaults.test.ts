@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { checkStoredDefaults } from "../../../../../cli/cluster/check/stored-defaults.ts";
+import { storedKinds } from "../../../../../resources/index.ts";
+import { demandManifest } from "../../../../support/manifests.ts";
+
+const stored = { maxJobs: 10_000, maxBytes: "64Mi", maxAge: "1h", keys: { maxJobs: 100_000 } };
+const keysOnly = `-p '{"spec":{"retention":{"keys":{"maxJobs":null}}}}'`;
+
+function linesOf(spec: object, metadata: object = {}, kubeconfig = {}): string[] {
+  const object = {
+    metadata: { name: "mails", namespace: "shop", ...metadata },
+    spec: { store: "Memory", ...spec },
+  };
+  return checkStoredDefaults([{ kind: "Demand", object }], kubeconfig).map(({ text }) => text);
+}
+
+test("check prints the patch that removes the stored counts, for the cluster that it has read", () => {
+  const kubeconfig = { path: "/home/ann/my config", context: "ann's" };
+  expect(linesOf({ retention: stored }, {}, kubeconfig)).toEqual([
+    expect.stringContaining("drop outcomes and idempotency keys before their age"),
+    `kubectl --kubeconfig '/home/ann/my config' --context 'ann'\\''s' -n shop patch ` +
+      "demand.spillway.dev mails --type merge " +
+      `-p '{"spec":{"retention":{"maxJobs":null,"keys":{"maxJobs":null}}}}'`,
+  ]);
+});
+
+test("check leaves a limit alone that the user has chosen", () => {
+  expect(linesOf({ retention: { ...stored, maxJobs: 500 } })[1]).toContain(keysOnly);
+  const manifest = JSON.stringify({ spec: { retention: { maxJobs: 10_000 } } });
+  const annotations = { "kubectl.kubernetes.io/last-applied-configuration": manifest };
+  expect(linesOf({ retention: stored }, { annotations })[1]).toContain(keysOnly);
+  const fieldsV1 = { "f:spec": { "f:retention": { "f:maxJobs": {} } } };
+  const managedBy = (operation: string) =>
+    linesOf({ retention: stored }, { managedFields: [{ operation, fieldsV1 }] })[1];
+  expect(managedBy("Apply")).toContain(keysOnly);
+  expect(managedBy("Update")).not.toContain(keysOnly);
+});
+
+test("check says nothing of a Demand without the stored counts", () => {
+  expect(linesOf({})).toEqual([]);
+  expect(linesOf({ retention: { maxAge: "1h", keys: {} } })).toEqual([]);
+});
+
+test("a Demand in PostgreSQL is valid with and without the stored counts, and needs no patch", () => {
+  const isValid = (retention: object): boolean => {
+    const { spec, ...rest } = demandManifest();
+    const metadata = { name: "a", namespace: "b", uid: "c", resourceVersion: "1", generation: 1 };
+    const inDatabase = { ...spec, store: "Postgres", retention };
+    return storedKinds.Demand.read({ ...rest, metadata, spec: inDatabase }).ok;
+  };
+  expect([stored, {}, { maxJobs: 500 }].map(isValid)).toEqual([true, true, false]);
+  expect(linesOf({ store: "Postgres", retention: stored })).toEqual([]);
+});
