@@ -1,16 +1,19 @@
 /**
- * Runs the steps of `.ci/run`, or those of the nightly parts that its arguments name. Every step
+ * Runs each `--step`, and the steps of the nightly parts that its arguments name. Every step
  * runs, whatever the ones before it found.
  */
 import { parseArgs } from "node:util";
 import { clusterPrograms } from "../cluster/programs-folder.ts";
-import { nightlyParts, runSteps } from "./parts.ts";
+import { nightlyParts } from "./parts.ts";
 import { runReport, type StepResult } from "./run-report.ts";
 import { runStep } from "./run-step.ts";
 
 const { values, positionals: parts } = parseArgs({
   allowPositionals: true,
-  options: { "installed-seconds": { type: "string", default: "0" } },
+  options: {
+    "installed-seconds": { type: "string", default: "0" },
+    step: { type: "string", multiple: true, default: [] },
+  },
 });
 
 function stepsOf(part: string): readonly string[] {
@@ -20,7 +23,7 @@ function stepsOf(part: string): readonly string[] {
   process.exit(2);
 }
 
-const steps = parts.length === 0 ? runSteps : new Set(parts.flatMap(stepsOf));
+const steps = new Set([...values.step, ...parts.flatMap(stepsOf)]);
 
 /** CI ends a run after 90 minutes, and then nothing says which test hung. */
 const runLimitMs = 85 * 60_000 * Math.max(1, parts.length);

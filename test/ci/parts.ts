@@ -1,22 +1,8 @@
-/** The steps of `.ci/run`, and of each part of `.ci/nightly`. A step is a command for bash. */
+/** The steps of each part of `.ci/nightly`. A step is a command for bash. */
 import { randomInt } from "node:crypto";
 
 /** Builds Kubernetes 1.36, or downloads the version that `KUBERNETES` names. */
 const getKubernetes = "node_modules/.bin/node test/pods/programs.ts";
-
-export const runSteps = [
-  "npm run test:full",
-  "npm run check",
-  "actionlint",
-  "npm run test:programs",
-  "npm run test:python",
-  "npm run test:python:oldest",
-  "npm run test:porcupine",
-  "npm run sim -- sessions --seeds 300",
-  getKubernetes,
-  "npm run test:chart -- --project rendered",
-  "npm run test:pods -- install/story",
-];
 
 /** It stands in the commands, so that the report shows how to repeat a failure. */
 const seed = randomInt(1, 1_000_000) * 1_000;

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { nightlyParts, runSteps } from "../ci/parts.ts";
+import { nightlyParts } from "../ci/parts.ts";
 import { timeLimitFindings, unitTestFindings, withHelpers } from "./test-rules.ts";
 import { asLines, readFiles, top } from "./tree.ts";
 
@@ -62,13 +62,16 @@ test("every test file is in a folder that a script runs", () => {
   ]);
 });
 
-test("CI runs every project of vitest.config.ts, except the nightly one", () => {
+test("CI calls npm test, and runs every project of vitest.config.ts but the nightly one once", () => {
   const scripts: Readonly<Record<string, string>> = manifest.scripts;
-  const commands = runSteps.map((step) => scripts[step.replace("npm run ", "")] ?? step);
+  const steps = readFileSync(join(top, ".ci/run"), "utf8").match(/(?<=--step ").+(?=")/g) ?? [];
+  expect(steps).toContain("npm test");
+  const commands = steps.map((step) => scripts[step.replace(/^npm (run )?/, "")] ?? step);
   const run = commands.flatMap((it) => it.match(/(?<=--project )\w+/g) ?? []);
   const config = readFileSync(join(top, "vitest.config.ts"), "utf8");
   const projects = config.match(/(?<=project\(")\w+/g) ?? [];
   expect(projects.filter((it) => !run.includes(it))).toEqual(["nightly"]);
+  expect(run).toEqual([...new Set(run)]);
 });
 
 test("every folder of nightly files and of pod tests is run by a nightly part", () => {
