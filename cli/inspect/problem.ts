@@ -16,8 +16,12 @@ export const problemCodes = [
   "ATTEMPTS_FAILING",
   /** Jobs were given up in the last minutes: a worker rejected them, or all attempts failed. */
   "JOBS_DEAD",
-  /** Dead jobs were deleted in the last minutes, because too many are kept. */
+  /** Dead jobs were deleted in the last minutes, because of `deadLetter.maxJobs`. */
   "DEAD_JOBS_DROPPED",
+  /** Dead jobs take 80 % or more of a queue's room, or of a tenant's. At 100 % adds are refused. */
+  "DEAD_JOBS_FILL_QUEUE",
+  /** Idempotency keys take 80 % or more of their room. At 100 % new keys are refused. */
+  "KEYS_NEARLY_FULL",
   /** Schedules add no runs, because SQL has given them an invalid request, expression or zone. */
   "SCHEDULES_DEAD",
   /** Unfinished jobs were lost in the last hour. */

@@ -213,6 +213,7 @@ function queueProblems(queue: DemandReport, context: QueueContext): Problem[] {
   return [
     ...workerProblems(queue, isExplained),
     ...(fullRefusals ? [problem("QUEUE_FULL", `The Demand ${name} is full: ${fullRefusals}`)] : []),
+    ...roomProblems(queue, target),
     ...stallProblems(queue, observed, target),
     ...pauseProblems(queue, target),
     ...kindProblems(queue, target),
@@ -447,6 +448,33 @@ function failingProblems({ name, failing }: DemandReport, target: string): Probl
     `. spillway jobs ${target} ${name} --state delayed shows why. After you have corrected it, ` +
     `spillway redrive ${target} ${name} --state delayed --all runs them now`;
   return [problem("ATTEMPTS_FAILING", shellSafe.test(name) ? text + commands : text)];
+}
+
+/** The alert SpillwayQueueNearlyFull has the same threshold. */
+const nearlyFullShare = 0.8;
+
+/** Neither keys nor dead jobs are evicted, so their rooms refuse adds when they are full. */
+export function roomProblems({ name, keyRoom, deadRoom }: DemandReport, target: string): Problem[] {
+  const useOf = ({ count, usedShare }: NonNullable<DemandReport["keyRoom"]>): string =>
+    `of the Demand ${name} (${count}) take ${Math.floor(100 * Math.min(1, usedShare))} % of`;
+  const problems: Problem[] = [];
+  if (keyRoom !== undefined && keyRoom.usedShare >= nearlyFullShare) {
+    const text =
+      `The idempotency keys ${useOf(keyRoom)} their room, or of a tenant's. At 100 % new keys ` +
+      "are refused. Shorten retention.keys.maxAge, or raise the annotation " +
+      "spillway.dev/memory-limit";
+    problems.push(problem("KEYS_NEARLY_FULL", text));
+  }
+  if (deadRoom !== undefined && deadRoom.usedShare >= nearlyFullShare) {
+    const text =
+      `The dead jobs ${useOf(deadRoom)} the queue's room, or of a tenant's. At 100 % adds are ` +
+      "refused. Redrive or discard them";
+    const commands =
+      `: spillway redrive ${target} ${name} --all tries them again, and ` +
+      `spillway discard ${target} ${name} --all deletes them`;
+    problems.push(problem("DEAD_JOBS_FILL_QUEUE", shellSafe.test(name) ? text + commands : text));
+  }
+  return problems;
 }
 
 function scheduleProblems({ name, deadSchedules }: DemandReport, target: string): Problem[] {

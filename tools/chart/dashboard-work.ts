@@ -108,7 +108,7 @@ export const workRow: RowSpec = {
     {
       title: "Fullest queue",
       about:
-        "Of queue.maxJobs and of queue.maxBytes; above 80% SpillwayQueueNearlyFull is on its way.",
+        "Of queue.maxJobs, of queue.maxBytes, and of the rooms of keys and dead jobs; above 80% SpillwayQueueNearlyFull is on its way.",
       kind: "lines",
       unit: "percentunit",
       queries: [
@@ -123,6 +123,10 @@ export const workRow: RowSpec = {
             `max by (namespace, demand) (spillway_demand_pending_bytes{${ofDemand}} / ` +
             `spillway_demand_max_pending_bytes{${ofDemand}})`,
           legend: `bytes ${demandName}`,
+        },
+        {
+          expr: `max by (namespace, demand, room) (spillway_demand_room_used_share{${ofDemand}})`,
+          legend: `{{room}} ${demandName}`,
         },
       ],
     },

@@ -10,12 +10,14 @@ const nextSteps: Readonly<Record<string, string>> = {
   ATTEMPTS_FAILING:
     "Correct the cause. The jobs then run at their next retry, or you can run them now.",
   JOBS_DEAD: "Its page groups them by error. Correct the cause, then try them again there.",
+  DEAD_JOBS_FILL_QUEUE: "At 100 % adds are refused. Try them again or discard them on its page.",
   SCHEDULES_DEAD:
     "They are among its dead jobs. Add each again with a valid request, expression and zone, " +
     "or discard it.",
   NO_WORKER: "Start a worker that a Capability with the same contract selects.",
   WORKERS_MISSING: "Start more workers, or lower desiredProviders.",
-  QUEUE_FULL: "Start more workers, or raise queue.maxJobs and queue.maxBytes.",
+  QUEUE_FULL:
+    "If unfinished jobs fill it, start more workers, or raise queue.maxJobs and queue.maxBytes.",
   DEMAND_PAUSED: "Its page shows how to resume it.",
   KIND_UNKNOWN: "Start a worker that has the code, or open the kind's jobs and cancel them.",
   BATCH_STALLED: "The Demand's page links to the batch and its parent.",
@@ -28,6 +30,7 @@ const nextSteps: Readonly<Record<string, string>> = {
 /** Their texts name a command, where the console has a button or a link. */
 const forTerminal = [
   "JOBS_DEAD",
+  "DEAD_JOBS_FILL_QUEUE",
   "SCHEDULES_DEAD",
   "ATTEMPTS_FAILING",
   "DEMAND_PAUSED",

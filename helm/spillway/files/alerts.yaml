@@ -399,6 +399,8 @@ groups:
           max by (namespace, demand) (spillway_demand_pending_jobs / spillway_demand_max_pending_jobs) > 0.8
           or
           max by (namespace, demand) (spillway_demand_pending_bytes / spillway_demand_max_pending_bytes) > 0.8
+          or
+          max by (namespace, demand, room) (spillway_demand_room_used_share) >= 0.8
         for: 10m
         labels:
           severity: warning
@@ -406,7 +408,8 @@ groups:
           summary: A queue is nearly full.
           description: >-
             The queue of Demand {{ $labels.namespace }}/{{ $labels.demand }} has been above 80% of
-            queue.maxJobs or queue.maxBytes for 10 minutes. Now it is at {{ $value | humanizePercentage }}.
+            queue.maxJobs, queue.maxBytes or its memory for 10 minutes. Now it is at {{ $value | humanizePercentage }}.
+            The label room says so if idempotency keys or dead jobs are the cause.
           runbook_url: docs/runbooks/queue-nearly-full.md
 
       - alert: SpillwayQueueRefusing

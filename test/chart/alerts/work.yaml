@@ -140,6 +140,39 @@ tests:
               ALERTS{alertname="SpillwayQueueNearlyFull",alertstate="firing",severity="warning",
               namespace="shop",demand="large"}
             value: 1
+  - name: SpillwayQueueNearlyFull fires when keys or dead jobs take 80 % of their room
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_demand_room_used_share{namespace="shop",pod="web-0",demand="charges",room="keys"}
+        values: 0.8x30
+      - series: spillway_demand_room_used_share{namespace="shop",pod="web-0",demand="mails",room="dead"}
+        values: 1x30
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: >-
+              ALERTS{alertname="SpillwayQueueNearlyFull",alertstate="firing",severity="warning",
+              namespace="shop",demand="charges",room="keys"}
+            value: 1
+          - labels: >-
+              ALERTS{alertname="SpillwayQueueNearlyFull",alertstate="firing",severity="warning",
+              namespace="shop",demand="mails",room="dead"}
+            value: 1
+  - name: SpillwayQueueNearlyFull is silent below 80 % of a room, and after a redrive
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_demand_room_used_share{namespace="shop",pod="web-0",demand="charges",room="keys"}
+        values: 0.79x30
+      - series: spillway_demand_room_used_share{namespace="shop",pod="web-0",demand="mails",room="dead"}
+        values: 0.9x12 stale
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
   - name: SpillwayQueueNearlyFull is silent while a burst is worked off
     interval: 1m
     input_series:

@@ -1,6 +1,11 @@
 /** Failures in which work has stopped, or soon will. */
 import type { Situation } from "./situation.ts";
 
+const roomWarnings = {
+  file: "test/unit/cli/inspect/work-status.dead-jobs.test.ts",
+  test: "status warns when keys or dead jobs take 80 % of their room",
+} as const;
+
 const sameMessages = "with the same contract";
 
 const applications: readonly Situation[] = [
@@ -163,9 +168,9 @@ const attempts: readonly Situation[] = [
   },
   {
     name: "dropping",
-    what: "More jobs have died than the queue retains. Some were deleted, and cannot be retried.",
+    what: "More jobs have died than `deadLetter.maxJobs` allows. Some were deleted, and cannot be retried.",
     says: { status: ["DEAD_JOBS_DROPPED", "were deleted because too many are kept"] },
-    next: "Raise `deadLetter.maxJobs`. The producers got an error, and can add the jobs again.",
+    next: "Raise or remove `deadLetter.maxJobs`. The producers got an error, and can add the jobs again.",
     reproducedBy: "folder",
   },
   {
@@ -199,7 +204,7 @@ const attempts: readonly Situation[] = [
       status: ["QUEUE_FULL", "is full"],
       alert: "SpillwayQueueRefusing",
     },
-    next: "Start more workers, or raise `queue.maxJobs` and `queue.maxBytes`. Producers should try again later.",
+    next: "Start more workers, redrive or discard dead jobs, or raise `queue.maxJobs` and `queue.maxBytes`. Producers should try again later.",
     reproducedBy: "pods",
   },
   {
@@ -316,6 +321,26 @@ const attempts: readonly Situation[] = [
     says: { alert: "SpillwayQueueNearlyFull" },
     next: "Start more workers, or raise `queue.maxJobs` and `queue.maxBytes`, before it is full.",
     reproducedBy: "pods",
+  },
+  {
+    name: "filling-with-keys",
+    what: "Idempotency keys take 80 % of their room, or of a tenant's.",
+    says: {
+      status: ["KEYS_NEARLY_FULL", "new keys are refused"],
+      alert: "SpillwayQueueNearlyFull",
+    },
+    next: "Shorten `retention.keys.maxAge`, or raise the annotation `spillway.dev/memory-limit`.",
+    reproducedBy: roomWarnings,
+  },
+  {
+    name: "filling-with-dead-jobs",
+    what: "Dead jobs take 80 % of the queue's room, or of a tenant's.",
+    says: {
+      status: ["DEAD_JOBS_FILL_QUEUE", "Redrive or discard them"],
+      alert: "SpillwayQueueNearlyFull",
+    },
+    next: "Run `spillway redrive -n NAMESPACE DEMAND --all`, or `spillway discard` with the same arguments.",
+    reproducedBy: roomWarnings,
   },
 ];
 

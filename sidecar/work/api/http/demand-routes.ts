@@ -27,6 +27,11 @@ const text = { type: "string" } as const;
 
 const time = { ...text, format: "date-time" } as const;
 
+function roomSchema(meaning: string) {
+  const description = `${meaning} At a \`usedShare\` of 1, adds are refused. Only in memory.`;
+  return { ...responseObject({ count: number, usedShare: number }), description };
+}
+
 const scheduleSchema = {
   type: "object",
   required: ["name", "cron", "timeZone", "doneRuns"],
@@ -89,6 +94,8 @@ const demandSchema = {
       required: ["jobId", "code", "ageSeconds"],
       properties: { jobId: text, code: text, ageSeconds: number },
     },
+    keyRoom: roomSchema("The idempotency keys, and how full their room is."),
+    deadRoom: roomSchema("The dead jobs, and how much of the queue's room they take."),
     deadDropped: {
       ...text,
       description:

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deadProblems } from "../../../../cli/inspect/work-status.ts";
+import { deadProblems, roomProblems } from "../../../../cli/inspect/work-status.ts";
 import type { DemandReport } from "../../../../sidecar/reports/demand-report.ts";
 import { facts } from "../message-facts.ts";
 
@@ -36,4 +36,17 @@ test.each([
   expect(told(name, id)).toMatch(facts("1 job", name, "dead", "INVALID"));
   expect(told(name, id)).not.toMatch(/spillway|explain|redrive/);
   expect(told(name, id)).not.toContain(id);
+});
+
+test("status warns when keys or dead jobs take 80 % of their room", () => {
+  const problemsAt = (usedShare: number, name = "mails") => {
+    const room = { count: 900, usedShare };
+    return roomProblems({ name, keyRoom: room, deadRoom: room } as DemandReport, "-n shop");
+  };
+  expect(problemsAt(0.79)).toEqual([]);
+  const [keys, dead] = problemsAt(0.8);
+  expect([keys?.code, dead?.code]).toEqual(["KEYS_NEARLY_FULL", "DEAD_JOBS_FILL_QUEUE"]);
+  expect(keys?.text).toMatch(facts("80 %", "new keys are refused", "retention.keys.maxAge"));
+  expect(dead?.text).toMatch(facts("Redrive or discard them", "spillway discard -n shop mails"));
+  expect(problemsAt(1, "x; touch y")[1]?.text).not.toContain("spillway");
 });
