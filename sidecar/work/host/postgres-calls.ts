@@ -7,7 +7,7 @@ import type { ReadTenants, TenantPage } from "../../../proto/gen/spillway/app/v1
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
 import { type JobInfo, jobStates } from "../core/job.ts";
-import { invalidCursor, refused } from "../core/refusal.ts";
+import { droppedChildren, invalidCursor, refused } from "../core/refusal.ts";
 import { noJobs, totalOf } from "../jobs/kinds.ts";
 import type { RowCounts, RowFilter, Upkeep } from "../postgres/index.ts";
 import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
@@ -42,12 +42,36 @@ const allSequences = "0.999999999999999";
 /** No statement tests as many rows. */
 const maxCountedRows = 2 ** 30;
 
+/** A list of a batch with one of these states needs the outcomes that go with its record. */
+const droppableStates = new Set<JobFilter["state"]>([undefined, "done", "cancelled", "expired"]);
+
+interface PageRange {
+  readonly limit: number;
+  readonly after: number;
+  readonly nowMs: () => number;
+}
+
 /** One page of jobs. Its `sequence` is the id of a job's row. */
 export async function listRows(
   host: StoreHost,
   store: Rows,
   filter: JobFilter,
-  page: { limit: number; after: number; nowMs: () => number },
+  page: PageRange,
+): Promise<Result<JobPage>> {
+  const listed = await pageOfRows(host, store, filter, page);
+  const { batch, state } = filter;
+  if (!listed.ok || batch === undefined || !droppableStates.has(state)) return listed;
+  // The sweep marks a record before it deletes a child, so this must follow the page.
+  const isWhole = await store.find((upkeep) => upkeep.hasAllChildren(batch));
+  if (!isWhole.ok) return isWhole;
+  return isWhole.value ? listed : refused(droppedChildren);
+}
+
+async function pageOfRows(
+  host: StoreHost,
+  store: Rows,
+  filter: JobFilter,
+  page: PageRange,
 ): Promise<Result<JobPage>> {
   const jobs: JobInfo[] = [];
   const { limit } = page;
@@ -132,8 +156,8 @@ async function sliceOfRows(host: StoreHost, store: Rows, bulk: Bulk): Promise<Re
     for (const state of jobStates) slice.counts[state] = rows[state] ?? 0;
     slice.counts.ready += rows.blocked ?? 0;
   }
-  if (rowIds.length === 0) return { ok: true, value: slice };
   if (action === "erase") return eraseRows(host, store, { filter, rowIds }, slice);
+  if (rowIds.length === 0) return { ok: true, value: slice };
   return store.withPinned(rowIds, async (sequences) => {
     const own = narrowed(host, filter, sequences);
     const result = await host.bulk({ action, filter: own, all, restart, cursor: allSequences });
@@ -155,7 +179,7 @@ async function eraseRows(
   { filter, rowIds }: { readonly filter: JobFilter; readonly rowIds: readonly number[] },
   slice: BulkSlice & { readonly counts: ReturnType<typeof noJobs> },
 ): Promise<Result<BulkSlice>> {
-  const erased = await store.withPinned(rowIds, async (sequences) => {
+  const erase: PinnedAction<BulkSlice> = async (sequences) => {
     const own = { filter: narrowed(host, filter, sequences), cursor: allSequences };
     const batches = batchesOfOpenJobs(host, filter, sequences);
     const sealed = await store.find(async (upkeep) => {
@@ -169,9 +193,14 @@ async function eraseRows(
     }
     slice.counts.cancelled -= totalOf(cancelled.value.counts);
     return deleted;
+  };
+  const erased = rowIds.length === 0 ? undefined : await store.withPinned(rowIds, erase);
+  if (erased?.ok === false) return erased;
+  const { tenant = "" } = filter;
+  const rest = await store.find(async (upkeep) => {
+    if (rowIds.length > 0) await upkeep.eraseKeys(tenant, rowIds);
+    if (slice.next === undefined) await upkeep.finishTombstone(tenant);
   });
-  if (!erased.ok) return erased;
-  const rest = await store.find((upkeep) => upkeep.eraseKeys(filter.tenant ?? "", rowIds));
   return rest.ok ? { ok: true, value: slice } : rest;
 }
 

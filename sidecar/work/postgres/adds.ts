@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { type JobState, jobStates } from "../core/job.ts";
-import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import { erasedTenant, refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { StatementSize } from "../window/index.ts";
 import { type Inserted, plainAddsOf, type RowAdd } from "./add-statement.ts";
 import type { Time } from "./connection.ts";
@@ -169,6 +169,7 @@ export class Adds {
       const value = add.options.idempotencyKey ?? "";
       return refused({ code: "IDEMPOTENCY_CONFLICT", detail, value });
     }
+    if (state === "erased") return refused(erasedTenant);
     if (state === "busy" || rowId === null || secret === null) {
       return refused(away(add, "An open transaction has the same key, or has locked the table."));
     }

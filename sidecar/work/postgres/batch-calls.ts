@@ -85,8 +85,6 @@ export class BatchCalls {
 
   #argumentsOf({ id, page, isSaved }: BatchCall, contractTag: number): Arguments {
     const { number, next, jobs = [] } = page ?? {};
-    const { parentId = "" } = parseBatchId(id) ?? {};
-    const isOwnParent = parseJobId(parentId)?.demand === this.#demand.name;
     const adds = jobs.map((it) => ({
       request: it.request,
       options: optionsOfAdd(it),
@@ -95,12 +93,23 @@ export class BatchCalls {
     return {
       batch_id: id,
       saves: isSaved,
-      parent_row_id: isOwnParent ? rowIdOf(parentId) : undefined,
+      ...parentArguments(id, this.#demand.name),
       page_number: number,
       next_cursor: next === undefined ? undefined : Buffer.from(next),
       ...addArguments([adds]),
     };
   }
+}
+
+/** The arguments that name the row of a batch's parent. */
+export function parentArguments(batch: string, demand: string): Arguments {
+  const { parentId = "" } = parseBatchId(batch) ?? {};
+  const rowId = rowIdOf(parentId);
+  const isOwn = parseJobId(parentId)?.demand === demand;
+  return {
+    parent_row_id: isOwn ? rowId : undefined,
+    other_parent_row_id: isOwn ? undefined : rowId,
+  };
 }
 
 function away(cause: string): WorkRefusal {

@@ -91,8 +91,7 @@ export class Connection {
     } catch (cause) {
       const error = databaseErrorOf(cause, this.#place);
       if (error.isRefusal) throw error;
-      if (this.#client !== undefined && /read timeout/.test(String(cause))) cancel(this.#client);
-      this.#disconnect();
+      this.#disconnect(/read timeout/.test(String(cause)) ? cancelAndEnd : end);
       this.#failure = error;
       throw error;
     } finally {
@@ -120,14 +119,18 @@ export class Connection {
     return client;
   }
 
-  #disconnect(): void {
+  #disconnect(close: (client: Client) => void = end): void {
     this.#cancelTimer();
     const client = this.#client;
     this.#client = undefined;
-    client?.end().catch(() => undefined);
-    // A server that hangs would never confirm the end.
-    client?.connection.stream.destroy();
+    if (client !== undefined) close(client);
   }
+}
+
+function end(client: Client): void {
+  client.end().catch(() => undefined);
+  // A server that hangs would never confirm the end.
+  client.connection.stream.destroy();
 }
 
 /**
@@ -163,13 +166,15 @@ const cancelRequestCode = 80_877_102;
 /**
  * A server that waits for a lock or a replica does not notice that its client has gone, so each
  * timeout would use up one of its connections. Source: "CancelRequest" in PostgreSQL's protocol.
+ * PgBouncer cancels only for a client that is still connected, so the connection ends afterwards.
  */
-function cancel(client: Client): void {
+function cancelAndEnd(client: Client): void {
   const { host, port, processID, secretKey } = client as Client & BackendKey;
   const message = Buffer.alloc(16);
   const fields = [message.length, cancelRequestCode, processID, secretKey];
   for (const [at, value] of fields.entries()) message.writeInt32BE(value, 4 * at);
   const socket = host.startsWith("/") ? connect(`${host}/.s.PGSQL.${port}`) : connect(port, host);
   socket.on("error", () => undefined).setTimeout(cancelTimeoutMs, () => socket.destroy());
+  socket.on("close", () => end(client));
   socket.unref().resume().write(message);
 }

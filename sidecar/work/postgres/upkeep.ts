@@ -6,13 +6,15 @@ import type { Timers } from "../../../runtime/index.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { DatabaseAudit } from "../../reports/demand-report.ts";
 import { type JobState, jobStates } from "../core/job.ts";
-import { batchRetentionMs, stalledLimits } from "../jobs/batches.ts";
+import { tombstoneLifetimeMs } from "../core/limits.ts";
+import { stalledLimits } from "../jobs/batches.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import { kindLimits } from "../jobs/kinds.ts";
 import { tenantLimits } from "../jobs/tenants/tenant-records.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
+import { parentArguments } from "./batch-calls.ts";
 import type {
   Counted,
   EndedCounts,
@@ -262,7 +264,30 @@ export class Upkeep {
   /** Seals a batch as cancelled, so that no page follows. */
   async cancelBatch(batch: string): Promise<void> {
     const { id } = await this.#demand.registration();
-    await this.#value("cancel_batch", { demand_id: id, batch_id: batch });
+    const parent = parentArguments(batch, this.#demand.name);
+    await this.#value("cancel_batch", { demand_id: id, batch_id: batch, ...parent });
+  }
+
+  /** Whether no child of a batch has been deleted for its age so far. */
+  async hasAllChildren(batch: string): Promise<boolean> {
+    const { id } = await this.#demand.registration();
+    const named = { demand_id: id, batch_id: storable(batch) };
+    return (await this.#value<boolean>("has_all_children", named)) === true;
+  }
+
+  /** See `Store.setTombstone`. It takes the connection of the adds, so that no count delays it. */
+  async setTombstone(name: string, isSet: boolean): Promise<boolean> {
+    const { id } = await this.#demand.registration();
+    const named = { demand_id: id, name, lifetime_ms: isSet ? tombstoneLifetimeMs : undefined };
+    const { text, values } = selectOf("set_tombstone", named);
+    const [row] = await this.#demand.database.adds.query<{ value: boolean }>(text, values);
+    return row?.value === true;
+  }
+
+  /** Call it after a pass of an erasure. sql/tombstones.sql explains it. */
+  async finishTombstone(name: string): Promise<void> {
+    const { id } = await this.#demand.registration();
+    await this.#value("finish_tombstone", { demand_id: id, name });
   }
 
   /** Counts the rows of each of these tenants now. */
@@ -355,14 +380,7 @@ export class Upkeep {
 
   async #sweep(ages: Arguments, maxRows: number, share: number): Promise<number> {
     const { id } = await this.#demand.registration();
-    const { saved, unsaved } = batchRetentionMs;
-    const named = {
-      demand_id: id,
-      ...ages,
-      saved_ms: saved,
-      unsaved_ms: unsaved,
-      max_rows: maxRows,
-    };
+    const named = { demand_id: id, ...ages, max_rows: maxRows };
     return (await this.#demand.database.shared.sweep.call(named, { share }))[0]?.value ?? 0;
   }
 

@@ -41,15 +41,34 @@ begin
   return null;
 end $$;
 
+-- Whether a list of the batch's children has had all of them. Ask it after the list.
+create or replace function spillway.has_all_children(demand_id int, batch_id text) returns boolean
+language plpgsql stable as $$
+begin
+  return exists (select from spillway.batches
+    where demand = demand_id and id = batch_id and released_row_id is null);
+end $$;
+
+-- The parent's row. The job of another Demand may be in another database, so its whole id must match.
+create or replace function spillway.parent_of(batch_id text, own_row_id bigint, other_row_id bigint)
+returns bigint language plpgsql stable as $$
+begin
+  return coalesce(own_row_id, (select row_id from spillway.jobs i where row_id = other_row_id
+    and spillway.job_id((select name from spillway.demands where id = i.demand), row_id, secret)
+      = split_part(batch_id, '.', 2)));
+end $$;
+
 -- Adds the page `page_number` if that is the next one, and returns the batch as it is then. The adds are
 -- those of `add_all`. With `ancestorKey` or `isTooLarge` in the result, the page was refused.
 create or replace function spillway.call_batch(demand_id int, batch_id text, saves boolean,
-  parent_row_id bigint, page_number bigint, next_cursor bytea, adds jsonb, requests bytea)
+  parent_row_id bigint, page_number bigint, next_cursor bytea, adds jsonb, requests bytea,
+  other_parent_row_id bigint default null)
 returns jsonb language plpgsql as $$
 declare
   known spillway.batches;
   shared_key text;
   inserted int;
+  erased int;
 begin
   perform spillway.commit_durably();
   select * into known from spillway.batches where demand = demand_id and id = batch_id;
@@ -61,16 +80,19 @@ begin
     if shared_key is not null then return jsonb_build_object('ancestorKey', shared_key); end if;
     begin
       set local lock_timeout = '1s';
-      perform from spillway.insert_adds(array[demand_id], adds, requests, batch_id);
+      select count(*) filter (where state = 'erased') into erased
+      from spillway.insert_adds(array[demand_id], adds, requests, batch_id);
       set local lock_timeout = '5s';
       if page_number = 0 then
-        insert into spillway.batches values (demand_id, batch_id, parent_row_id) on conflict do nothing;
+        insert into spillway.batches
+        values (demand_id, batch_id, spillway.parent_of(batch_id, parent_row_id, other_parent_row_id))
+        on conflict do nothing;
       end if;
       update spillway.batches set pages = pages + 1, added = added + jsonb_array_length(adds),
-        cursor = next_cursor, is_sealed = next_cursor is null, moved_at = default
+        cancelled = cancelled + erased, cursor = next_cursor, is_sealed = next_cursor is null, moved_at = default
       where demand = demand_id and id = batch_id and pages = page_number and not is_sealed;
       if not found then raise 'the page is no longer the next' using errcode = 'SW002'; end if;
-      inserted := jsonb_array_length(adds);
+      inserted := jsonb_array_length(adds) - erased;
     exception when sqlstate 'SW002' then null;
     end;
   end if;
@@ -91,11 +113,14 @@ begin
 end $$;
 
 -- Seals a batch as cancelled, even one that has no page yet. One that has ended stays as it is.
-create or replace function spillway.cancel_batch(demand_id int, batch_id text)
+create or replace function spillway.cancel_batch(demand_id int, batch_id text,
+  parent_row_id bigint default null, other_parent_row_id bigint default null)
 returns void language plpgsql as $$
 begin
   perform spillway.commit_durably();
-  insert into spillway.batches values (demand_id, batch_id) on conflict do nothing;
+  insert into spillway.batches
+  values (demand_id, batch_id, spillway.parent_of(batch_id, parent_row_id, other_parent_row_id))
+  on conflict do nothing;
   -- The update must see the rows of a page for which it has waited.
   perform from spillway.batches where demand = demand_id and id = batch_id for no key update;
   update spillway.batches set is_sealed = true, was_cancelled = true, moved_at = default
@@ -120,4 +145,68 @@ begin
       cancelled = cancelled + c.cancelled, expired = expired + c.expired, moved_at = default
     where demand = demand_id and id = c.batch;
   end loop;
+end $$;
+
+-- A record retains its children until `outcomes_ms` after it was saved. One that is past its own age
+-- meanwhile is *held*: its `state_at` is infinity, so no sweep meets it again. This releases the children
+-- of the records that are due, and then deletes those. Returns how many records and rows it has visited.
+create or replace function spillway.release_batches(demand_id int, outcomes_ms float8, keys_ms float8,
+  max_rows int) returns int language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  -- Without the record, a frozen attempt of the parent could add the first page again.
+  rest interval := interval '1 h' - spillway.ms(outcomes_ms);
+  b record;
+  children bigint[];
+  held bigint[];
+  free bigint[];
+  visited int := 0;
+begin
+  for b in select id, released_row_id from spillway.batches
+    where demand = demand_id and is_saved and moved_at <= t - spillway.ms(outcomes_ms + 1000)
+      and not spillway.has_open_rows(demand_id, id)
+    order by moved_at limit max_rows for update skip locked
+  loop
+    select array_agg(row_id), array_agg(row_id) filter (where state_at = 'infinity') into children, held
+    from (select row_id, state_at from spillway.jobs where demand = demand_id and batch = b.id
+      and state >= 'done' and row_id + 0 > coalesce(b.released_row_id, 0)
+      order by row_id + 0 limit max_rows) next;
+    free := array(select row_id from spillway.jobs
+      where row_id = any (held) and state_at = 'infinity' for update skip locked);
+    continue when cardinality(free) < cardinality(held);
+    perform spillway.expire_rows(free, keys_ms);
+    if cardinality(children) = max_rows then
+      update spillway.batches set released_row_id = children[max_rows] where demand = demand_id and id = b.id;
+    elsif rest > '0' and b.released_row_id is distinct from spillway.after_all_rows() then
+      update spillway.batches set released_row_id = spillway.after_all_rows(), moved_at = t + rest
+      where demand = demand_id and id = b.id;
+    else
+      delete from spillway.batches where demand = demand_id and id = b.id;
+    end if;
+    visited := visited + coalesce(cardinality(children), 1);
+    exit when visited >= max_rows;
+  end loop;
+  return visited;
+end $$;
+
+-- A parent that has ended or is gone never saves its records, so this does. A dead one may be redriven.
+-- A record is checked again when its idle time has doubled. Returns how many it has checked.
+create or replace function spillway.save_orphans(demand_id int, outcomes_ms float8, max_rows int)
+returns int language plpgsql as $$
+declare
+  t timestamptz := clock_timestamp();
+  checked int;
+begin
+  -- The rows are locked, so they stay at their addresses.
+  update spillway.batches b set
+    checks_at = t + least(greatest(t - moved_at, spillway.ms(outcomes_ms)), '1 day'),
+    (is_saved, moved_at) = (select is_orphan, case when is_orphan then t else b.moved_at end from (
+      select not spillway.has_open_rows(demand_id, b.id) and not exists (select from spillway.jobs
+        where row_id = b.parent and state::text not in ('done', 'cancelled', 'expired', 'dropped')) as is_orphan
+      offset 0) it)
+  where ctid = any (array(select ctid from spillway.batches
+    where demand = demand_id and parent is not null and not is_saved and checks_at <= t
+    order by checks_at limit max_rows for no key update skip locked));
+  get diagnostics checked = row_count;
+  return checked;
 end $$;

@@ -17,12 +17,18 @@ begin
   foreach name in array array['add', 'add_all', 'add_plain', 'register', 'claim', 'resign', 'start',
     'start_rows', 'load', 'load_packed', 'fetch', 'write', 'scan', 'sweep', 'count_waiting',
     'count_ended', 'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before',
-    'oldest_snapshot_ms', 'key_rows', 'block', 'poll', 'audit', 'count_tenants', 'erase_keys']
+    'oldest_snapshot_ms', 'key_rows', 'block', 'poll', 'audit', 'count_tenants', 'erase_keys',
+    'set_tombstone', 'finish_tombstone', 'has_all_children']
   loop
     execute format('alter function spillway.%I security definer
       set search_path = pg_catalog, pg_temp set jit = off
       set enable_seqscan = off set enable_incremental_sort = off
       set enable_bitmapscan = off set enable_sort = off set enable_hashjoin = off
       set enable_mergejoin = off set plan_cache_mode = force_generic_plan', name);
+  end loop;
+  -- These return times in JSON. Those that return rows call `fix_output`.
+  foreach name in array array['claim', 'start', 'scan', 'count_ended', 'count_labels', 'audit', 'count_tenants']
+  loop
+    execute format('alter function spillway.%I set extra_float_digits = 1', name);
   end loop;
 end $$;

@@ -24,9 +24,20 @@ begin
   if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = local; end if;
 end $$;
 
--- It changes when rows may have gone back in time: at a restart, and when the tables are restored.
-create or replace function spillway.server() returns text language sql stable
-return spillway.to_us(pg_postmaster_start_time())::text || ' ' || 'spillway.terms'::regclass::oid::text;
+-- The settings of a role must change neither the size nor the precision of the rows that a sidecar reads.
+-- A function's own `set` would end before its rows are sent.
+create or replace function spillway.fix_output() returns void language plpgsql as $$
+begin
+  perform set_config('bytea_output', 'hex', true), set_config('extra_float_digits', '1', true);
+end $$;
+
+-- It changes when rows may have gone back in time: at a restart, when the tables are restored, and at the
+-- recovery from a killed backend, which leaves the start time as it is.
+create or replace function spillway.server() returns text language plpgsql stable as $$
+begin
+  return concat_ws(' ', spillway.to_us(pg_postmaster_start_time()), 'spillway.terms'::regclass::oid,
+    (select token from spillway.uptime where id = 1));
+end $$;
 
 -- A restore creates the tables, then their rows, and the indexes last. A row that is inserted before
 -- its unique indexes exist may get a twin, and then the restore fails.
@@ -54,7 +65,8 @@ begin
     'batches_pkey', 'by_move', 'jobs_pkey', 'by_lane', 'by_due_time', 'by_due_lane', 'by_state',
     'by_unmerged_lane', 'by_order',
     'by_ended_order', 'by_unique_key', 'by_deadline', 'by_kind', 'by_demand', 'by_open_batch',
-    'by_ended_batch', 'by_key', 'by_receipt', 'by_tenant');
+    'by_ended_batch', 'by_key', 'by_receipt', 'by_tenant', 'by_parent_check', 'tombstones_pkey',
+    'by_tombstone_check', 'uptime_pkey');
   -- New rows with lower row ids would overtake their ordering keys, and lists would miss the old rows.
   perform from spillway.jobs
     where row_id > (select last_value - (not is_called)::int from spillway.row_ids) order by row_id limit 1;
@@ -87,6 +99,7 @@ begin
     else (may_take and expires_at < clock_timestamp()) or (node = node_id and incarnation <= node_incarnation)
   end for no key update skip locked;
   if found then
+    if held_term = 0 then insert into spillway.uptime default values on conflict do nothing; end if;
     update spillway.terms set
       term = case when held_term > 0 then term
         else greatest(term + 1, spillway.to_us(clock_timestamp()) / 1000) end,

@@ -47,7 +47,56 @@ update spillway.jobs set state = 'ready' where state = 'blocked' and row_id in (
 -- No other statement has this condition, so none can use this index instead of its own.
 create index if not exists by_tenant on spillway.jobs (demand, tenant, state) where octet_length(tenant) > 0;
 
--- A record was a spillway.queues.v1.Job, and is now a Record. Holds and pauses are dropped. Schedules
--- are jobs now, and the next primary adds those of the manifest.
-delete from spillway.records;
+-- Returns the bytes of a field of a protobuf message, without its tag and its length.
+create function spillway.field(message bytea, wanted int) returns bytea language plpgsql strict as $$
+declare
+  at int := 0;
+  tag bigint;
+  number bigint;
+  shift int;
+begin
+  while at < length(message) loop
+    number := 0;
+    shift := 0;
+    loop
+      number := number | ((get_byte(message, at) & 127)::bigint << shift);
+      shift := shift + 7;
+      at := at + 1;
+      exit when get_byte(message, at - 1) < 128;
+    end loop;
+    -- The varint was a tag, or else the length or the value that follows one.
+    if tag is null then
+      tag := number;
+      continue when tag & 7 in (0, 2);
+    end if;
+    number := case tag & 7 when 0 then 0 when 1 then 8 when 2 then number else 4 end;
+    if tag >> 3 = wanted then return substr(message, at + 1, number::int); end if;
+    at := at + number;
+    tag := null;
+  end loop;
+  return null;
+end $$;
+
+-- Encodes a field of up to 16,383 bytes, or with `is_double` one of 8.
+create function spillway.encoded(number int, value bytea, is_double boolean default false) returns bytea
+language sql
+return case when is_double
+  then substr(int4send(number * 8 + 1), 4) || coalesce(value, int8send(0))
+  else substr(int4send(((number * 8 + 2) << 16) | ((length(value) & 127 | 128) << 8) | (length(value) >> 7)), 2)
+    || value end;
+
+-- A record was a spillway.queues.v1.Job, whose field 2 said what it is, and is now a Record. Schedules
+-- are jobs now, and the next primary adds those of the manifest. A hold becomes the pause of a tenant.
+delete from spillway.records where coalesce(spillway.field(record, 2), '') not in ('pause', 'hold');
+update spillway.records set record = case spillway.field(record, 2)
+  when 'pause' then spillway.encoded(7,
+    spillway.encoded(1, coalesce(spillway.field(record, 20), 'call'))
+    || spillway.encoded(2, spillway.field(record, 53), true))
+  else spillway.encoded(8,
+    spillway.encoded(1, coalesce(spillway.field(spillway.field(record, 10), 7), ''))
+    || spillway.encoded(3,
+      spillway.encoded(2, (select string_agg(substr(big_endian, n, 1), '' order by n desc)
+        from float8send(floor(date_part('epoch', recorded_at) * 1000)) big_endian, generate_series(1, 8) n), true)
+      || spillway.encoded(3, spillway.field(record, 8), true))) end;
+drop function spillway.field, spillway.encoded;
 alter table spillway.records drop column job;

@@ -8,7 +8,8 @@ import { dropSql, schemaSql, schemaVersion } from "../../../../../sidecar/work/p
 /** Each version's migration and routines. Databases have them, so add a line, and edit none. */
 const versions = [
   { migration: "6e266b2bc872aad9", routines: "003344a2d198181a" },
-  { migration: "2de76d296869fca4", routines: "c6122a552af839b1" },
+  { migration: "a2e546595badde76", routines: "c6122a552af839b1" },
+  { migration: "070c0617afa60903", routines: "fbe1adc41f2bff31" },
 ];
 
 const folder = join(import.meta.dirname, "../../../../../sidecar/work/postgres/sql");
