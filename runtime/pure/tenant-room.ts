@@ -35,6 +35,15 @@ export function exceedsRoom(own: number, free: number): boolean {
   return own > roomFactor * free;
 }
 
+/**
+ * How much of a room is used. Above 1, it has too much in all, or of one tenant.
+ * @param own a named tenant's part of `used`, or 0.
+ */
+export function usedShareOf(used: number, own: number, limit: number): number {
+  const ownLimit = Math.max(1, roomFactor * (limit - used + own));
+  return Math.max(used / Math.max(1, limit), ((roomFactor + 1) * own) / ownLimit);
+}
+
 /** Counts the jobs in a room and their bytes, in all and for each named tenant. */
 export class TenantUsage implements Amount {
   jobs = 0;

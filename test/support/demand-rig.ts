@@ -1,4 +1,5 @@
 /** Runs a DemandQueue on a fake clock. The test acts as its workers. */
+import { hashOf } from "../../runtime/text-hash.ts";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { ChangeTenantSchema } from "../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
@@ -84,6 +85,7 @@ export class DemandRig {
         random: { next: () => extra.random ?? 0.5 },
         ...(extra.calendar !== undefined && { calendar: extra.calendar }),
         ...(extra.queueId !== undefined && { queueId: extra.queueId }),
+        hashOf,
         digestOf: (request) => request.join(),
         ...(extra.results !== undefined && { results: extra.results }),
         compareContracts:

@@ -22,13 +22,14 @@
  * of batches (../queue/batch-calls.ts). A queue that is full could not end its jobs otherwise.
  * For the same reason, what an SQS worker sends may use half of it (../queue/queue-full.ts).
  *
- * **Finished jobs are evicted.** Outcomes, dead jobs and retained keys have limits for each Demand,
- * but many Demands share a pod. When it is nearly full, each primary evicts its part of them
- * (retention-shares.ts), until they take half of the charge. Beyond the reserve they keep 1/32.
+ * **Outcomes are evicted.** They have limits for each Demand, but many Demands share a pod. When it
+ * is three quarters full, each primary evicts its part of them (../jobs/outcomes.ts), until they
+ * take an eighth of the charge. Beyond the reserve they keep 1/32. Dead jobs and idempotency keys
+ * are never evicted, so they keep adds out like open jobs.
  *
- * **Expendable records go first.** Nobody needs the records of ended batches
- * (../jobs/batches.ts). They are evicted above three quarters of the limit, down to none, and they
- * never count towards the eviction of an ended job of any Demand.
+ * **Expendable records** are those of batches that nobody needs (../jobs/batches.ts). They are
+ * evicted above seven eighths of the limit, down to none, and they never count towards the eviction
+ * of an outcome of any Demand.
  *
  * All other memory is only measured (runtime/process/memory-alarm.ts).
  */
@@ -44,6 +45,8 @@ export interface Charge {
   readonly expendableBytes: number;
   /** Demands divide the memory for unsaved records by this weight (../jobs/batches.ts). */
   readonly batchWeight: number;
+  /** What idempotency keys take of their room (../queue/key-room.ts). */
+  readonly keyBytes: number;
 }
 
 /** The parts that have a limit. */
@@ -67,7 +70,7 @@ export interface Growth {
 /**
  * The heap of a record without its strings and payloads. A job takes about 700 bytes in a queue
  * and 800 in a replica, and a change of role doubles that. Two replicas share the record of a
- * retained key or a receipt. An open job that has options is also charged for their message,
+ * receipt. An open job that has options is also charged for their message,
  * twice. A test compares these with the heap.
  */
 export const recordBytes = { job: 2_048, options: 256, other: 1_024 } as const;
@@ -77,14 +80,20 @@ export const exemptLimits = { maxJobs: 100, maxBytes: 1_048_576 } as const;
 
 const reserveShare = 1 / 8;
 
-/** Above each share of a pod's limit, ended jobs are evicted down to a share of its charge. */
+/** The rest of the limit takes a burst of adds, until the other Demands have made room. */
+const tightShare = 3 / 4;
+
+/** Outcomes may have this part of a full pod. */
+export const leastOutcomeShare = 1 / 8;
+
+/** Above each share of a pod's limit, outcomes are evicted down to a share of its charge. */
 const evictions = [
-  { aboveShare: 1 - reserveShare, endedShare: 1 / 2 },
+  { aboveShare: tightShare, endedShare: leastOutcomeShare },
   { aboveShare: 1 + reserveShare, endedShare: 1 / 32 },
 ] as const;
 
-/** The rest of the limit takes a burst of adds, until the other Demands have made room. */
-const expendableAboveShare = 3 / 4;
+/** It is above `tightShare`, or the outcomes of a busy queue would leave these records no room. */
+const expendableAboveShare = 7 / 8;
 
 export const noCharge: Charge = chargeOf(0, 0);
 
@@ -95,7 +104,7 @@ export function chargeOf(
   expendableBytes = 0,
 ): Charge {
   const totalBytes = heapBytes + payloadBytes;
-  return { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight: 0 };
+  return { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight: 0, keyBytes: 0 };
 }
 
 export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
@@ -105,12 +114,13 @@ export function addCharges(one: Charge, other: Charge, factor = 1): Charge {
     endedBytes: one.endedBytes + factor * other.endedBytes,
     expendableBytes: one.expendableBytes + factor * other.expendableBytes,
     batchWeight: one.batchWeight + factor * other.batchWeight,
+    keyBytes: one.keyBytes + factor * other.keyBytes,
   };
 }
 
 /**
  * Whether a Demand with this charge would exceed even the pod's reserve.
- * @param counted with `open`, ended jobs do not count, because their primaries will evict them.
+ * @param counted with `open`, outcomes do not count, because their primaries will evict them.
  * @param usable the part of the reserve that it may use.
  */
 export function exceedsReserve(
@@ -119,14 +129,17 @@ export function exceedsReserve(
   counted: "all" | "open",
   usable = 1,
 ): boolean {
-  const all = addCharges(charge, others);
-  const sum = counted === "open" ? withoutExpendable(all) : all;
-  const totalBytes = sum.totalBytes - (counted === "open" ? sum.endedBytes : 0);
-  const needed = { ...sum, totalBytes, heapBytes: Math.min(sum.heapBytes, totalBytes) };
+  const sum = addCharges(charge, others);
+  const needed = counted === "open" ? withoutEvictable(sum) : sum;
   return excessBytes(needed, limit, 1 + usable * reserveShare) > 0;
 }
 
-/** The shares of its expendable records and ended jobs that each Demand of the pod must evict. */
+/** Whether the pod is so full of what cannot be evicted that errors must be stored briefly. */
+export function isTight(charge: Charge, { limit, others }: PodMemory): boolean {
+  return excessBytes(withoutEvictable(addCharges(charge, others)), limit, tightShare) > 0;
+}
+
+/** The shares of its expendable records and outcomes that each Demand of the pod must evict. */
 export function sharesToEvict(
   charge: Charge,
   { limit, others }: PodMemory,
@@ -143,6 +156,12 @@ export function mayNeedEviction(memory: PodMemory): boolean {
   if (others.batchWeight > 0 && excessBytes(others, limit, expendableAboveShare) > 0) return true;
   const { expendable, ended } = sharesToEvict(noCharge, memory);
   return expendable > 0 || ended > 0;
+}
+
+function withoutEvictable(charge: Charge): Charge {
+  const sum = withoutExpendable(charge);
+  const totalBytes = sum.totalBytes - sum.endedBytes;
+  return { ...sum, totalBytes, heapBytes: Math.min(sum.heapBytes, totalBytes) };
 }
 
 function withoutExpendable(charge: Charge): Charge {

@@ -1,6 +1,6 @@
 /**
- * Decides whose dead job, outcome or idempotency key is evicted when a limit on their count or
- * size is exceeded. The tenant that has most loses its oldest, so a flood evicts only its own.
+ * Decides whose outcome is evicted when a limit is exceeded, and whose dead job or idempotency key
+ * if the manifest limits their number. The tenant that has most loses its oldest, so a flood evicts only its own.
  *
  * That holds only while the tenant has over a tenth of the limit. Otherwise the oldest of all is
  * evicted. Without this exception, many small tenants that have long been idle would fill the
@@ -9,10 +9,18 @@
 import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 
-const protectedShare = 1 / 10;
+/**
+ * Outcomes and keys are evicted together, once they exceed their limit by this share of it, or no
+ * outcome has come for this long. Otherwise each would cause a tick, and a round trip to the backup.
+ */
+export const evictionBatch = { share: 0.01, delayMs: 1_000 } as const;
 
-/** The memory of a share with few entries. A test compares it with the heap. */
-const shareOverheadBytes = 384;
+export type Measure = "count" | "bytes";
+
+/** Whether the tenant that has most must lose its own entries. */
+export function hasUnprotectedShare(own: number, limit: number): boolean {
+  return own > limit / 10;
+}
 
 /** The entries of one tenant. `peek` returns the oldest. */
 export interface AgeOrder<T> {
@@ -58,11 +66,6 @@ export class RetentionShares<T> {
     this.#rankOf = rankOf;
   }
 
-  /** The memory that further tenants cost. */
-  get overheadBytes(): number {
-    return Math.max(0, this.#byTenant.size - 1) * shareOverheadBytes;
-  }
-
   add(tenant: string | undefined, entry: T, sizeBytes: number): void {
     const share = this.#byTenant.get(tenant) ?? this.#newShare(tenant);
     share.entries.put(entry);
@@ -84,15 +87,21 @@ export class RetentionShares<T> {
     return this.#byTenant.get(tenant)?.count ?? 0;
   }
 
-  oldestOf(tenant: string | undefined): T | undefined {
-    return this.#byTenant.get(tenant)?.entries.peek();
+  /** @returns the entry to evict for an exceeded limit, or undefined if it is the oldest of all. */
+  victim(measure: Measure, limit: number): T | undefined {
+    const largest = this.#largest(measure);
+    return largest && hasUnprotectedShare(largest[measure], limit)
+      ? largest.entries.peek()
+      : undefined;
   }
 
-  /** @returns the entry to evict for an exceeded limit, or undefined if it is the oldest of all. */
-  victim(measure: "count" | "bytes", limit: number): T | undefined {
-    const largest = (measure === "count" ? this.#byCount : this.#byBytes).peek();
-    if (largest === undefined || largest[measure] <= protectedShare * limit) return undefined;
-    return largest.entries.peek();
+  /** An entry of the tenant that has most. */
+  ofLargest(measure: Measure): T | undefined {
+    return this.#largest(measure)?.entries.peek();
+  }
+
+  #largest(measure: Measure): Share<T> | undefined {
+    return (measure === "count" ? this.#byCount : this.#byBytes).peek();
   }
 
   #newShare(tenant: string | undefined): Share<T> {

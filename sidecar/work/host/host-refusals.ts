@@ -35,6 +35,16 @@ const notInQueue: Refusal = {
     "Demand to keep outcomes longer.",
 };
 
+/** The refusal for a missing job of a queue that has lately forced outcomes out. */
+export const droppedEarly: Refusal = {
+  code: "OUTCOME_DROPPED",
+  detail:
+    "The job has ended, and the queue no longer has its outcome. It has had to drop outcomes " +
+    "before `retention.maxAge`. Raise `retention.maxBytes`, `retention.maxJobs` if it is set, " +
+    "and the annotation spillway.dev/memory-limit, or use `store: Postgres`.",
+  isEarly: true,
+};
+
 const endedWithQueue: Refusal = {
   code: "OUTCOME_DROPPED",
   detail:

@@ -27,11 +27,9 @@ export function chargeLimit({ limitBytes, heapLimitBytes }: MemoryLimits): Charg
   const totalBytes = thresholds.high * limitBytes - baseBytes.total;
   const heapBytes = heapShare * (heapLimitBytes - baseBytes.heap);
   return {
+    ...noCharge,
     totalBytes: Math.floor(Math.max(totalBytes, minShare * limitBytes)),
     heapBytes: Math.floor(Math.max(heapBytes, minShare * heapLimitBytes)),
-    endedBytes: 0,
-    expendableBytes: 0,
-    batchWeight: 0,
   };
 }
 
@@ -56,7 +54,7 @@ export class MemoryLedger {
     this.#charges.delete(demand);
   }
 
-  /** Whether ended jobs or expendable records may have to give way in this node. */
+  /** Whether outcomes or expendable records may have to give way in this node. */
   get mayNeedEviction(): boolean {
     const memory = this.memoryFor("");
     return memory !== undefined && mayNeedEviction(memory);

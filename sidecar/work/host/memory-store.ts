@@ -4,7 +4,7 @@ import type { Refusal, Result } from "../../refusals/refusal.ts";
 import { jobsLostWarning } from "../../reports/demand-report.ts";
 import type { AddOptions } from "../core/add-options.ts";
 import { contractTagOf } from "../core/contract-cache.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
+import { droppedChildren, refused, type WorkRefusal } from "../core/refusal.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import type { Bulk, BulkSlice } from "../queue/demand-events.ts";
@@ -57,6 +57,7 @@ export abstract class MemoryStore {
   }
 
   async list(filter: JobFilter, page: { limit: number; after: number }) {
+    if (this.host.queue().lacksChildren(filter)) return refused(droppedChildren);
     const value = this.host.queue().list(filter, page, this.components.clock.nowMs());
     return { ok: true, value } as const;
   }

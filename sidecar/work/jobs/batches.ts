@@ -15,8 +15,12 @@
  * skipped if a parent crashes, a frozen earlier attempt resumes, or a page's content has changed.
  * The last page seals the batch. ../queue/batch-calls.ts says when a page fits.
  *
- * **Eviction.** A record without open jobs is *expendable* (../core/memory-charge.ts) once its
- * parent has saved the result. A parent that was cancelled or has expired never does, but it looks
+ * **Retention.** The record holds the outcomes of its children (outcomes.ts), so that the parent
+ * can read all of them. It ends `retention.maxAge` after the parent has saved its result, and until
+ * then it has no limit on its age: the parent's tenant may be paused for weeks.
+ *
+ * **Eviction.** A saved record without open jobs or outcomes is *expendable*
+ * (../core/memory-charge.ts). A parent that was cancelled or has expired never saves, but it looks
  * like one that waits behind a backlog. So unsaved records are expendable only beyond half of a
  * pod's memory, the oldest first. A parent uses more memory than its record, so the backlog of a
  * whole pod fits. A record is *abandoned* after an idle hour, and abandoned records may use only an
@@ -28,7 +32,7 @@
  *
  * A forgotten batch looks like a new one. Two rules keep its first page from being added again:
  * - **The pin** is for later attempts. A record is not expendable before its parent has saved that
- *   it has a page. From then on, every attempt notices the loss.
+ *   it has a page, or it has been idle for a week. From then on, every attempt notices the loss.
  * - **The fence** is for former attempts, however long they were frozen. A parent polls, saves a
  *   checkpoint, and sends its first page with the fence from that poll. The save proves that no
  *   later attempt had begun, so the batch had not been forgotten then. The fence is the lowest
@@ -47,7 +51,7 @@ import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { TenantUsage } from "../../../runtime/pure/tenant-room.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
-import type { FinalState, Job } from "../core/job.ts";
+import type { EndedJob, FinalState, Job } from "../core/job.ts";
 import { type Charge, chargeOf, type PodMemory, recordBytes } from "../core/memory-charge.ts";
 import type {
   QueueRecord,
@@ -58,8 +62,8 @@ import type {
 } from "./state-records.ts";
 import { batchLimits } from "../core/batch-id.ts";
 
-/** A record without open jobs ends this long after its last move. */
-export const batchRetentionMs = { unsaved: 7 * 86_400_000, saved: 3_600_000 } as const;
+/** The parent of a record that is still pinned after this time has most likely ended. */
+const pinMs = 7 * 86_400_000;
 
 /** The shares of a pod's limit for all unsaved records, and for those that are abandoned. */
 const unsavedLimits = { share: 1 / 2, abandonedShare: 1 / 8, abandonedAfterMs: 3_600_000 } as const;
@@ -93,7 +97,12 @@ class Batch implements Recorded {
   sequence: number | undefined;
   movedAtMs = -Infinity;
   refusedAtMs = -Infinity;
-  dueMs = Infinity;
+  /** Its jobs in a final state, while the queue retains them. */
+  children: Set<EndedJob> | undefined;
+  /** A limit has forced one of its jobs out. */
+  hasDropped = false;
+  /** Its `idleSinceMs` when it joined its list. */
+  listedSinceMs = Infinity;
   timerIndex = -1;
   /** Undefined while it has open jobs. */
   list: IdleList | undefined;
@@ -112,39 +121,41 @@ class Batch implements Recorded {
     const $typeName = "spillway.queues.v1.BatchRecord";
     const state = { ...this.state, open: 0 };
     const movedMsAgo = nowMs - this.movedAtMs;
-    return { case: "batch", value: { $typeName, id: this.id, state, movedMsAgo } };
+    const hasDropped = this.hasDropped || undefined;
+    return { case: "batch", value: { $typeName, id: this.id, state, movedMsAgo, hasDropped } };
   }
 }
 
-/** Records without open jobs, the oldest first. Each is due when it has been idle for a time. */
+/** Records without open jobs, the oldest first. */
 class IdleList {
   sizeBytes = 0;
-  readonly #idleMs: number;
   readonly #timers = new IndexedHeap<Batch>({
-    before: (left, right) => left.dueMs < right.dueMs,
+    before: (left, right) => left.listedSinceMs < right.listedSinceMs,
     indexOf: (batch) => batch.timerIndex,
     setIndex: (batch, index) => {
       batch.timerIndex = index;
     },
   });
 
-  constructor(idleMs: number) {
-    this.#idleMs = idleMs;
-  }
-
   get oldest(): Batch | undefined {
     return this.#timers.peek();
   }
 
-  get dueMs(): number {
-    return this.oldest?.dueMs ?? Infinity;
+  /** When the oldest will have been idle for this long. */
+  dueMs(idleMs: number): number {
+    return (this.oldest?.listedSinceMs ?? Infinity) + idleMs;
+  }
+
+  /** A record that has been idle for this long. */
+  due(idleMs: number, nowMs: number): Batch | undefined {
+    return this.dueMs(idleMs) <= nowMs ? this.oldest : undefined;
   }
 
   /** Moves the batch here from the list that it is in. */
   add(batch: Batch): void {
     batch.list?.remove(batch);
     batch.list = this;
-    batch.dueMs = batch.idleSinceMs + this.#idleMs;
+    batch.listedSinceMs = batch.idleSinceMs;
     batch.listedBytes = bytesOf(1, batch.id.length + (batch.state.cursor?.length ?? 0));
     this.sizeBytes += batch.listedBytes;
     this.#timers.put(batch);
@@ -157,23 +168,39 @@ class IdleList {
   }
 }
 
+/** A record that has gone. */
+export interface ForgottenBatch {
+  readonly children: Iterable<EndedJob>;
+  readonly hasDeadJobs: boolean;
+}
+
 export class Batches {
+  readonly #onForget: (batch: ForgottenBatch) => void;
   readonly #records: StateRecords;
   readonly #byId = new ChurnMap<string, Batch>();
   /** By the first character of an id, which is its level. */
   readonly #levels = new Map<string, TenantUsage>();
-  readonly #pinned = new IdleList(batchRetentionMs.unsaved);
-  readonly #awaited = new IdleList(unsavedLimits.abandonedAfterMs);
-  readonly #abandoned = new IdleList(batchRetentionMs.unsaved);
-  readonly #saved = new IdleList(batchRetentionMs.saved);
+  readonly #pinned = new IdleList();
+  readonly #awaited = new IdleList();
+  readonly #abandoned = new IdleList();
+  /** The saved records that have outcomes, and those that have none. */
+  readonly #holding = new IdleList();
+  readonly #saved = new IdleList();
+  #withDropped = 0;
   #memories: readonly PodMemory[] = [];
   /** The highest sequence that any record has had, and the highest of a forgotten one. */
   #lastSequence = 0;
   #lastForgotten = 0;
   #textLength = 0;
 
-  constructor(records: StateRecords) {
+  constructor(records: StateRecords, onForget: (batch: ForgottenBatch) => void) {
     this.#records = records;
+    this.#onForget = onForget;
+  }
+
+  /** Whether any record has lost a job to a limit. */
+  get hasDroppedChildren(): boolean {
+    return this.#withDropped > 0;
   }
 
   get size(): number {
@@ -211,9 +238,14 @@ export class Batches {
     return Math.ceil(Math.sqrt(this.#unsavedBytes));
   }
 
-  get nextDeadlineMs(): number {
-    const unsavedMs = Math.min(this.#pinned.dueMs, this.#awaited.dueMs, this.#abandoned.dueMs);
-    return Math.min(unsavedMs, this.#saved.dueMs);
+  /** @param savedMs how long a saved record stays. */
+  nextDeadlineMs(savedMs: number): number {
+    return Math.min(
+      this.#pinned.dueMs(pinMs),
+      this.#awaited.dueMs(unsavedLimits.abandonedAfterMs),
+      this.#holding.dueMs(savedMs),
+      this.#saved.dueMs(savedMs),
+    );
   }
 
   /** Names the pods that the queue must fit in. */
@@ -224,6 +256,40 @@ export class Batches {
   look(id: string): BatchMessage {
     const { state = unknownBatch, sequence = this.#lastSequence + 1 } = this.#byId.get(id) ?? {};
     return { ...state, fence: state.pages === 0 ? sequence : undefined };
+  }
+
+  hasRecord(id: string | undefined): boolean {
+    return this.#recorded(id) !== undefined;
+  }
+
+  /** Whether the queue has the outcome of each job of the batch that was not discarded. */
+  hasAllOutcomes(id: string): boolean {
+    return this.#recorded(id)?.hasDropped === false;
+  }
+
+  /** Lets the record of a job's batch hold its outcome. @returns false if there is none. */
+  holdChild(job: EndedJob): boolean {
+    const batch = this.#recorded(job.batch);
+    if (batch === undefined) return false;
+    batch.children ??= new Set();
+    if (batch.children.add(job).size === 1) this.#reviewSaved(batch);
+    return true;
+  }
+
+  /** @returns whether a record has held the job's outcome. */
+  releaseChild(job: EndedJob): boolean {
+    const batch = this.#recorded(job.batch);
+    if (batch?.children?.delete(job) !== true) return false;
+    if (batch.children.size === 0) this.#reviewSaved(batch);
+    return true;
+  }
+
+  /** Notes that a limit has forced a job of the batch out. */
+  markDropped(id: string | undefined): void {
+    const batch = this.#recorded(id);
+    if (batch === undefined || batch.hasDropped) return;
+    this.#setDropped(batch, true);
+    this.#records.put(batch, batch.sequence);
   }
 
   /** Whether the batch may have been forgotten since a look has returned this fence. */
@@ -255,14 +321,21 @@ export class Batches {
 
   /** Counts a job that has ended (1), or a dead one that is redriven (-1). A restore does not. */
   countEnded(id: string | undefined, end: FinalState | "dead", change: 1 | -1, nowMs: number) {
-    const batch = id === undefined ? undefined : this.#byId.get(id);
-    if (batch?.sequence === undefined) return;
+    const batch = this.#recorded(id);
+    if (batch === undefined) return;
     batch.state[end] = Math.max(0, batch.state[end] + change);
     this.#moved(batch, nowMs);
   }
 
-  /** @returns the id, which the page's jobs should share. */
-  addPage(id: string, page: { jobs: number; next: string | undefined }, nowMs: number): string {
+  /**
+   * @param page.cancelled those of its `jobs` that are not added, because their tenant was erased.
+   * @returns the id, which the page's jobs should share.
+   */
+  addPage(
+    id: string,
+    page: { jobs: number; cancelled: number; next: string | undefined },
+    nowMs: number,
+  ): string {
     const batch = this.#batch(id);
     const { state } = batch;
     this.#textLength += (page.next?.length ?? 0) - (state.cursor?.length ?? 0);
@@ -270,6 +343,7 @@ export class Batches {
     if (state.pages === 0) state.isPinned = true;
     state.pages += 1;
     state.added += page.jobs;
+    state.cancelled += page.cancelled;
     state.isSealed = page.next === undefined;
     this.#moved(batch, nowMs);
     return batch.id;
@@ -300,7 +374,7 @@ export class Batches {
     this.#moved(batch, batch.movedAtMs);
   }
 
-  /** The parent no longer needs the record. */
+  /** The parent has the result, so the record may end in its time. */
   markSaved(id: string, nowMs: number): void {
     const batch = this.#byId.get(id);
     if (batch?.sequence === undefined || !batch.state.isSealed) return;
@@ -320,26 +394,39 @@ export class Batches {
     const ageMs = Math.min(Math.max(0, record.movedMsAgo), maxRestoredAgeMs);
     this.#records.remove(batch.sequence);
     batch.sequence = sequence;
+    this.#setDropped(batch, record.hasDropped === true);
     this.#moved(batch, recordedAtMs - ageMs);
   }
 
-  /** Ends the records that are past their retention. */
-  expire(nowMs: number): void {
-    if (nowMs < this.nextDeadlineMs) return;
-    for (const list of [this.#awaited, this.#abandoned, this.#pinned, this.#saved]) {
-      for (let it = list.oldest; it && it.dueMs <= nowMs; it = list.oldest) {
-        if (list === this.#awaited) this.#abandoned.add(it);
-        else this.#forget(it);
-      }
+  /** Ends the saved records that are past their retention, and notes which are abandoned. */
+  expire(savedMs: number, nowMs: number): void {
+    if (nowMs < this.nextDeadlineMs(savedMs)) return;
+    const abandon = (it: Batch): void => this.#abandoned.add(it);
+    const forget = (it: Batch): void => this.#forget(it);
+    for (const [list, idleMs, act] of [
+      [this.#pinned, pinMs, abandon],
+      [this.#awaited, unsavedLimits.abandonedAfterMs, abandon],
+      [this.#holding, savedMs, forget],
+      [this.#saved, savedMs, forget],
+    ] as const) {
+      for (let it = list.due(idleMs, nowMs); it; it = list.due(idleMs, nowMs)) act(it);
     }
   }
 
-  /** Evicts a share of the expendable records, from 0 to 1. */
-  evict(share: number): void {
+  /**
+   * Evicts a share of the expendable records, from 0 to 1.
+   * @returns whether one of them had outcomes, or had lost some.
+   */
+  evict(share: number): boolean {
     const maxBytes = (1 - share) * this.expendableBytes;
+    let hadOutcomes = false;
     for (const list of [this.#saved, this.#abandoned, this.#awaited]) {
-      while (list.oldest && this.expendableBytes > maxBytes) this.#forget(list.oldest);
+      for (let it = list.oldest; it && this.expendableBytes > maxBytes; it = list.oldest) {
+        hadOutcomes ||= it.hasDropped || (it.children?.size ?? 0) > 0;
+        this.#forget(it);
+      }
     }
+    return hadOutcomes;
   }
 
   /** Scans all batches. */
@@ -352,6 +439,16 @@ export class Batches {
       if (stalled.length === stalledLimits.reported) break;
     }
     return stalled;
+  }
+
+  #recorded(id: string | undefined): Batch | undefined {
+    const batch = id === undefined ? undefined : this.#byId.get(id);
+    return batch?.sequence === undefined ? undefined : batch;
+  }
+
+  #setDropped(batch: Batch, hasDropped: boolean): void {
+    this.#withDropped += Number(hasDropped) - Number(batch.hasDropped);
+    batch.hasDropped = hasDropped;
   }
 
   #batch(id: string): Batch {
@@ -375,14 +472,20 @@ export class Batches {
     this.raiseFence(batch.sequence ?? 0);
     this.#records.remove(batch.sequence);
     batch.sequence = undefined;
+    this.#setDropped(batch, false);
     this.#review(batch);
+    this.#onForget({ children: batch.children ?? [], hasDeadJobs: batch.state.dead > 0 });
+  }
+
+  #reviewSaved(batch: Batch): void {
+    if (batch.state.isSaved) this.#review(batch);
   }
 
   /** Sets the timer of a batch, or forgets one that has neither a record nor open jobs. */
   #review(batch: Batch): void {
     const { id, state, sequence } = batch;
     if (state.open === 0 && sequence !== undefined) {
-      if (state.isSaved) this.#saved.add(batch);
+      if (state.isSaved) (batch.children?.size ? this.#holding : this.#saved).add(batch);
       else if (state.isPinned === true) this.#pinned.add(batch);
       else this.#awaited.add(batch);
       return;

@@ -5,7 +5,7 @@
  */
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { maxStackLength } from "../../../runtime/pure/stack-trace.ts";
-import { type Attempt, type AttemptError, Job, type KnownJob } from "../core/job.ts";
+import { type Attempt, type AttemptError, Job, type KnownJob, type Outcome } from "../core/job.ts";
 import { maxStepLength } from "../core/progress.ts";
 
 /** How many attempts a job retains, and the characters of each message (1,024 with the code). */
@@ -35,6 +35,13 @@ export function truncateAttempts(attempts: readonly Attempt[], isBrief = false):
       message: truncate(message, maxLength - step.length),
     };
   });
+}
+
+/** Returns an outcome whose error takes no more memory than a brief attempt. */
+export function briefOutcome(outcome: Outcome): Outcome {
+  if (outcome.kind !== "error") return outcome;
+  const message = truncate(outcome.error.message, briefLimits.maxLength).toWellFormed();
+  return { ...outcome, error: { ...outcome.error, message, details: "" } };
 }
 
 /** Returns the attempts without their stack trace. */

@@ -27,7 +27,7 @@ export const maxScannedJobs = 10_000;
 /** Each slice or page sorts the jobs of an index again. For more than these, a scan is cheaper. */
 const maxSortedJobs = 1_000;
 
-/** The most ended jobs that are tested for a key at once: twice the default retention. */
+/** The most ended jobs that are tested for a key at once. */
 const maxEndedJobs = 20_000;
 
 /** Selects the jobs that match all given fields. work.proto of spillway.app.v1 describes them. */

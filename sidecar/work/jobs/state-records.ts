@@ -1,5 +1,5 @@
 /**
- * The records of a queue that are neither jobs nor receipts: retained idempotency keys, batches,
+ * The records of a queue that are neither jobs nor receipts: blocks of keys, batches, early drops,
  * pauses and tenants. Each has a sequence of its own, so the stores carry them like jobs, without
  * knowing what they mean.
  */

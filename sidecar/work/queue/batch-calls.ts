@@ -12,9 +12,10 @@
  *
  * **No deadlock.** Ordinary jobs may fill the whole queue, and all may be parents. So a page whose
  * level is empty needs only its share, and may exceed the limits of the queue. It may use the
- * reserve of the memory, and up to 1 MiB may overdraw that, because checkpoints can fill it.
+ * reserve of the memory, and up to 1 MiB may overdraw that, because checkpoints can fill it. Only
+ * dead jobs can keep it out (dead-room.ts).
  */
-import type { Add, Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { Add, Batch } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
   exceedsRoom,
   loneTenantShare,
@@ -31,6 +32,7 @@ import {
 } from "../core/memory-charge.ts";
 import { fullRetryMs, refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
 import { exceedsMemoryRoom } from "../core/tenant-memory.ts";
+import { deadRefusal, fullOfDeadAdvice, oneJob } from "./dead-room.ts";
 import type { DemandInput } from "./demand-events.ts";
 import type { DemandState } from "./demand-state.ts";
 import { validateBatchCall, validatePageSize } from "./job-validation.ts";
@@ -45,7 +47,7 @@ export function handleBatch(
   accept: (add: Add, batch: string) => void,
   nowMs: number,
 ): WorkResult<Batch> {
-  const { batches } = state.store;
+  const { batches, retainedKeys } = state.store;
   const { id, page, isSaved, unpins } = input.batch;
   const nowEpochMs = state.components.calendar?.nowEpochMs() ?? 0;
   const { pages, added, isSealed } = batches.look(id);
@@ -58,11 +60,13 @@ export function handleBatch(
     if (Math.max(added + page.jobs.length, pages + 1) > batchLimits.size)
       return refused(batchTooLarge);
     const unrecorded = recordRefusal(state, id);
-    const refusal = pageRefusal(state, call) ?? state.closedRefusal ?? unrecorded;
+    const jobs = page.jobs.filter((it) => !retainedKeys.hasTombstone(it.options?.tenant, nowMs));
+    const refusal = pageRefusal(state, id, jobs, nowMs) ?? state.closedRefusal ?? unrecorded;
     if (refusal?.code === "QUEUE_FULL" && unrecorded === undefined) batches.refusePage(id, nowMs);
     if (refusal !== undefined) return refused(refusal);
-    const shared = batches.addPage(id, { jobs: page.jobs.length, next: page.next }, nowMs);
-    for (const add of page.jobs) accept(add, shared);
+    const counts = { jobs: page.jobs.length, cancelled: page.jobs.length - jobs.length };
+    const shared = batches.addPage(id, { ...counts, next: page.next }, nowMs);
+    for (const add of jobs) accept(add, shared);
   }
   if (unpins === true) batches.unpin(id);
   if (isSaved) batches.markSaved(id, nowMs);
@@ -81,7 +85,7 @@ export function recordRefusal(state: DemandState, id: string): WorkRefusal | und
 }
 
 /** Whether the level of a batch has room for more jobs, also for each of their tenants. */
-export function fitsShare(state: DemandState, id: string, growth: TenantUsage): boolean {
+function fitsShare(state: DemandState, id: string, growth: TenantUsage): boolean {
   const usage = state.store.batches.usageOf(id);
   const share = shareOf(id);
   const { maxJobs, maxBytes } = state.options.queue;
@@ -118,13 +122,25 @@ export function ancestorKeyRefusal(orderingKey: string): WorkRefusal {
   return { code: "INVALID_ARGUMENT", detail, value: orderingKey };
 }
 
-function pageRefusal(state: DemandState, { id, page }: BatchCall): WorkRefusal | undefined {
-  const { jobs = [] } = page ?? {};
+function pageRefusal(
+  state: DemandState,
+  id: string,
+  jobs: readonly Add[],
+  nowMs: number,
+): WorkRefusal | undefined {
   if (jobs.length === 0) return undefined;
   const growth = new TenantUsage();
   for (const { options, request } of jobs) growth.count(options?.tenant, request.length, 1);
   const never = validateAncestorKeys(state, id, jobs) ?? validateShare(state, id, growth);
-  if (never !== undefined || hasRoom(state, id, growth)) return never;
+  if (never !== undefined) return never;
+  // It asks for the room of one job only, so that a large page does not stall before an add would.
+  for (const { tenant } of [{ tenant: undefined }, ...growth.parts()]) {
+    const refusal = deadRefusal(state, tenant, oneJob);
+    if (refusal === undefined) continue;
+    state.refuseFull(refusal, nowMs, fullOfDeadAdvice);
+    return refusal;
+  }
+  if (hasRoom(state, id, growth)) return undefined;
   const detail =
     `The queue has no room for a page of ${String(jobs.length)} jobs, because batches of this ` +
     `level may fill only 1/${String(1 / shareOf(id))} of it. ` +
@@ -135,7 +151,7 @@ function pageRefusal(state: DemandState, { id, page }: BatchCall): WorkRefusal |
 
 function hasRoom(state: DemandState, id: string, growth: TenantUsage): boolean {
   if (!fitsShare(state, id, growth)) return false;
-  const { store, options } = state;
+  const { store } = state;
   const usage = store.batches.usageOf(id);
   if (usage.jobs === 0) {
     const mayOverdraw = growth.bytes <= exemptLimits.maxBytes && !store.isShortOfMemory;
@@ -145,7 +161,7 @@ function hasRoom(state: DemandState, id: string, growth: TenantUsage): boolean {
     if (usage.partOf(part.tenant) === undefined) continue;
     if (exceededByTenant(state, part.tenant, growth, part) !== undefined) return false;
   }
-  return isWithin(state, growth, options.queue) && hasMemory(state, growth);
+  return isWithin(state, growth) && hasMemory(state, growth);
 }
 
 /** @returns why the page would not even fit into an empty queue. */

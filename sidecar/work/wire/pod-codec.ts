@@ -83,8 +83,10 @@ function isValidConfirmed({ index, limit, others }: Confirmed): boolean {
 
 function isValidCharge(charge: Charge | undefined): boolean {
   if (charge === undefined) return true;
-  const { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight } = charge;
-  return [heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight].every(isCounter);
+  const { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight, keyBytes } = charge;
+  return [heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight, keyBytes].every(
+    isCounter,
+  );
 }
 
 function isValidForward({ round, adds, watched, unwatched }: Forward): boolean {

@@ -142,7 +142,8 @@ function scalarFacts(facts: JsonObject): ExplanationView["reasons"][number]["fac
 }
 
 /** @returns undefined for an empty code, which means that the pod does not have the job. */
-function refusalOf({ code, detail, retryAfterMs, fieldPath }: Refused): Refusal | undefined {
+function refusalOf(refused: Refused): Refusal | undefined {
+  const { code, detail, retryAfterMs, fieldPath, isEarly } = refused;
   if (code === "") return undefined;
   const retry = retryAfterMs === undefined ? {} : { retryAfterMs };
   return {
@@ -150,6 +151,7 @@ function refusalOf({ code, detail, retryAfterMs, fieldPath }: Refused): Refusal 
     detail,
     ...retry,
     ...(fieldPath && { fieldPath }),
+    ...(isEarly && { isEarly }),
   };
 }
 

@@ -3,6 +3,7 @@ import {
   type Debounce,
   type Job,
   type JobInfo,
+  type KeyBlockRecord,
   type Record as QueueRecord,
   type RunningLease,
   type TenantRecord,
@@ -10,6 +11,7 @@ import {
 import { maxKeyLength } from "../../../runtime/pure/job-key.ts";
 import { batchLimits } from "../core/batch-id.ts";
 import { countErrorChars } from "../jobs/job-attempts.ts";
+import { blockLayout } from "../jobs/keys/key-block.ts";
 import { validateSettings } from "../jobs/tenants/tenant-records.ts";
 import { largestPayloadBytes, maxErrorChars } from "../core/limits.ts";
 import { isJobId } from "../core/job-id.ts";
@@ -66,7 +68,10 @@ function isValidKind({ case: kind, value }: QueueRecord["kind"]): boolean {
       const cursorLength = value.state?.cursor?.length ?? 0;
       return cursorLength <= batchLimits.cursorLength && Object.values(value).every(isValidOption);
     }
+    case "keyBlock":
+      return isValidKeyBlock(value);
     case "pause":
+    case "earlyDrop":
       return Object.values(value).every(isValidOption);
     case "tenant":
       return isValidTenant(value);
@@ -75,6 +80,16 @@ function isValidKind({ case: kind, value }: QueueRecord["kind"]): boolean {
     case undefined:
       return true;
   }
+}
+
+function isValidKeyBlock({ set, entries, idPrefixes, startedMsAgo }: KeyBlockRecord): boolean {
+  const size = entries.length / blockLayout.entryBytes;
+  return (
+    Number.isInteger(size) &&
+    size > 0 &&
+    Math.max(size, idPrefixes.length) <= blockLayout.entries &&
+    [set, startedMsAgo, ...idPrefixes].every(isValidOption)
+  );
 }
 
 function isValidTenant({ name, settings, pause }: TenantRecord): boolean {

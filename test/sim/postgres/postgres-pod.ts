@@ -1,4 +1,5 @@
 /** A simulated pod with a `WindowPod` and a connection to the model of the database. */
+import { hashOf } from "../../../runtime/text-hash.ts";
 import type { Member, Term } from "../../../sidecar/terms/queue-term.ts";
 import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
@@ -60,6 +61,7 @@ export class PostgresPod extends CheckedPod {
           { name: demandName, contract, options: windowOptions(options) },
           {
             ...{ self, idIssuer, random, queueId, calendar },
+            hashOf,
             digestOf: () => "",
             compareContracts,
           },

@@ -1,4 +1,5 @@
 /** A pod with many Demands, whose names are numbers. It checks the fills that it sends. */
+import { hashOf } from "../../../runtime/text-hash.ts";
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { PodStatus } from "../../../sidecar/terms/term-authority.ts";
 import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
@@ -67,7 +68,7 @@ export class ManyDemandsPod extends SimSidecar {
     const createQueue = (queueId: number): DemandQueue =>
       new DemandQueue(
         { name, contract, options },
-        { ...shared, queueId, digestOf: () => "", compareContracts },
+        { ...shared, queueId, hashOf, digestOf: () => "", compareContracts },
       );
     const fills = { budget: this.#budget, onTurn: () => this.handle(demand, { type: "fillTurn" }) };
     return new QueuePod({ ...shared, options: () => options, createQueue, fills });

@@ -1,4 +1,5 @@
 /** A pod of the Demand: a `QueuePod` and its program. */
+import { hashOf } from "../../../runtime/text-hash.ts";
 import type { PodMessage } from "../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Member, TermRequest } from "../../../sidecar/terms/queue-term.ts";
 import { removedRetentionMs } from "../../../sidecar/work/host/demands.ts";
@@ -79,6 +80,7 @@ export class SimPod extends CheckedPod {
         { name: demandName, contract, options },
         {
           ...{ self, idIssuer, random, queueId, calendar },
+          hashOf,
           digestOf: (request) => request.subarray(0, 2).join(),
           compareContracts,
         },

@@ -1,4 +1,5 @@
 /** A node with own queues or a pool, whose every turn the watchers see. */
+import { hashOf } from "../../../runtime/text-hash.ts";
 import type {
   CapabilityEffect,
   CapabilityInput,
@@ -140,6 +141,7 @@ export class SimNode extends SimSidecar {
         random,
         calendar,
         compareContracts,
+        hashOf,
         digestOf: (it) => `${String(it[0])} ${String(it.length)}`,
       },
     );

@@ -1,4 +1,5 @@
 /** The pods of one Demand and their authority, with messages that take no time. */
+import { hashOf } from "../../../../../runtime/text-hash.ts";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { type Lease, ToDemandSchema } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
@@ -67,7 +68,7 @@ export class PodsRig {
       const createQueue = (id: number): DemandQueue =>
         new DemandQueue(
           { name: "mails", contract, options },
-          { ...shared, random, queueId: id, digestOf: (it) => it.join(), compareContracts },
+          { ...shared, random, queueId: id, hashOf, digestOf: (it) => it.join(), compareContracts },
         );
       const memory = () => {
         const limit = this.limits.get(nodeId);

@@ -1,0 +1,221 @@
+/**
+ * The idempotency keys and the tombstones of a queue in memory, as hashes (key-set.ts).
+ *
+ * **Problem.** A key that is forgotten early runs its job twice, and nobody is told. So a key is
+ * stored in the tick of its add, and stays for `retention.keys.maxAge`, whatever becomes of its
+ * job. When the room for keys is full, new ones are refused (../../queue/key-room.ts). Only a
+ * discard, an erasure, or a `retention.keys.maxJobs` of the manifest deletes a key earlier. The
+ * `JobStore` also knows the key of each job that it retains, however old that is.
+ *
+ * **Keys that our libraries make up** have a `keyLifetime`, and take none of that room. A `window`
+ * key is in a set of its own, and not on its job. An `outcome` key is only on its job.
+ *
+ * **Tombstones** are a third set, with one entry for each erased tenant (../../host/erasure.ts).
+ */
+import type { AddOptions } from "../../core/add-options.ts";
+import { keyWindowMs, tombstoneLifetimeMs } from "../../core/limits.ts";
+import { addCharges, type Charge } from "../../core/memory-charge.ts";
+import type { DemandComponents } from "../../core/ports.ts";
+import { evictionBatch, hasUnprotectedShare } from "../../core/retention-shares.ts";
+import type { DemandOptions } from "../demand-options.ts";
+import type { RecordOf, RestoredRecord, StateRecords } from "../state-records.ts";
+import { type Hash, tagOf } from "./key-block.ts";
+import { KeySet } from "./key-set.ts";
+
+/** The memory of a key, with its part of a record and of the hash table. A test measures it. */
+export const bytesPerKey = 96;
+
+/** Each round may scan all keys. What is left then is evicted from all tenants, oldest first. */
+const maxEvictionRounds = 32;
+
+/** A job, or the options of an add. */
+export type Keyed = Pick<AddOptions, "tenant" | "kind" | "idempotencyKey" | "keyLifetime">;
+
+/** The first add of a key. */
+export interface KeyedAdd {
+  readonly digest: string;
+  readonly id: string;
+  readonly addedAtMs: number;
+}
+
+type KeyLimits = DemandOptions["retention"]["keys"];
+
+export class RetainedKeys {
+  readonly #hashOf: DemandComponents["hashOf"];
+  readonly #records: StateRecords;
+  readonly #keys: KeySet;
+  readonly #windowKeys: KeySet;
+  readonly #tombstones: KeySet;
+  /** See `adopt`. */
+  #unstored: { readonly keyed: Keyed; readonly add: KeyedAdd; readonly sequence?: number }[] = [];
+  /** An add needs each of these hashes several times. */
+  #lastKey = { text: "", hash: "" };
+  #lastTenant = { name: "", hash: "" };
+
+  constructor(records: StateRecords, hashOf: DemandComponents["hashOf"]) {
+    this.#hashOf = hashOf;
+    this.#records = records;
+    this.#keys = new KeySet("keys", records);
+    this.#windowKeys = new KeySet("window", records);
+    this.#tombstones = new KeySet("tombstones", records);
+  }
+
+  /** The number of keys that take room. */
+  get size(): number {
+    return this.#keys.size;
+  }
+
+  get recordCount(): number {
+    return this.#keys.recordCount + this.#windowKeys.recordCount + this.#tombstones.recordCount;
+  }
+
+  get charge(): Charge {
+    const others = addCharges(this.#windowKeys.charge, this.#tombstones.charge);
+    return { ...addCharges(this.#keys.charge, others), keyBytes: this.size * bytesPerKey };
+  }
+
+  /** The most keys that a named tenant has, unless the jobs without a tenant have more. */
+  get largestCount(): number {
+    const { tag, count } = this.#keys.largest();
+    return tag === 0 ? 0 : count;
+  }
+
+  countOf(tenant: string): number {
+    return this.#keys.countOf(this.#tenantTag(tenant));
+  }
+
+  /** @returns the first add of a key that has not expired, and a test of its request's digest. */
+  find(keyed: Keyed, { maxAgeMs }: KeyLimits, nowMs: number) {
+    const lifetimeMs = keyed.keyLifetime === "window" ? keyWindowMs : maxAgeMs;
+    const entry = this.#setOf(keyed)?.find(this.#keyHash(keyed), nowMs - lifetimeMs);
+    if (entry === undefined) return undefined;
+    const hasDigest = (digest: string): boolean => entry.digestTag === tagOf(this.#hashOf(digest));
+    return { id: entry.id, hasDigest };
+  }
+
+  /** Stores a key that `find` has not found. */
+  add(keyed: Keyed, { digest, id, addedAtMs }: KeyedAdd): void {
+    this.#setOf(keyed)?.add(this.#keyHash(keyed), {
+      tenantTag: this.#tenantTag(keyed.tenant),
+      digestTag: tagOf(this.#hashOf(digest)),
+      id,
+      addedAtMs,
+    });
+  }
+
+  /** Frees the key of a job that is discarded. */
+  delete(keyed: Keyed): void {
+    // An expired entry of an earlier add may still be there too.
+    while (this.size > 0 && this.#keys.delete(this.#keyHash(keyed), -Infinity));
+  }
+
+  /** Deletes up to `most` keys of a tenant. @returns whether none is left. */
+  erase(tenant: string | undefined, most: number): boolean {
+    const tag = this.#tenantTag(tenant);
+    const sets = [this.#keys, this.#windowKeys];
+    for (const set of sets) set.deleteOldest(tag, most);
+    return sets.every((it) => it.countOf(tag) === 0);
+  }
+
+  hasTombstone(tenant: string | undefined, nowMs: number): boolean {
+    if (!tenant || this.#tombstones.size === 0) return false;
+    const sinceMs = nowMs - tombstoneLifetimeMs;
+    return this.#tombstones.find(this.#tenantHash(tenant), sinceMs) !== undefined;
+  }
+
+  /** @returns whether the tenant had one. */
+  setTombstone(tenant: string, isSet: boolean, nowMs: number): boolean {
+    const hash = this.#tenantHash(tenant);
+    const hadOne = this.#tombstones.delete(hash, nowMs - tombstoneLifetimeMs);
+    if (isSet) this.#tombstones.add(hash, { tenantTag: 0, digestTag: 0, id: "", addedAtMs: nowMs });
+    return hadOne;
+  }
+
+  restore(restored: RestoredRecord<RecordOf<"keyBlock">>): void {
+    const { set } = restored.record;
+    if (set === "keys") this.#keys.restore(restored);
+    else if (set === "window") this.#windowKeys.restore(restored);
+    else if (set === "tombstones") this.#tombstones.restore(restored);
+  }
+
+  /** Takes over a key that a primary without blocks has stored as a record of its own. */
+  restoreSingle({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"key">>): void {
+    const { tenant, kind, key: idempotencyKey, digest, jobId: id } = record;
+    const addedAtMs = recordedAtMs - Math.max(0, record.addedMsAgo);
+    const recordAt = (nowMs: number) =>
+      ({ case: "key", value: { ...record, addedMsAgo: nowMs - addedAtMs } }) as const;
+    this.#records.put({ record: recordAt }, sequence);
+    const add = { digest, id, addedAtMs };
+    this.#unstored.push({ keyed: { tenant, kind, idempotencyKey }, add, sequence });
+  }
+
+  /**
+   * Takes over the key of a restored job, which a primary without blocks has stored only there. The
+   * next `trim` stores it, because a restore must change no record.
+   */
+  adopt(keyed: Keyed, add: KeyedAdd, limits: KeyLimits, nowMs: number): void {
+    if (keyed.keyLifetime !== undefined || add.addedAtMs + limits.maxAgeMs <= nowMs) return;
+    if (this.find(keyed, limits, nowMs) === undefined) this.#unstored.push({ keyed, add });
+  }
+
+  /**
+   * Deletes the keys that have expired, or exceed a limit of the manifest.
+   * @param keysOfJobs that limit is for the keys beyond those of retained jobs.
+   */
+  trim(limits: KeyLimits, keysOfJobs: number, nowMs: number): void {
+    if (this.#unstored.length > 0) this.#storeRestored(limits, nowMs);
+    const { maxJobs = Infinity, maxAgeMs } = limits;
+    const keys = this.#keys;
+    keys.expire(maxAgeMs, nowMs);
+    this.#windowKeys.expire(keyWindowMs, nowMs);
+    this.#tombstones.expire(tombstoneLifetimeMs, nowMs);
+    if (keys.size - keysOfJobs <= maxJobs * (1 + evictionBatch.share)) return;
+    const excess = (): number => keys.size - keysOfJobs - maxJobs;
+    for (let round = 0; round < maxEvictionRounds && excess() > 0; round++) {
+      const { tag, count } = keys.largest();
+      if (!hasUnprotectedShare(count, maxJobs)) break;
+      // In slices, so that tenants which have about as much lose about as much.
+      const slice = Math.max(count - maxJobs, Math.ceil(count * evictionBatch.share));
+      keys.deleteOldest(tag, Math.min(slice, excess()));
+    }
+    keys.deleteOldest(undefined, excess());
+  }
+
+  nextDeadlineMs({ maxAgeMs }: KeyLimits): number {
+    return Math.min(
+      this.#keys.nextDeadlineMs(maxAgeMs),
+      this.#windowKeys.nextDeadlineMs(keyWindowMs),
+      this.#tombstones.nextDeadlineMs(tombstoneLifetimeMs),
+    );
+  }
+
+  #storeRestored(limits: KeyLimits, nowMs: number): void {
+    const oldestFirst = this.#unstored.sort((a, b) => a.add.addedAtMs - b.add.addedAtMs);
+    this.#unstored = [];
+    for (const { keyed, add, sequence } of oldestFirst) {
+      this.#records.remove(sequence);
+      if (this.find(keyed, limits, nowMs) === undefined) this.add(keyed, add);
+    }
+  }
+
+  #setOf({ keyLifetime }: Keyed): KeySet | undefined {
+    if (keyLifetime === undefined) return this.#keys;
+    return keyLifetime === "window" ? this.#windowKeys : undefined;
+  }
+
+  /** No part has a control character. */
+  #keyHash({ tenant = "", kind = "", idempotencyKey = "" }: Keyed): Hash {
+    const text = `${tenant}\n${kind}\n${idempotencyKey}`;
+    if (text !== this.#lastKey.text) this.#lastKey = { text, hash: this.#hashOf(text) };
+    return this.#lastKey.hash;
+  }
+
+  #tenantHash(name: string): Hash {
+    if (name !== this.#lastTenant.name) this.#lastTenant = { name, hash: this.#hashOf(name) };
+    return this.#lastTenant.hash;
+  }
+
+  #tenantTag(tenant: string | undefined): number {
+    return tenant ? tagOf(this.#tenantHash(tenant)) : 0;
+  }
+}
