@@ -2,7 +2,7 @@
 import type { DemandRig } from "../../support/demand-rig.ts";
 import { payloadBytes } from "./system.ts";
 
-/** The default limit of a queue. Earlier checkouts have another name for that setting. */
+/** The default limit of a queue. */
 const count = 100_000;
 const rigs: { DemandRig: typeof DemandRig } = await import(
   `${process.argv[2]}/test/support/demand-rig.ts`
@@ -22,5 +22,4 @@ for (let added = 0; added < count; added += 1) {
 }
 const bytes = usedBytes() - beforeBytes;
 // This use of the queue also keeps it alive during the measurement.
-const { jobCount, itemCount }: { jobCount?: number; itemCount?: number } = rig.queue;
-process.stdout.write(String(bytes / Number(jobCount ?? itemCount)));
+process.stdout.write(String(bytes / rig.queue.jobCount));

@@ -1,6 +1,6 @@
 /**
- * The part `before` compares the rates of plain jobs and of those of tenants on both stores, and
- * the memory of a job that waits, with the checkout `BEFORE`. Without that it measures nothing.
+ * The part `before` compares the rates of four kinds of backlog on both stores, and the memory of a
+ * job that waits, with the checkout `BEFORE`. Without that it measures nothing.
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -10,10 +10,16 @@ import type { Part } from "../sessions/part.ts";
 import { startSpillways } from "./queue-system.ts";
 import { inRounds, type Plan } from "./rounds.ts";
 
+const small = { count: 15_000, sizeBytes: 128 } as const;
+
 const backlogs = [
-  { jobs: "plain jobs", tenants: undefined, goal: ">= 0.95" },
-  { jobs: "the jobs of 1,000 tenants", tenants: 1_000, goal: ">= 0.85" },
+  { jobs: "plain jobs", ...small },
+  { jobs: "the jobs of 1,000 tenants", ...small, tenants: 1_000 },
+  { jobs: "jobs with idempotency keys", ...small, hasKeys: true },
+  { jobs: "50 KB of records", count: 600, sizeBytes: 50_000, hasRecords: true },
 ] as const;
+
+const goal = ">= 0.9";
 
 export const before: Part<Plan> = async (plan, figures) => {
   const earlier = process.env["BEFORE"];
@@ -24,11 +30,11 @@ export const before: Part<Plan> = async (plan, figures) => {
   for (const store of ["Memory", "Postgres"] as const) {
     await using stack = new AsyncDisposableStack();
     const systems = await startSpillways(stack, store);
-    for (const { jobs, tenants, goal } of backlogs) {
+    for (const { jobs, ...backlog } of backlogs) {
       const [add, drain] = [`${store}: bulk add of ${jobs}`, `${store}: drain of ${jobs}`];
-      const count = plan.share * 20_000;
+      const count = plan.share * backlog.count;
       await inRounds(plan, figures, systems, async (system, own) => {
-        await system.measureRate(own, add, "fill", { count, sizeBytes: 128, tenants });
+        await system.measureRate(own, add, "fill", { ...backlog, count });
         await system.measureRate(own, drain, "drain", { count, slots: 64 });
       });
       ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), goal)));

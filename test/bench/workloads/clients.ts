@@ -20,8 +20,8 @@ export interface Job {
 
 export type AddOptions = Pick<
   Sdk.JobOptions,
-  "priority" | "uniqueKey" | "idempotencyKey" | "maxAttempts"
-> & { readonly tenant: string; readonly runAt?: Date };
+  "tenant" | "priority" | "uniqueKey" | "idempotencyKey" | "maxAttempts"
+> & { readonly runAt?: Date };
 
 export interface ClientSetup {
   /** A socket's path, or the URI of a server. */
@@ -68,8 +68,7 @@ class Places {
 
 async function spillway({ address, queues, checkout = "" }: ClientSetup): Promise<Client> {
   const sdk: typeof Sdk = await import(join(checkout, "dist/library/index.js"));
-  // The checkout `BEFORE` may lack the export `config`.
-  sdk.CML.Config.useSidecar(address);
+  sdk.config.useSidecar(address);
   const demands = new Map<string, Sdk.Demand<Job, void>>();
   const demandOf = (name: string) => {
     const demand = demands.get(name) ?? new sdk.Demand<Job, void>(name);
@@ -128,7 +127,13 @@ async function boss(
   const client = await new PgBoss({ connectionString: address, ...settings }).start();
   await client.createQueue(queue, { notify: settings.useListenNotify ?? false });
   const places = new Places();
-  const fieldsOf = ({ tenant, runAt, uniqueKey, idempotencyKey, maxAttempts }: AddOptions) => ({
+  const fieldsOf = ({
+    tenant = "",
+    runAt,
+    uniqueKey,
+    idempotencyKey,
+    maxAttempts,
+  }: AddOptions) => ({
     group: { id: tenant },
     priority: -places.next(tenant),
     ...(runAt && { startAfter: runAt }),
@@ -164,7 +169,7 @@ async function bullmq({ address, queues: [name = ""] }: ClientSetup): Promise<Cl
   const connection = { url: address };
   const queue = new Queue<Job>(name, { connection });
   const places = new Places();
-  const optsOf = ({ tenant, runAt, uniqueKey, idempotencyKey }: AddOptions) => ({
+  const optsOf = ({ tenant = "", runAt, uniqueKey, idempotencyKey }: AddOptions) => ({
     priority: places.next(tenant),
     ...(runAt && { delay: Math.max(0, runAt.getTime() - Date.now()) }),
     ...(uniqueKey && { deduplication: { id: `${tenant}/${uniqueKey}` } }),

@@ -14,6 +14,7 @@ import { nextMessage } from "../children.ts";
 import { benchOf } from "../parts.ts";
 import type { BenchRun, BenchSize } from "../report.ts";
 import { before } from "./before.ts";
+import { endurance } from "./endurance.ts";
 import { express, listener } from "./express.ts";
 import { sizes, slots } from "./jobs.ts";
 import { managed } from "./managed.ts";
@@ -35,7 +36,20 @@ if (import.meta.main) {
   execFileSync("ip", ["link", "set", "lo", "up"]);
   const [size, ...parts] = process.argv.slice(2);
   const run = benchOf(
-    { postgres, transactions, demands, slots, sizes, express, listener, tenants, managed, before },
+    {
+      postgres,
+      transactions,
+      demands,
+      slots,
+      sizes,
+      express,
+      listener,
+      tenants,
+      managed,
+      before,
+      endurance: endurance({ hasKeys: false }),
+      "endurance-keys": endurance({ hasKeys: true }),
+    },
     plans,
   );
   process.send?.(await run(size as BenchSize, (line) => process.stderr.write(`${line}\n`), parts));

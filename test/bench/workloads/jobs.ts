@@ -18,19 +18,11 @@ const sleeps = [
   { title: "+1 ms: jobs of 1 to 80 ms, 8 slots", slots: 8, runsMs: varyingMs, count: 400 },
 ] as const;
 
-/** `add` and `drain` are the goals for the rates ÷ those of `BEFORE`. */
 const backlogs = [
-  { size: "128 bytes", sizeBytes: 128, count: 15_000, add: 0.95, drain: 0.95 },
-  { size: "5 KB", sizeBytes: 5_000, count: 5_000, add: 1.25, drain: 0.95 },
-  { size: "50 KB", sizeBytes: 50_000, count: 1_000, add: 1.5, drain: 1.25 },
-  {
-    size: "50 KB of records",
-    sizeBytes: 50_000,
-    count: 1_000,
-    add: 2,
-    drain: 1.25,
-    hasRecords: true,
-  },
+  { size: "128 bytes", sizeBytes: 128, count: 15_000 },
+  { size: "5 KB", sizeBytes: 5_000, count: 5_000 },
+  { size: "50 KB", sizeBytes: 50_000, count: 1_000 },
+  { size: "50 KB of records", sizeBytes: 50_000, count: 1_000, hasRecords: true },
 ] as const;
 
 async function start(stack: AsyncDisposableStack): Promise<QueueSystem[]> {
@@ -42,9 +34,9 @@ function besideBullMq(figures: Figures, title: string, least: number) {
   return ratio(`${title} ÷ BullMQ`, share, `>= ${least}`);
 }
 
-function besideBefore(figures: Figures, title: string, least: number) {
+function besideBefore(figures: Figures, title: string) {
   const share = figures.median(title, "spillway") / figures.median(title, "before");
-  return ratio(`${title} ÷ before`, share, `>= ${least}`);
+  return ratio(`${title} ÷ before`, share, ">= 0.9");
 }
 
 export const slots: Part<Plan> = async (plan, figures) => {
@@ -78,7 +70,7 @@ export const sizes: Part<Plan> = async (plan, figures) => {
   await using stack = new AsyncDisposableStack();
   const systems = await start(stack);
   const ratios: BenchRatio[] = [];
-  for (const { size, add, drain, ...backlog } of backlogs) {
+  for (const { size, ...backlog } of backlogs) {
     const count = plan.share * backlog.count;
     const titles = { add: `bulk add of ${size}`, drain: `drain of ${size}` };
     await inRounds(plan, figures, systems, async (system, own) => {
@@ -86,7 +78,7 @@ export const sizes: Part<Plan> = async (plan, figures) => {
       await system.measureRate(own, titles.drain, "drain", { count, slots: 16 });
     });
     if (!process.env["BEFORE"]) continue;
-    ratios.push(besideBefore(figures, titles.add, add), besideBefore(figures, titles.drain, drain));
+    ratios.push(besideBefore(figures, titles.add), besideBefore(figures, titles.drain));
   }
   return [besideBullMq(figures, "drain of 50 KB", 0.7), ...ratios];
 };

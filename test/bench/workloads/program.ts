@@ -1,6 +1,7 @@
 /** `program.ts CLIENT SETUP` is a producer or a worker. It runs the commands of its parent. */
-import { randomBytes, randomInt } from "node:crypto";
+import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
+import { inspect } from "node:util";
 import { eventually } from "../../support/eventually.ts";
 import { atRate, type Rate } from "../sessions/load.ts";
 import { type ClientName, type ClientSetup, clients, type Job } from "./clients.ts";
@@ -39,6 +40,8 @@ interface Backlog {
   readonly sizeBytes: number;
   readonly hasRecords?: boolean | undefined;
   readonly tenants?: number | undefined;
+  /** Each job has a new idempotency key. */
+  readonly hasKeys?: boolean | undefined;
 }
 
 const commands = {
@@ -47,9 +50,13 @@ const commands = {
   ...commitCommands(client, setup.queues),
 
   /** Adds jobs to the first queue, of `tenants` tenants in turn. @returns the jobs per second. */
-  async fill({ count, sizeBytes, hasRecords, tenants }: Backlog) {
+  async fill({ count, sizeBytes, hasRecords, tenants, hasKeys }: Backlog) {
     let added = 0;
-    const optionsOf = tenants ? () => ({ tenant: `tenant-${added++ % tenants}` }) : undefined;
+    const next = () => ({
+      ...(tenants && { tenant: `tenant-${added++ % tenants}` }),
+      ...(hasKeys && { idempotencyKey: randomUUID() }),
+    });
+    const optionsOf = tenants || hasKeys ? next : undefined;
     const job = hasRecords ? jobOfRecords(sizeBytes) : jobOf(sizeBytes);
     const startMs = nowMs();
     const pageJobs = Math.min(page.jobs, Math.ceil(page.bytes / sizeBytes));
@@ -79,6 +86,27 @@ const commands = {
     const endMs = await last.promise;
     await stop();
     return (1_000 * (count - skipped)) / (endMs - startMs);
+  },
+
+  /** Adds jobs as fast as the queue takes them. A refused page counts no job. */
+  async saturate({ durationMs, hasKeys }: { durationMs: number; hasKeys: boolean }) {
+    const pages = { added: 0, refused: 0 };
+    for (const untilMs = nowMs() + durationMs; nowMs() < untilMs; ) {
+      try {
+        await commands.fill({ count: page.jobs, sizeBytes: 128, hasKeys });
+        pages.added += 1;
+      } catch (error) {
+        if (!inspect(error).includes("QUEUE_FULL")) throw error;
+        pages.refused += 1;
+        await delay(100);
+      }
+    }
+    return { jobs: pages.added * page.jobs, refusedPages: pages.refused };
+  },
+
+  /** Starts a worker that stays, and does nothing with its jobs. */
+  async workIdly({ slots }: { slots: number }): Promise<void> {
+    await client.work(slots, async () => {});
   },
 
   /** Configures every other tenant. The rest are paused, and get a job each. */

@@ -22,6 +22,7 @@ type Input<Name extends keyof Commands> = Parameters<Commands[Name]>[0];
 
 const producerCommands = [
   "fill",
+  "saturate",
   "trickle",
   "flood",
   "addSmall",
@@ -56,6 +57,10 @@ export class QueueSystem {
     const database = 1_000 * (server?.cpuMs() ?? 0);
     const others = idleCpuTimeUs([producer.pid ?? 0, worker.pid ?? 0, ...pids]);
     return { all: database + others, database };
+  }
+
+  get pids(): readonly number[] {
+    return this.#parts.pids;
   }
 
   /** It is empty for a system without PostgreSQL. */
