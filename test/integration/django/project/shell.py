@@ -4,6 +4,8 @@ One process serves all tests, because Django takes long to start. They use the n
 """
 
 import ast
+# The code that tests send uses these imports.
+# ruff: noqa: F401, F403, F405
 import asyncio
 import json
 import sys
