@@ -659,7 +659,7 @@ rule(
 );
 
 timedRule(
-  "an idle batch is reported while it has open rows, and else deleted in time",
+  "an idle batch is reported while it has open rows, and a saved one is deleted in time",
   async (bare) => {
     const hours = { busy: 9, fresh: 0, old: 9, saved: 2, send: 9, unsaved: 2 };
     for (const [id, age] of Object.entries(hours)) {
@@ -672,7 +672,7 @@ timedRule(
     expect(stalledBatches).toEqual([
       { id: "send", open: 1, idleSeconds: expect.closeTo(9 * 3_600, 0) },
     ]);
-    await bare.call("sweep", 0, 0, 0, hourMs, 3 * hourMs);
-    expect(await bare.column("batches", "id")).toEqual(["busy", "fresh", "send", "unsaved"]);
+    await bare.call("sweep", hourMs, 0, 0);
+    expect(await bare.column("batches", "id")).toEqual(["busy", "fresh", "old", "send", "unsaved"]);
   },
 );

@@ -33,9 +33,12 @@ function fill(demand: number, perState: number): string {
         now() + case when n <= 10 then interval '-1 day' else '1 day' end
           + n * interval '1 s' as at) it
     order by row_id;
-    insert into spillway.batches (demand, id, moved_at)
-      select ${demand}, 'b' || n,
-        now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end
+    insert into spillway.batches (demand, id, parent, is_saved, moved_at, checks_at)
+      select ${demand}, 'b' || n, n, n % 80 = 1, at, at from generate_series(1, ${perState}) n,
+        lateral (select now() + case when n % 40 = 1 then interval '-1 day' else '1 day' end as at) it;
+    insert into spillway.tombstones
+      select ${demand}, spillway.tenant_digest(${demand}, 'e' || n), 0, now(), now(),
+        now() + case when n <= 2 then interval '-1 day' else '1 day' end, true
       from generate_series(1, ${perState}) n;
     insert into spillway.records
       select ${demand}, n, now(), ''
@@ -48,12 +51,19 @@ const backlog = `insert into spillway.jobs
   select 20000 + n, 1, 'ready', 0, '', '', now(), now() from generate_series(1, 10000) n`;
 
 const empty =
-  "delete from spillway.jobs; delete from spillway.batches; delete from spillway.records";
-const tables =
-  "spillway.jobs, spillway.batches, spillway.records, spillway.terms, spillway.demands";
+  "delete from spillway.jobs; delete from spillway.batches; delete from spillway.records; " +
+  "delete from spillway.tombstones";
+const tables = "jobs batches records tombstones terms demands uptime"
+  .split(" ")
+  .map((it) => `spillway.${it}`)
+  .join();
 const analyze = `analyze ${tables}`;
 const vacuum = `vacuum analyze ${tables}`;
-const own = `${fill(1, 300)}; ${backlog}`;
+/** The saved records have no open rows. That with children is due only for a sweep without an age. */
+const ended = `insert into spillway.batches (demand, id, is_saved, moved_at)
+    values (1, 'ended', true, now() - interval '1 min');
+  update spillway.jobs set batch = 'ended', state_at = 'infinity' where row_id between 4101 and 4108`;
+const own = `${fill(1, 300)}; ${backlog}; ${ended}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 
 const others = JSON.stringify({
@@ -74,6 +84,7 @@ const calls = [
   "register('new', 'shop', 1)",
   "claim(1, 'a', 1, 1, true)",
   "claim(1, 'b', 1, 0, false)",
+  "claim(59, 'a', 1, 0, true)",
   "add('d1', '{}')",
   `add_all('{1}', '[{"at": 0, "receipt": "r1"},
     {"at": 0, "options": {"idempotencyKey": "i2", "tenant": "f2", "kind": "k2"}}]', '', false)`,
@@ -117,7 +128,13 @@ const calls = [
   find({ uniqueKey: "u2", hasTenant: true, skipsUnmerged: true }),
   find({ orderingKey: "o7", hasTenant: true, skipsUnmerged: true }),
   find({ ids: [] }, "dead", "'{5001, 5002}'"),
-  "sweep(1, 3600000, 3600000, 0, 3600000, 3600000)",
+  "has_all_children(1, 'b7')",
+  "sweep(1, 3600000, 3600000, 0)",
+  "sweep(1, 0, 0, 0, max_rows => 5)",
+  "sweep(1, 0, 0, 0, max_rows => 20)",
+  "set_tombstone(1, 'f3', 3600000)",
+  "finish_tombstone(1, 'f3')",
+  "set_tombstone(1, 'f3', null)",
   "resign(1, 1)",
 ];
 
@@ -149,6 +166,7 @@ async function measure(history: readonly string[], measured = calls): Promise<Ma
     for (const it of [demands, ...history]) await client.query(it);
     // The first reads of the catalog must not count.
     await client.query("select has_function_privilege('public', oid, 'execute') from pg_proc");
+    await client.query("select spillway.server()");
     return await readsOf(client, measured);
   } finally {
     await client.end();

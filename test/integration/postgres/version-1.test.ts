@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { expect, onTestFinished, test } from "vitest";
 import { jobCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import { OutcomeSchema } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
@@ -95,19 +96,50 @@ skipUnless(hasPostgres(), needsPostgres)("a database of version 1", () => {
     expect(await nodes.call("a", `GET /v1/jobs/${ids.at(-1)}`)).toMatchObject({ state: "delayed" });
   });
 
-  test("drops the records of its schedules, holds and pauses", async () => {
-    const { server } = await startVersion1();
-    const records = ["schedule", "hold", "pause"].map((it) => blankRecord("id", it));
-    for (const [sequence, record] of records.entries()) {
+  test("keeps the pause of a Demand and the hold of a key, and drops the records of schedules", async () => {
+    const { server, add } = await startVersion1();
+    const tenant = "é".repeat(100);
+    const since = "2026-01-02T03:04:05.678Z";
+    const options = new BinaryWriter().tag(7, WireType.LengthDelimited).string(tenant).finish();
+    // These are the fields of spillway.queues.v1.Job in that version.
+    const recordOf = (state: string) =>
+      new BinaryWriter()
+        .tag(2, WireType.LengthDelimited)
+        .string(state)
+        .tag(7, WireType.Varint)
+        .uint32(300);
+    const records = [
+      recordOf("schedule"),
+      recordOf("hold")
+        .tag(8, WireType.Bit64)
+        .double(3_600_000)
+        .tag(10, WireType.LengthDelimited)
+        .bytes(options),
+      recordOf("pause")
+        .tag(20, WireType.LengthDelimited)
+        .string("call")
+        .tag(53, WireType.Bit64)
+        .double(Date.parse(since)),
+    ];
+    for (const [index, record] of records.entries()) {
       const text =
         "insert into spillway.records select id, $1, now(), null, $2 from spillway.demands";
-      await server.poolOf().query(text, [sequence, jobCodec.encode(record)]);
+      await server.poolOf().query(text, [index + 1, record.finish()]);
     }
+    await add("held", `fairness_key => '${tenant}'`);
+    const free = await add("free", "fairness_key => 'other'");
 
     await server.run("postgres", schemaSql());
 
-    const { rows } = await server.poolOf().query("select record from spillway.records");
-    expect(rows).toEqual([]);
+    expect((await server.poolOf().query("select from spillway.records")).rowCount).toBe(2);
+    const nodes = await startNode(server);
+    await nodes.primaryOf("mails");
+    const report = await nodes.call("a", "GET /v1/demands/mails");
+    expect(report).toMatchObject({ paused: true, pauses: [{ by: "call", since }] });
+    await nodes.call("a", "POST /v1/demands/mails/resume", {});
+    expect(await pull(nodes, 1)).toMatchObject([{ id: free }]);
+    const { tenants } = await nodes.call("a", "GET /v1/demands/mails/tenants?managed=true");
+    expect(tenants).toMatchObject([{ name: tenant, heldBackBy: ["tenant.pause"] }]);
   });
 
   test("runs the rows that have waited only behind another tenant's key", async () => {

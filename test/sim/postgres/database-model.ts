@@ -73,6 +73,8 @@ const laneOf = ({ priority, key, fromUs }: Lane): Lane => ({ priority, key, from
 export class DatabaseModel {
   /** It is told of the run of each schedule. */
   onRun: ((request: Uint8Array, timeEpochMs: number) => void) | undefined;
+  /** The ids of the rows that a primary has deleted. */
+  readonly deletedRowIds: number[] = [];
   readonly #world: World;
   readonly #idIssuer = new RowJobIdIssuer(demandName);
   readonly #rows = new Map<number, StoredRow>();
@@ -80,6 +82,8 @@ export class DatabaseModel {
   readonly #open = new Set<StoredRow>();
   readonly #states = new Map<number, StateChange & { readonly atMs: number }>();
   readonly #batches = new Map<string, Batch>();
+  /** By tenant. None ends within a run. */
+  readonly #tombstones = new Map<string, { lastRowId: number; isFinal: boolean }>();
   #lastId = 0;
   #serverStart = 0;
   #term: { number: number; primary: Member; expiresAtMs: number; serverStart: number } | undefined;
@@ -105,7 +109,9 @@ export class DatabaseModel {
       addedAtMs: nowMs,
     };
     if (given.uniqueKey !== undefined) row.state = "unmerged";
+    const isRefused = this.#isErased(row);
     const commit = (): void => {
+      if (isRefused) return;
       this.#rows.set(row.rowId, row);
       this.#open.add(row);
     };
@@ -114,6 +120,30 @@ export class DatabaseModel {
 
   stateOf(rowId: number): Row["state"] | undefined {
     return this.#rows.get(rowId)?.state;
+  }
+
+  isOpen(rowId: number): boolean {
+    const row = this.#rows.get(rowId);
+    return row !== undefined && isOpen(row);
+  }
+
+  /** @returns the ids of the open rows that the tenant has. */
+  setTombstone(tenant: string): number[] {
+    this.#tombstones.set(tenant, { lastRowId: Infinity, isFinal: false });
+    return [...this.#open].filter(({ key }) => key === tenant).map(({ rowId }) => rowId);
+  }
+
+  finishTombstone(tenant: string): void {
+    this.#tombstones.set(tenant, { lastRowId: Infinity, isFinal: true });
+  }
+
+  resume(tenant: string): void {
+    this.#tombstones.set(tenant, { lastRowId: this.#lastId, isFinal: true });
+  }
+
+  #isErased({ key, rowId }: StoredRow, needsFinal = false): boolean {
+    const { lastRowId = 0, isFinal = false } = this.#tombstones.get(key) ?? {};
+    return rowId <= lastRowId && (isFinal || !needsFinal);
   }
 
   /** The end of a row's job, which is another row if it was merged. */
@@ -253,7 +283,8 @@ export class DatabaseModel {
     const found = lanes.flatMap(({ priority, key, fromUs, count }) =>
       (ready.get(`${priority}${key}`) ?? []).filter((it) => it.fromUs >= fromUs).slice(0, count),
     );
-    const rows = found.map((row) => {
+    const allowed = found.filter((it) => !this.#isErased(it));
+    const rows = allowed.map((row) => {
       if (row.orderingKey === undefined || this.#firstOf(row) === row) return sized(row);
       row.state = "blocked";
       return this.#read(row, false);
@@ -267,7 +298,7 @@ export class DatabaseModel {
     const rows = [...rowIds, ...watchedRowIds, ...unmergedIds].flatMap((rowId, index) => {
       const own = this.#rows.get(rowId);
       const row = this.#rows.get(own?.mergedInto ?? rowId);
-      if (own === undefined || row === undefined) return [];
+      if (own === undefined || row === undefined || this.#isErased(row, true)) return [];
       const read = index >= rowIds.length && isOpen(row) ? this.#read(row, false) : sized(row);
       return own === row ? [read] : [this.#read(own, false), read];
     });
@@ -293,7 +324,8 @@ export class DatabaseModel {
     return { rows, keyRows };
   }
 
-  #merge({ jobRowId, addRowIds, requestRowId }: Statement<"write">["merges"][number]): void {
+  #merge(merge: Statement<"write">["merges"][number]): void {
+    const { jobRowId, addRowIds, requestRowId, priority } = merge;
     const job = this.#rows.get(jobRowId);
     for (const add of addRowIds.flatMap((rowId) => this.#rows.get(rowId) ?? [])) {
       if (add.state !== "unmerged") throw new Error(`the row ${add.rowId} is merged twice`);
@@ -302,6 +334,7 @@ export class DatabaseModel {
       if (job === undefined || add.rowId !== requestRowId) continue;
       const fromUs = Math.min(job.fromUs, Math.round(this.#world.nowMs * 1_000));
       Object.assign(job, { request: add.request, deadlineAtMs: add.deadlineAtMs, fromUs });
+      Object.assign(job, { priority: priority ?? job.priority });
     }
   }
 
@@ -362,6 +395,7 @@ export class DatabaseModel {
     row.state = "dead";
     this.#countEnd(row, 1);
     this.#rows.delete(row.rowId);
+    this.deletedRowIds.push(row.rowId);
     return this.#open.delete(row) ? row : undefined;
   }
 
@@ -377,6 +411,11 @@ export class DatabaseModel {
     const overdueRowIds: number[] = [];
     const probesLeft = new Map(unservedKinds.map((it) => [it, probes]));
     for (const row of this.#open) {
+      if (this.#isErased(row, true)) {
+        this.#open.delete(row);
+        this.#rows.delete(row.rowId);
+        continue;
+      }
       const left = row.isUnserved ? probesLeft.get(row.kind ?? "") : undefined;
       if (row.state === "delayed" && row.stateAtMs <= nowMs && left !== 0) {
         row.state = "ready";
@@ -410,7 +449,8 @@ export class DatabaseModel {
 
   #firstOf({ key, orderingKey }: StoredRow): StoredRow | undefined {
     const own = [...this.#open].filter((it) => it.key === key && it.orderingKey === orderingKey);
-    return own.sort((one, other) => one.position - other.position)[0];
+    own.sort((one, other) => one.position - other.position);
+    return own.find((it) => !this.#isErased(it, true));
   }
 
   /** Reads rows with their jobs while there is room, and the first in any case. */

@@ -3,6 +3,7 @@
  * order, through rollouts and faults, and then quiet until every row has ended. The checkers are
  * those of a replicated queue. Every fifth seed has only rollouts, and no worker may lose a lease.
  * Every second seed also has adds with unique keys (keyed-load.ts). A program changes schedules.
+ * Every sixth seed has a tenant that is erased and resumed (erasure-load.ts).
  * In three seeds of seven, the transactions send hints, at each pod in turn.
  */
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
@@ -16,6 +17,7 @@ import { SimWorker } from "../replication/sim-worker.ts";
 import { type SimResult, violationOf } from "../result.ts";
 import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
+import { ErasureLoad } from "./erasure-load.ts";
 import { KeyedLoad } from "./keyed-load.ts";
 import { DatabaseModel } from "./database-model.ts";
 import { databaseId, type PostgresDependencies, PostgresPod } from "./postgres-pod.ts";
@@ -55,6 +57,7 @@ export class PostgresRun {
   readonly #pods: PostgresPod[] = [];
   readonly #workers: SimWorker[];
   readonly #keyed = new KeyedLoad(this);
+  readonly #erasures = new ErasureLoad(this);
   /** Whether the primary loads each due schedule before its next time. */
   readonly #isSteady: boolean;
   readonly #sendsHints: boolean;
@@ -71,6 +74,7 @@ export class PostgresRun {
     const random = new SeededRandom(seed);
     const isCalm = seed % 5 === 0 && !jobs;
     const hasManyLanes = seed % 100 === 7 && !jobs;
+    const erases = seed % 6 === 5 && !jobs && !extremes;
     const options =
       (jobs ?? extremes)?.options ??
       queueOptions({
@@ -92,7 +96,7 @@ export class PostgresRun {
       gatherMs: random.pick([0, 2, 20]),
       ...{ requestBytes: 200, isEncoded: seed % 32 === 1, watchesLate: true, isCrowded: false },
       ...{ slice: { records: undefined, ms: 0 }, standbys: "none", recordMs: 0 },
-      program: jobs?.program ?? this.#keyed,
+      program: jobs?.program ?? (erases ? this.#erasures : this.#keyed),
       announce: (term) => this.#announce(term),
       minPageLeases: seed % 7 === 0 ? 2 : 1,
     };
@@ -103,6 +107,8 @@ export class PostgresRun {
     if (!jobs)
       this.#repeat(random.pick([500, 2_000]), () => this.#add(random.pick(["", "", "x", "y"])));
     if (seed % 2 === 0 && !jobs && !extremes) this.#repeat(1_000, () => this.#keyed.add());
+    if (erases) this.#repeat(1_000, () => this.#erasures.add());
+    if (erases) this.#repeat(20_000, () => this.#erasures.erase());
     if (!jobs && !extremes) this.#changeSchedules(new SeededRandom(seed + 1_000_003));
     this.#repeat(15_000, () => (isCalm ? this.#replace() : this.#atPage(() => this.#hurt())));
   }
@@ -126,6 +132,10 @@ export class PostgresRun {
     const violation = missing();
     if (violation !== undefined) throw violation;
     this.#keyed.check();
+    this.#erasures.check();
+    // Nobody discards here, and only the sweep may delete an outcome, a dead job or a key.
+    const [deleted] = database.deletedRowIds;
+    if (deleted !== undefined) throw new Violation("dropped-early", `the row ${deleted} is gone`);
     if (this.#isSteady) promises.schedules.checkEveryTime(busyUntilMs);
   }
 

@@ -177,8 +177,8 @@ begin
     perform spillway.expire_rows(free, keys_ms);
     if cardinality(children) = max_rows then
       update spillway.batches set released_row_id = children[max_rows] where demand = demand_id and id = b.id;
-    elsif rest > '0' and b.released_row_id is distinct from spillway.after_all_rows() then
-      update spillway.batches set released_row_id = spillway.after_all_rows(), moved_at = t + rest
+    elsif rest > '0' and b.released_row_id is distinct from :max_bigint then
+      update spillway.batches set released_row_id = :max_bigint, moved_at = t + rest
       where demand = demand_id and id = b.id;
     else
       delete from spillway.batches where demand = demand_id and id = b.id;

@@ -13,9 +13,6 @@ create or replace function spillway.tenant_digest(demand_id int, name text) retu
 language sql stable
 return sha256(int4send(demand_id) || convert_to(name, 'UTF8'));
 
-create or replace function spillway.after_all_rows() returns bigint language sql immutable
-return 9223372036854775807;
-
 -- Most Demands have none, so statements ask this before they hash a name.
 create or replace function spillway.has_tombstones(demand_id int) returns boolean
 language plpgsql stable as $$
@@ -40,12 +37,12 @@ returns boolean language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
   own bytea := spillway.tenant_digest(demand_id, name);
-  was_set boolean := spillway.is_erased(demand_id, name, spillway.after_all_rows(), t);
+  was_set boolean := spillway.is_erased(demand_id, name, :max_bigint, t);
 begin
   perform spillway.commit_durably();
   if lifetime_ms is not null then
     insert into spillway.tombstones as old
-    values (demand_id, own, spillway.after_all_rows(), t, t + spillway.ms(lifetime_ms),
+    values (demand_id, own, :max_bigint, t, t + spillway.ms(lifetime_ms),
       date_trunc('minute', t) + '1 min')
     on conflict (demand, digest) do update set last_row_id = excluded.last_row_id, set_at = t,
       ends_at = excluded.ends_at, checks_at = excluded.checks_at, is_final = old.is_final and was_set;
@@ -70,7 +67,7 @@ begin
   if not found then return 0; end if;
   covered := array(select row_id from unnest(enum_range(null::spillway.state)) s, lateral (
     select row_id from spillway.jobs where demand = demand_id and tenant = name and state = s
-      and octet_length(tenant) > 0 and row_id + 0 <= stone.last_row_id and recorded_at < stone.ends_at
+      and octet_length(tenant) > 0 and row_id - stone.last_row_id <= 0 and recorded_at < stone.ends_at
     for update skip locked) i limit max_rows);
   perform spillway.count_ends(demand_id, array_agg(batch), array_agg(state),
     array_agg('cancelled'::spillway.state))
@@ -98,6 +95,7 @@ declare
     where demand = demand_id and checks_at <= t order by checks_at);
   name text := '';
   deleted int := 0;
+  own bytea;
 begin
   if cardinality(due) = 0 then return 0; end if;
   loop
@@ -107,10 +105,12 @@ begin
     deleted := deleted + spillway.purge_tenant(demand_id, name, max_rows - deleted);
     if deleted >= max_rows then return deleted; end if;
   end loop;
-  delete from spillway.tombstones where demand = demand_id and digest = any (due) and ends_at <= t;
-  -- The checks meet at whole minutes, so many erasures need no more passes than one.
-  update spillway.tombstones
-  set checks_at = date_trunc('minute', least(t + (t - set_at), ends_at)) + '1 min'
-  where demand = demand_id and digest = any (due);
+  foreach own in array due loop
+    delete from spillway.tombstones where demand = demand_id and digest = own and ends_at <= t;
+    -- The checks meet at whole minutes, so many erasures need no more passes than one.
+    update spillway.tombstones
+    set checks_at = date_trunc('minute', least(t + (t - set_at), ends_at)) + '1 min'
+    where demand = demand_id and digest = own;
+  end loop;
   return deleted;
 end $$;
