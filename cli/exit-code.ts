@@ -15,7 +15,7 @@ export const exitCodeHelp = `
 Exit codes:
   0  Done. For status and check: no problems. For up, run and console: stopped by Ctrl-C.
   1  status, check: there are problems. send: the job was refused or failed.
-     explain: the job is no longer known. redrive: a queue is full.
+     explain: the job is no longer known.
      jobs, cancel, redrive, discard, pause, resume: a pod did not answer,
      or the job with the given id was not changed.
      up, run: something could not be stopped properly. ring: a member is not in sync,

@@ -129,11 +129,10 @@ export async function changeMatching(
   return resultOf(await changeJobs(await endpointsOf(source, demand), request, onProgress));
 }
 
-function resultOf({ changed, isFull, skipped, problem }: BulkOutcome): ChangeResult {
+function resultOf({ changed, skipped, problem }: BulkOutcome): ChangeResult {
   return {
     changed,
     problems: [
-      ...(isFull ? ["Others are still dead, because the queue is full."] : []),
       ...(skipped ? [`Skipped, because their unique keys have newer requests: ${skipped}.`] : []),
       ...(problem === undefined ? [] : [problem]),
     ],

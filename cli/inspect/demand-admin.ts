@@ -45,8 +45,6 @@ export interface BulkOutcome {
   readonly changed: number;
   /** Dead jobs that a newer request of their unique key keeps dead. */
   readonly skipped: number;
-  /** Dead jobs were not redriven for lack of room. */
-  readonly isFull: boolean;
   /** A sentence that says why the change has stopped before its end. */
   readonly problem?: string;
 }
@@ -69,7 +67,6 @@ const counted = z.object({ counts: z.record(z.enum(jobStates), z.number()), next
 const changedSlice = z.object({
   changed: z.number(),
   skipped: z.number().default(0),
-  isFull: z.boolean().default(false),
   next,
 });
 
@@ -180,7 +177,7 @@ export async function changeJobs(
   const fields = { ...filter, all, restart: restart || undefined, wait };
   // Nobody knows how many jobs a failed call has changed, so a repeat could exceed the limit.
   if (limit !== undefined) await queue.settleOnOnePod(action, { ...fields, limit: 0 });
-  const sum = { changed: 0, skipped: 0, isFull: false };
+  const sum = { changed: 0, skipped: 0 };
   let cursor: string | undefined;
   try {
     do {
@@ -188,7 +185,6 @@ export async function changeJobs(
       const slice = await queue.post(action, body, changedSlice);
       sum.changed += slice.changed;
       sum.skipped += slice.skipped;
-      sum.isFull ||= slice.isFull;
       onProgress?.(sum.changed);
       cursor = slice.next;
     } while (cursor !== undefined && sum.changed !== limit);

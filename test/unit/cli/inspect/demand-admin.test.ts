@@ -55,7 +55,7 @@ describe("a bulk call", () => {
     const pods = [pod("worker", () => elsewhere), pod("web", queue.respond)];
     const progress: number[] = [];
     const outcome = await changeJobs(pods, { ...request, limit: 27 }, (it) => progress.push(it));
-    expect(outcome).toEqual({ changed: 27, skipped: 0, isFull: false });
+    expect(outcome).toEqual({ changed: 27, skipped: 0 });
     expect([queue.changed, progress]).toEqual([27, [10, 20, 27]]);
   });
 
@@ -63,7 +63,7 @@ describe("a bulk call", () => {
     const queue = queueOf(25);
     const failing = pod("a", (body) => (body.cursor === undefined ? queue.respond(body) : silent));
     const pods = [failing, pod("b", queue.respond), pod("c", queue.respond)];
-    expect(await changeJobs(pods, request)).toEqual({ changed: 25, skipped: 0, isFull: false });
+    expect(await changeJobs(pods, request)).toEqual({ changed: 25, skipped: 0 });
     expect(queue.changed).toBe(25);
   });
 
@@ -88,10 +88,10 @@ describe("a bulk call", () => {
     );
     expect(await countJobs([counting], request)).toMatchObject({ ready: 4, dead: 2, done: 0 });
     const redriving = pod("a", ({ cursor }) =>
-      ok({ changed: 1, skipped: 3, isFull: !cursor, next: cursor ? undefined : "1" }),
+      ok({ changed: 1, skipped: 3, next: cursor ? undefined : "1" }),
     );
     const redriven = await changeJobs([redriving], { ...request, action: "redrive" });
-    expect(redriven).toEqual({ changed: 2, skipped: 6, isFull: true });
+    expect(redriven).toEqual({ changed: 2, skipped: 6 });
   });
 
   test.each([
