@@ -54,7 +54,11 @@ const loweredLimits = [
   lowered("sidecar/sessions/relief/relief-host.ts", "maxHeldKeys = 200_000", 200),
   lowered("sidecar/sessions/store/record-file.ts", "maxAbsentKeys = 4_096", 256),
   lowered("sidecar/work/host/capability-host.ts", "maxEndedLeases = 1_000", 20),
-  lowered("sidecar/work/jobs/batches.ts", "saved: 3_600_000", 120_000),
+  {
+    file: "sidecar/work/core/limits.ts",
+    from: "tombstoneLifetimeMs = 24 * 3_600_000",
+    to: "tombstoneLifetimeMs = 20_000",
+  },
   lowered("sidecar/work/jobs/receipts.ts", "lifetimeMs: 600_000", 120_000),
   lowered("sidecar/work/worker/held-lease.ts", "generationSize = 1_024", 32),
 ];
