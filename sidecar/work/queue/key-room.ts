@@ -1,7 +1,7 @@
 /**
  * Decides whether a queue has room for another idempotency key (../jobs/keys/retained-keys.ts).
  *
- * The keys of all Demands of a pod may take two fifths of its memory for queues. The Demands share
+ * The keys of all Demands of a pod may take five twelfths of its memory for queues. The Demands share
  * that as tenants share a queue (runtime/pure/tenant-room.ts), and the tenants of a Demand share
  * its part in the same way. So a lone tenant of a default sidecar holds just over a million.
  */
@@ -17,7 +17,7 @@ import type { WorkRefusal } from "../core/refusal.ts";
 import { bytesPerKey } from "../jobs/keys/retained-keys.ts";
 import type { DemandState } from "./demand-state.ts";
 
-const memoryShare = 2 / 5;
+const memoryShare = 5 / 12;
 
 /** A Demand may always have `least` keys. Where the memory is unknown, it may have `otherwise`. */
 const roomLimits = { least: 1_000, otherwise: 1_150_000 } as const;

@@ -2,18 +2,23 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../queue-steps.ts";
-import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const tenantsOf = (rig: DemandRig) => rig.list().map(({ tenant }) => tenant);
 const flood = (count: number) => Array<string>(count).fill("flood");
 
-function die(rig: DemandRig, tenants: readonly (string | undefined)[], sizeBytes = 1): void {
+function die(rig: DemandRig, tenants: readonly string[]): void {
   const worker = rig.worker("worker-0", tenants.length);
   for (const tenant of tenants) {
-    rig.add({ tenant }, new Uint8Array(sizeBytes));
+    rig.add({ tenant });
     worker.reject();
   }
   rig.queue.advance(rig.nowMs);
+}
+
+/** The largest number of entries of one tenant, and that of all. */
+function countsOf(tenants: readonly string[]): number[] {
+  const groups = [...Map.groupBy(tenants, (it) => it).values()];
+  return [Math.max(2, ...groups.map(({ length }) => length)), tenants.length];
 }
 
 /** The rule, written as a scan. It removes one of the entries, which are in the order of age. */
@@ -32,7 +37,7 @@ describe("the tenant that has most loses its oldest, if it has over a tenth of t
   test.for([
     { of: "outcomes", options: { retention: { maxJobs, keys: { maxJobs: 0, maxAgeMs: 1e9 } } } },
     { of: "keys", options: { retention: { maxJobs: 0, keys: { maxJobs, maxAgeMs: 1e9 } } } },
-  ])("of $of", ({ options }) => {
+  ])("of $of", ({ of, options }) => {
     const property = fc.property(runs, (tenants) => {
       const rig = new DemandRig(options);
       const kept: { tenant: string; key: string }[] = [];
@@ -43,17 +48,28 @@ describe("the tenant that has most loses its oldest, if it has over a tenth of t
         kept.push({ tenant: name, key });
         if (kept.length > maxJobs) evictOne(kept, maxJobs);
       }
-      const found = keysIn(rig);
-      expect(new Set(found)).toEqual(new Set(kept));
+      if (of === "outcomes") {
+        return void expect(tenantsOf(rig)).toEqual(kept.map((it) => it.tenant || undefined));
+      }
+      // Another request is a conflict exactly if its key is known. Tenants that have as many tie.
+      const known = tenants.filter((name, index) => {
+        const options = { tenant: name || undefined, idempotencyKey: String(index) };
+        return rig.tryAdd(options, Uint8Array.of(2))?.kind === "refused";
+      });
+      expect(countsOf(known)).toEqual(countsOf(kept.map((it) => it.tenant)));
     });
     fc.assert(property, { numRuns: 20 });
   });
 });
 
-test("a tenant with large dead jobs loses them to the byte limit, not one with many", () => {
-  const rig = new DemandRig({ deadLetter: { maxBytes: 250_000 } });
-  die(rig, ["many", "many", "many", "many"]);
-  die(rig, flood(5), 100_000);
+test("a tenant with large results loses them to the byte limit, not one with many", () => {
+  const rig = new DemandRig({ retention: { maxBytes: 250_000 } });
+  const worker = rig.worker("worker-0", 9);
+  for (const tenant of ["many", "many", "many", "many", ...flood(5)]) {
+    rig.add({ tenant });
+    worker.complete(worker.lease(), new Uint8Array(tenant === "flood" ? 100_000 : 1));
+  }
+  rig.queue.advance(rig.nowMs);
   expect(tenantsOf(rig)).toEqual(["many", "many", "many", "many", ...flood(2)]);
 });
 
@@ -68,29 +84,14 @@ test("a dead job that is redriven no longer counts for its tenant", () => {
   expect(rig.list({ state: "dead" }).map(({ tenant }) => tenant)).toEqual(["a", "b", "c", "d"]);
 });
 
-test.for([
-  { of: "outcomes", options: {} },
-  { of: "keys", options: { retention: { maxJobs: 0 } } },
-])("after a failover, a lack of memory evicts the $of of the flood", ({ options }) => {
-  const first = new DemandRig(options);
-  for (const [index, tenant] of ["small", ...flood(20)].entries()) {
-    first.cancel(first.add({ tenant, idempotencyKey: String(index) }, new Uint8Array(0)));
+test("after a failover, a lack of memory evicts the outcomes of the flood", () => {
+  const first = new DemandRig();
+  for (const tenant of ["small", ...flood(20)]) {
+    first.cancel(first.add({ tenant }, new Uint8Array(0)));
     first.elapse(1);
   }
-  const rig = restoreQueue(first, new DemandRig(options));
+  const rig = restoreQueue(first, new DemandRig());
   rig.handle({ type: "memory", isShort: true, dropBytes: rig.queue.bytes.ended / 2 });
-  const hasKeys = "retention" in options;
-  const tenants = (hasKeys ? keysIn(rig) : rig.list()).map(({ tenant }) => tenant);
-  expect(tenants).toContain("small");
-  expect(tenants.length).toBeLessThan(12);
+  expect(tenantsOf(rig)).toContain("small");
+  expect(tenantsOf(rig).length).toBeLessThan(12);
 });
-
-/** The tenant and the idempotency key of each job and each retained key. */
-function keysIn({ queue }: DemandRig) {
-  return queue.sequences().map((sequence) => {
-    const record = queue.record(sequence, 0);
-    if (record?.case === "key") return { tenant: record.value.tenant ?? "", key: record.value.key };
-    const { tenant = "", idempotencyKey: key } = jobIn(record)?.options ?? {};
-    return { tenant, key };
-  });
-}

@@ -1,12 +1,13 @@
 /** A queue accepts only what it can hand over. */
 import { describe, expect, test } from "vitest";
-import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { exceedsReserve, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { chargeLimit } from "../../../../../sidecar/work/host/memory-ledger.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";
 import { type Pod, ReplicatedPods } from "../replicated-pods.ts";
 
 const mib = 1_048_576;
+const largeResult = { kind: "complete", result: new Uint8Array(mib) } as const;
 
 describe("with the default limits", () => {
   /** The default session table takes 13 MiB of the container's 576. */
@@ -24,6 +25,32 @@ describe("with the default limits", () => {
 
   test("a queue takes 100,000 small jobs", () => {
     expect(fill(new DemandRig(), 128)).toMatchObject({ bound: 100_000, value: 100_000 });
+  });
+
+  test("it still does when outcomes have filled its memory", () => {
+    const rig = new DemandRig();
+    rig.queue.setMemories([{ nodeId: "web-1", limit, others: noCharge }]);
+    while (!rig.queue.hasDroppedEarly) {
+      rig.effects.length = 0;
+      rig.cancel(rig.add());
+    }
+    expect(rig.queue.jobCount).toBeGreaterThan(75_000);
+    expect(fill(rig, 128)).toMatchObject({ bound: 100_000, value: 100_000 });
+  });
+
+  test("a queue whose 100,000 jobs all die still fits a new backup", () => {
+    const rig = new DemandRig();
+    fill(rig, 128);
+    const worker = rig.worker("worker-0");
+    const error = { code: "BAD", message: "m".repeat(80), stack: "s".repeat(2_000) };
+    for (let count = 0; count < 100_000; count++) {
+      rig.effects.length = 0;
+      worker.credit(1);
+      worker.send({ case: "reject", value: { lease: worker.lease(), error } });
+    }
+    expect(rig.queue.report(0).counts.dead).toBe(100_000);
+    const backup = { nodeId: "web-2", limit, others: noCharge };
+    expect(exceedsReserve(rig.queue.charge, backup, "open")).toBe(false);
   });
 
   test("a queue takes 256 MiB of large jobs", () => {
@@ -114,16 +141,15 @@ describe("the Demands of a sidecar", () => {
     const web = await cluster.start("web-0", { demands, capabilities: [{ name: "echo" }] });
     const add = (demand: string, sizeBytes = mib) =>
       cluster.after(web.work.add(demand, new Uint8Array(sizeBytes), {}), 1_000);
-    const error = { code: "NO", message: "", retryable: false, details: "" };
-    const addDead = async (count: number): Promise<void> => {
-      for (let done = 0; done < count; done++) {
-        await add("echo");
+    const addDone = async (count: number): Promise<void> => {
+      for (let added = 0; added < count; added++) {
+        await add("echo", 0);
         const { lease } = await cluster.pull(web, "echo");
-        await cluster.after(web.node.capabilities.settle(lease, { kind: "reject", error }), 1_000);
+        await cluster.after(web.node.capabilities.settle(lease, largeResult), 1_000);
       }
     };
-    const dead = () => web.node.demands.hosts.get("echo")?.report().counts.dead;
-    return { web, add, addDead, dead };
+    const done = () => web.node.demands.hosts.get("echo")?.report().counts.done;
+    return { web, add, addDone, done };
   }
 
   test("share one limit, but none is starved", async () => {
@@ -135,51 +161,51 @@ describe("the Demands of a sidecar", () => {
     expect(await add("other", 100)).toMatchObject({ ok: true });
   });
 
-  test("drop dead jobs when the pod is nearly full, also for an idle Demand", async () => {
-    const { web, add, addDead, dead } = await twoDemands();
+  test("drop outcomes when the pod is three quarters full, also for an idle Demand", async () => {
+    const { web, add, addDone, done } = await twoDemands();
     limitTo(16, web);
-    await addDead(11);
+    await addDone(11);
     web.memory.set("ok");
-    expect(dead()).toBe(11);
+    expect(done()).toBe(11);
     await add("other", 4 * mib);
     for (let count = 0; count < 9; count++) web.memory.set("ok");
-    expect(dead()).toBe(9);
+    expect(done()).toBe(7);
   });
 
-  test("leave dead jobs half of the charge, and refuse adds instead", async () => {
-    const { web, add, addDead, dead } = await twoDemands();
-    limitTo(16, web);
-    await addDead(6);
-    for (let count = 0; count < 9; count++) await add("other");
-    web.memory.set("ok");
-    expect(await add("other")).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
-    expect(dead()).toBe(6);
+  test("leave outcomes about an eighth of the charge, and refuse adds instead", async () => {
+    const { web, add, addDone, done } = await twoDemands();
+    limitTo(32, web);
+    await addDone(6);
+    let added = 0;
+    while ((await add("other")).ok) {
+      added += 1;
+      web.memory.set("ok");
+    }
+    expect([added, done()]).toEqual([28, 3]);
   });
 
-  test("drop more dead jobs when the charge is beyond the reserve", async () => {
-    const { web, add, addDead, dead } = await twoDemands();
-    await addDead(6);
-    await add("other", 3 * mib);
-    await add("other", 3 * mib);
+  test("drop more outcomes when the charge is beyond the reserve", async () => {
+    const { web, add, addDone, done } = await twoDemands();
+    await addDone(6);
+    for (let count = 0; count < 4; count++) await add("other", 3 * mib);
     limitTo(8, web);
     for (let count = 0; count < 9; count++) web.memory.set("ok");
-    expect(dead()).toBe(2);
+    expect(done()).toBe(0);
   });
 });
 
-test("a pod takes a replica whose ended jobs do not fit, and the primary evicts them", async () => {
+test("a pod takes a replica whose outcomes do not fit, and the primary evicts them", async () => {
   const pods = await ReplicatedPods.start();
   const third = pods.role("forwarder");
-  const error = { code: "NO", message: "", retryable: false, details: "" };
   for (let count = 0; count < 8; count++) {
-    await pods.value(third.work.add("echo", new Uint8Array(mib), {}));
-    await pods.work({ kind: "reject", error });
+    await pods.add(third);
+    await pods.work(largeResult);
   }
   await pods.add(third);
   limitTo(4, third);
   await pods.kill(pods.role("backup"));
   await pods.cluster.time.elapse(15_000);
   expect(pods.role("backup")).toBe(third);
-  expect(pods.role("primary").node.demands.hosts.get("echo")?.report().counts.dead).toBe(3);
+  expect(pods.role("primary").node.demands.hosts.get("echo")?.report().counts.done).toBe(2);
   expect(openJobs(pods)).toBe(1);
 });

@@ -123,7 +123,8 @@ describe("the counts", () => {
           const added = queue.rig.list().length;
           expect(look(queue.rig)).toMatchObject({ open, added, ...ended });
         }
-        queue.rig.bulk("cancel");
+        queue.rig.bulk("cancel", { batch: id });
+        callBatch(queue.rig, { id, isSaved: true });
         queue.rig.elapse(100 * dayMs);
         expect(queue.rig.queue.charge).toEqual(noCharge);
         expect(queue.rig.queue.sequences()).toEqual([]);
@@ -189,18 +190,23 @@ describe("the cancellation of a batch", () => {
 });
 
 describe("a record", () => {
-  test.each([
-    [false, 7 * dayMs],
-    [true, hourMs],
-  ])("that is saved (%s) ends after %d ms, also across a failover", (isSaved, afterMs) => {
-    const queue = new FailingOver();
+  test.each([hourMs, dayMs])("that is saved ends after a retention of %d ms, also across a failover", (maxAgeMs) => {
+    const queue = new FailingOver({ retention: { maxAgeMs } });
     addPage(queue.rig, id, 0);
-    callBatch(queue.rig, { id, isSaved });
-    queue.rig.elapse(afterMs - 1);
+    callBatch(queue.rig, { id, isSaved: true });
+    queue.rig.elapse(maxAgeMs - 1);
     queue.failOver();
     expect(look(queue.rig).isKnown).toBe(true);
     queue.rig.elapse(1);
     expect(look(queue.rig)).toMatchObject({ isKnown: false, pages: 0 });
+  });
+
+  test.each([false, true])("that is not saved has no limit on its age (unpinned: %s)", (unpins) => {
+    const rig = new DemandRig();
+    addPage(rig, id, 0);
+    callBatch(rig, { id, unpins });
+    rig.elapse(1_000 * dayMs);
+    expect([look(rig).isKnown, rig.queue.nextDeadlineMs()]).toEqual([true, Infinity]);
   });
 
   test("stays while a child is open, and is not evicted before its parent could look", () => {
@@ -253,16 +259,25 @@ describe("when memory is needed", () => {
     expect(rig.queue.sequences()).toHaveLength(250);
   });
 
-  test("saved records go before the dead jobs of another Demand", () => {
+  test("saved records never force out the outcomes of another Demand", () => {
     const rig = new DemandRig();
     const other = new FailingOver();
     endBatches(rig, 400, { isSaved: true });
-    other.rig.add({}, new Uint8Array(800_000));
+    other.rig.add();
     other.take();
-    other.worker.reject();
+    other.worker.complete(other.worker.lease(), new Uint8Array(700_000));
     squeeze(other.rig, mebibyte, rig.queue.charge);
     squeeze(rig, mebibyte, other.rig.queue.charge);
-    expect([other.rig.list({ state: "dead" }).length, rig.queue.sequences()]).toEqual([1, []]);
+    expect([other.rig.list().length, isKnown(rig, 0)]).toEqual([1, false]);
+  });
+
+  test("a saved record stays while it has outcomes", () => {
+    const rig = new DemandRig();
+    addPage(rig, id, 1);
+    rig.bulk("cancel");
+    callBatch(rig, { id, isSaved: true });
+    squeeze(rig, mebibyte, chargeOf(mebibyte, 0));
+    expect([look(rig).isKnown, rig.list({ batch: id }).length]).toEqual([true, 1]);
   });
 
   test("the memory alarm evicts saved records", () => {
@@ -319,7 +334,7 @@ describe("when memory is needed", () => {
     endBatches(rig, 10, { unpins: true });
     const isWoken = (bytes: number) =>
       mayNeedEviction({ nodeId: "web-0", limit: chargeOf(bytes, 0), others: rig.queue.charge });
-    expect([isWoken(mebibyte), isWoken(12_000)]).toEqual([false, true]);
+    expect([isWoken(mebibyte), isWoken(11_000)]).toEqual([false, true]);
   });
 
   test("a record stays if its parent would not notice the loss", () => {

@@ -173,7 +173,8 @@ test("the store matches a plain list model after any sequence of operations", ()
         switch (action.kind) {
           case "add": {
             const { priority, delayMs, deadlineMs } = action;
-            const room = model.pending() < maxJobs;
+            const dead = model.jobs.filter(({ state }) => state === "dead");
+            const room = model.pending() + dead.length < maxJobs;
             const reply = rig.tryAdd({
               priority,
               delayMs,

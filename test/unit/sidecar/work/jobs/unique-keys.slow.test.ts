@@ -153,11 +153,11 @@ test("a job behind a running one shows UNIQUE_KEY_BLOCKED, and a redrive is refu
   expect(rig.redrive(dead)).toMatchObject({ refusal: { code: "INVALID_ARGUMENT", value: "x" } });
 });
 
-test("an add replaces all options of a job but its priority and its keys", () => {
+test("an add replaces all options of a job but its keys, and a priority that it leaves out", () => {
   const rig = new DemandRig();
   const fixed = { uniqueKey: "x", priority: 7, tenant: "a", idempotencyKey: "first" };
   const sequence = rig.add({ ...fixed, maxAttempts: 2, traceparent: "old" });
-  rig.add({ uniqueKey: "x", priority: 1, tenant: "a", idempotencyKey: "b", maxAttempts: 3 });
+  rig.add({ uniqueKey: "x", tenant: "a", idempotencyKey: "b", maxAttempts: 3 });
   const { options } = rig.record(sequence) ?? {};
   expect(options).toMatchObject({ ...fixed, maxAttempts: 3 });
   expect(options?.traceparent).toBeUndefined();

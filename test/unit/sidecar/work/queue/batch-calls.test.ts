@@ -49,7 +49,7 @@ describe("the share of batches", () => {
     expect(addPage(rig, idOf(1), 2, { number: 1 })).toMatchObject({ open: 4 });
   });
 
-  test("limits the redrive of dead children, but not that of other jobs", () => {
+  test("does not limit the redrive of dead children", () => {
     const queue = new FailingOver({ queue: { maxJobs: 4 } });
     const { rig, worker } = queue;
     addPage(rig, idOf(1, "other"), 1);
@@ -57,8 +57,7 @@ describe("the share of batches", () => {
     while (queue.take() !== undefined) worker.reject();
     const [child = 0] = rig.sequences({ state: "dead" });
     fill(rig, 1);
-    expect(rig.redrive(child)).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
-    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 1 }, isFull: true });
+    expect(rig.redrive(child)).toMatchObject({ kind: "redriven" });
   });
 
   test("is one job of each level in the smallest queue", () => {

@@ -42,7 +42,7 @@ describe("dropped dead jobs", () => {
 
   test("are reported for 5 minutes if they were dropped for capacity", () => {
     const rig = rigOfDead({ deadLetter: { maxJobs: 4 } });
-    expect(dropped(rig)).toMatch(/^the last one 1s ago.*raise deadLetter\.maxJobs/i);
+    expect(dropped(rig)).toMatch(/^the last one 1s ago.*remove deadLetter\.maxJobs/i);
     rig.elapse(299_000);
     expect(dropped(rig)).toBeUndefined();
   });
@@ -114,12 +114,10 @@ describe("many dead jobs", () => {
     expect(rig.sequences({ state: "ready" })).toEqual([1, 2]);
   });
 
-  test("are redriven only up to the queue's capacity", () => {
-    const rig = rigOfDead({ queue: { maxJobs: 3 } });
+  test("are redriven beyond the queue's capacity, because they need no room", () => {
+    const rig = rigOfDead({ queue: { maxJobs: 3 }, deadLetter: { maxJobs: 5 } });
     rig.add();
-    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 2 }, isFull: true });
-    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 0 }, isFull: true });
-    expect(rig.sequences({ state: "dead" })).toEqual([3, 4, 5]);
+    expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 5 } });
   });
 
   test("are selected by job id, code and age", () => {

@@ -1,5 +1,8 @@
 /** Distinct keys of any kind cost bounded memory once their jobs have ended. */
 import { expect, test } from "vitest";
+import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { chargeLimit } from "../../../../../sidecar/work/host/memory-ledger.ts";
+import { bytesPerKey } from "../../../../../sidecar/work/jobs/keys/retained-keys.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { fuzzScale } from "../../../../support/test-seed.ts";
@@ -32,59 +35,48 @@ test("keys of finished jobs are retained only within the retention limits", () =
   expect(rig.queue.grantCount).toBeGreaterThan(jobs - 1_001);
 });
 
-function heapBytes(): number {
+function usedBytes(): number {
+  // The second collection frees the buffers that the first has found.
   collectGarbage();
-  return process.memoryUsage().heapUsed;
+  collectGarbage();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
 }
 
 /** Keys that are strings of their own, as those from a socket are. */
 const keyOf = (count: number): string => Buffer.from(String(count).padEnd(36, "-")).toString();
 
-test("with default limits, distinct keys stay below 180 MiB, and all of it is counted", () => {
+test("the keys, kinds and tenants of finished jobs are charged in full", () => {
   const perTenant = { perSecond: 0.001, burst: 1 };
   const rig = new DemandRig({ retention: { maxJobs: 0 }, rateLimit: { perTenant } });
-  const beforeBytes = heapBytes();
+  const beforeBytes = usedBytes();
   for (let count = 0; count < jobs; count++) {
     const key = keyOf(count);
     rig.effects.length = 0;
-    rig.cancel(rig.add({ tenant: key, uniqueKey: key, idempotencyKey: key }));
+    rig.cancel(rig.add({ tenant: key, kind: key, uniqueKey: key, idempotencyKey: key }));
   }
-  const usedBytes = heapBytes() - beforeBytes;
-  const { open, ended } = rig.queue.bytes;
-  expect(usedBytes).toBeLessThan(open + ended);
-  expect(usedBytes).toBeGreaterThan((open + ended) / 2);
-  // No more than 100,000 keys of each kind are kept.
-  expect((open + ended) * Math.max(1, 100_000 / jobs)).toBeLessThan(180 * 1_048_576);
+  const bytes = usedBytes() - beforeBytes;
+  expect(bytes).toBeLessThan(rig.queue.charge.totalBytes);
+  expect(bytes).toBeGreaterThan(rig.queue.charge.totalBytes / 2);
 });
 
-test("retained keys are counted in full if each has a kind of its own", () => {
+test("a default sidecar holds a million keys of one tenant, and forgets none", () => {
+  const mib = 1_048_576;
+  const limit = chargeLimit({ limitBytes: 563 * mib, heapLimitBytes: 336 * mib });
   const rig = new DemandRig({ retention: { maxJobs: 0 } });
-  const beforeBytes = heapBytes();
-  for (let count = 0; count < 10_000; count++) {
+  rig.queue.setMemories([{ nodeId: "web-0", limit, others: noCharge }]);
+  const keyed = (count: number) => ({ tenant: "acme", idempotencyKey: `order-${count}` });
+  const first = rig.job(rig.add(keyed(0))).id;
+  const beforeBytes = usedBytes();
+  for (let count = 1; count < 1_000_000; count += 1_000) {
     rig.effects.length = 0;
-    rig.cancel(rig.add({ kind: keyOf(count), idempotencyKey: keyOf(count) }));
-  }
-  expect(heapBytes() - beforeBytes).toBeLessThan(rig.queue.bytes.ended);
-});
-
-test("retained keys are counted in full if two tenants use each", () => {
-  const rig = new DemandRig({ retention: { maxJobs: 0 } });
-  const beforeBytes = heapBytes();
-  for (let count = 0; count < 10_000; count++) {
-    rig.effects.length = 0;
-    rig.cancel(rig.add({ tenant: keyOf(count % 2), idempotencyKey: keyOf(count >> 1) }));
-  }
-  expect(heapBytes() - beforeBytes).toBeLessThan(rig.queue.bytes.ended);
-});
-
-test("the oldest retained keys are evicted when memory is short", () => {
-  const rig = new DemandRig({ retention: { maxJobs: 0 } });
-  for (const idempotencyKey of "abcd") {
-    rig.cancel(rig.add({ idempotencyKey }));
+    rig.tick(() => {
+      for (let index = 0; index < 1_000; index++) rig.tryAdd({ ...keyed(count + index), deadlineMs: 1 });
+    });
     rig.elapse(1);
   }
-  const dropBytes = rig.queue.bytes.ended / 2;
-  rig.queue.handle({ type: "memory", isShort: true, dropBytes }, rig.nowMs);
-  const created = [..."abcd"].map((idempotencyKey) => rig.tryAdd({ idempotencyKey }));
-  expect(created).toMatchObject([true, true, false, false].map((it) => ({ created: it })));
+  rig.effects.length = 0;
+  expect(rig.queue.report(rig.nowMs).keyRoom?.count).toBe(1_000_001);
+  expect((usedBytes() - beforeBytes) / 1_000_000).toBeLessThan(bytesPerKey);
+  expect(rig.tryAdd(keyed(0))).toMatchObject({ id: first, created: false });
 });

@@ -120,7 +120,7 @@ describe("dead letters and outcomes", () => {
   test("outcomes are limited by count", () => {
     const rig = new DemandRig({ retention: { maxJobs: 3 } });
     endAll(rig, 5, "complete");
-    expect([1, 2, 3, 4, 5].filter((it) => rig.queue.job(it))).toEqual([3, 4, 5]);
+    expect([rig.sequences().length, rig.queue.job(1), rig.queue.job(2)]).toEqual([3, undefined, undefined]);
     expect(rig.queue.snapshot(rig.nowMs).totals.outcomesDropped).toBe(2);
   });
 

@@ -18,7 +18,7 @@ test("an add is refused exactly if the queue is full, or its tenant would have t
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer({ queue: { maxJobs } });
     for (const step of steps) {
-      const open = player.inState("ready", "delayed", "running");
+      const open = player.inState("ready", "delayed", "running", "dead");
       player.play(step);
       if (step.is !== "add") continue;
       const { tenant } = step.options;
@@ -68,19 +68,6 @@ test("a refusal names the tenant, and status tells it from a full queue without 
   expect(status()).not.toContain("acme");
   fill(rig, undefined);
   expect(status()).not.toContain("tenant");
-});
-
-test.for(["refuse", "wait"] as const)("a redrive skips a full tenant, with %s", (overflow) => {
-  const rig = new DemandRig({ queue: { maxJobs: 18, overflow } });
-  const worker = rig.worker("worker-0", 2);
-  for (const tenant of ["a", "b"]) {
-    rig.add({ tenant });
-    worker.reject();
-  }
-  fill(rig, "a");
-  expect(rig.redrive(1)).toMatchObject({ refusal: { code: "QUEUE_FULL" } });
-  expect(rig.bulk("redrive")).toMatchObject({ counts: { dead: 1 }, isFull: true });
-  expect(rig.sequences({ state: "dead" })).toEqual([1]);
 });
 
 describe("with overflow Wait", () => {

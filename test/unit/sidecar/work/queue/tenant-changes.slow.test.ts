@@ -55,7 +55,8 @@ describe("with all records that calls may make", () => {
       rig.effects.length = 0;
     }
     rig.elapse(1);
-    expect(rig.queue.sequences()).toHaveLength(maxIdleTenants + tenantLimits.recordsOfCalls);
+    // One more record says that outcomes were dropped.
+    expect(rig.queue.sequences()).toHaveLength(maxIdleTenants + tenantLimits.recordsOfCalls + 1);
     rig.elapse(8 * 24 * 3_600_000);
     expect(rig.queue.sequences()).toHaveLength(tenantLimits.recordsOfCalls);
   });
