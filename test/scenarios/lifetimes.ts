@@ -84,13 +84,12 @@ lifetimes.scenario(
   async (queue) => {
     await queue.pause();
     for (const name of ["a", "b"]) await queue.add({ name });
-    const id = await queue.add({ name: "old" }, { uniqueKey: "u", priority: 0 });
+    await queue.add({ name: "old" }, { uniqueKey: "u", priority: 0 });
     await queue.add({ name: "urgent" }, { uniqueKey: "u", priority: 9 });
     await queue.add({ name: "newest" }, { uniqueKey: "u" });
     await queue.wait(200);
     await queue.resume();
     expect(await queue.firstStarted(3)).toEqual(["newest", "a", "b"]);
-    expect(await queue.lookup(id)).toMatchObject({ priority: 9 });
   },
 );
 

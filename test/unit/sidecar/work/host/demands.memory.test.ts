@@ -14,7 +14,9 @@ async function rig(open: number, state: "done" | "dead" = "done") {
   const { demands, capabilities } = web.node;
   const error = { code: "NO", message: "", retryable: false, details: "" };
   const settlement =
-    state === "done" ? ({ kind: "complete", result: request } as const) : ({ kind: "reject", error } as const);
+    state === "done"
+      ? ({ kind: "complete", result: request } as const)
+      : ({ kind: "reject", error } as const);
   for (let done = 0; done < 30; done++) {
     await cluster.add(web, "echo", { request });
     const { lease } = await cluster.pull(web, "echo");

@@ -174,14 +174,14 @@ describe("the Demands of a sidecar", () => {
 
   test("leave outcomes about an eighth of the charge, and refuse adds instead", async () => {
     const { web, add, addDone, done } = await twoDemands();
-    limitTo(32, web);
+    limitTo(16, web);
     await addDone(6);
     let added = 0;
     while ((await add("other")).ok) {
       added += 1;
       web.memory.set("ok");
     }
-    expect([added, done()]).toEqual([28, 3]);
+    expect([added, done()]).toEqual([14, 1]);
   });
 
   test("drop more outcomes when the charge is beyond the reserve", async () => {

@@ -190,16 +190,19 @@ describe("the cancellation of a batch", () => {
 });
 
 describe("a record", () => {
-  test.each([hourMs, dayMs])("that is saved ends after a retention of %d ms, also across a failover", (maxAgeMs) => {
-    const queue = new FailingOver({ retention: { maxAgeMs } });
-    addPage(queue.rig, id, 0);
-    callBatch(queue.rig, { id, isSaved: true });
-    queue.rig.elapse(maxAgeMs - 1);
-    queue.failOver();
-    expect(look(queue.rig).isKnown).toBe(true);
-    queue.rig.elapse(1);
-    expect(look(queue.rig)).toMatchObject({ isKnown: false, pages: 0 });
-  });
+  test.each([hourMs, dayMs])(
+    "that is saved ends after a retention of %d ms, also across a failover",
+    (maxAgeMs) => {
+      const queue = new FailingOver({ retention: { maxAgeMs } });
+      addPage(queue.rig, id, 0);
+      callBatch(queue.rig, { id, isSaved: true });
+      queue.rig.elapse(maxAgeMs - 1);
+      queue.failOver();
+      expect(look(queue.rig).isKnown).toBe(true);
+      queue.rig.elapse(1);
+      expect(look(queue.rig)).toMatchObject({ isKnown: false, pages: 0 });
+    },
+  );
 
   test.each([false, true])("that is not saved has no limit on its age (unpinned: %s)", (unpins) => {
     const rig = new DemandRig();

@@ -73,6 +73,7 @@ test("a schedule whose runs die stops at the limit, says so, and goes on after a
 test("with deadLetter.maxJobs, dead jobs leave the whole room to open ones", () => {
   const queue = new FailingOver({ queue: { maxJobs: 2 }, deadLetter: { maxJobs: 5 } });
   expect(fillWithDead(queue, undefined, 1, 9)).toBe(9);
+  queue.rig.elapse(0);
   expect(queue.rig.list({ state: "dead" })).toHaveLength(5);
 });
 

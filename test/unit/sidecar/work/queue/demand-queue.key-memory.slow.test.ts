@@ -71,7 +71,8 @@ test("a default sidecar holds a million keys of one tenant, and forgets none", (
   for (let count = 1; count < 1_000_000; count += 1_000) {
     rig.effects.length = 0;
     rig.tick(() => {
-      for (let index = 0; index < 1_000; index++) rig.tryAdd({ ...keyed(count + index), deadlineMs: 1 });
+      for (let index = 0; index < 1_000; index++)
+        rig.tryAdd({ ...keyed(count + index), deadlineMs: 1 });
     });
     rig.elapse(1);
   }

@@ -120,7 +120,11 @@ describe("dead letters and outcomes", () => {
   test("outcomes are limited by count", () => {
     const rig = new DemandRig({ retention: { maxJobs: 3 } });
     endAll(rig, 5, "complete");
-    expect([rig.sequences().length, rig.queue.job(1), rig.queue.job(2)]).toEqual([3, undefined, undefined]);
+    expect([rig.sequences().length, rig.queue.job(1), rig.queue.job(2)]).toEqual([
+      3,
+      undefined,
+      undefined,
+    ]);
     expect(rig.queue.snapshot(rig.nowMs).totals.outcomesDropped).toBe(2);
   });
 

@@ -68,9 +68,12 @@ test("the keys of other Demands take room, but never the least", () => {
   expect([0, 54_000, 216_000].map(roomBeside)).toEqual([2_000, 1_500, 1_000]);
 });
 
-test.for(["window", "outcome"])("keys with the lifetime %s take no room and need none", (keyLifetime) => {
-  const rig = smallRig();
-  expect(fill(rig, { keyLifetime, kind: "before" }, 1_100)).toBe(1_100);
-  expect(fill(rig)).toBe(1_000);
-  expect(fill(rig, { keyLifetime, kind: "after" }, 10)).toBe(10);
-});
+test.for(["window", "outcome"])(
+  "keys with the lifetime %s take no room and need none",
+  (keyLifetime) => {
+    const rig = smallRig();
+    expect(fill(rig, { keyLifetime, kind: "before" }, 1_100)).toBe(1_100);
+    expect(fill(rig)).toBe(1_000);
+    expect(fill(rig, { keyLifetime, kind: "after" }, 10)).toBe(10);
+  },
+);

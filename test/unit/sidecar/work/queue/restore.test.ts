@@ -83,7 +83,11 @@ test("jobs that are added after a restart stay behind the records that were not 
   addKeyed(first, 4);
   const second = restart(first);
   addKeyed(second, 5);
-  const [added, unchanged] = [second, first].map((it) => recordsOf(it.queue, it.nowMs).filter(({ record }) => record.case === "job").slice(0, 1));
+  const [added, unchanged] = [second, first].map((it) =>
+    recordsOf(it.queue, it.nowMs)
+      .filter(({ record }) => record.case === "job")
+      .slice(0, 1),
+  );
   const third = new DemandRig();
   restoreAtOnce(third, [...(added ?? []), ...(unchanged ?? [])], second.queue.numbers);
   expect(drain(third)).toEqual([4, 5]);

@@ -14,7 +14,10 @@ const crowdedHashOf = (key: number): string =>
 
 const steps = fc.array(
   fc.oneof(
-    { weight: 4, arbitrary: fc.record({ is: fc.constant("add"), key: fc.nat(300), run: fc.nat(70) }) },
+    {
+      weight: 4,
+      arbitrary: fc.record({ is: fc.constant("add"), key: fc.nat(300), run: fc.nat(70) }),
+    },
     fc.record({ is: fc.constant("delete"), key: fc.nat(300) }),
     fc.record({ is: fc.constant("erase"), key: fc.nat(2), run: fc.nat(50) }),
     fc.record({ is: fc.constant("pass"), run: fc.nat(600) }),
@@ -46,7 +49,10 @@ test.for([
   const property = fc.property(steps, (all) => {
     let own = newSet();
     let nowMs = 0;
-    const model = new Map<number, { tenantTag: number; digestTag: number; id: string; addedAtMs: number }>();
+    const model = new Map<
+      number,
+      { tenantTag: number; digestTag: number; id: string; addedAtMs: number }
+    >();
     const live = (key: number) => {
       const entry = model.get(key);
       return entry && entry.addedAtMs > nowMs - maxAgeMs ? entry : undefined;
@@ -63,7 +69,11 @@ test.for([
         while (own.set.countOf(step.key) > 0) own.set.deleteOldest(step.key, step.run + 1);
         for (const key of model.keys()) if (key % 3 === step.key) model.delete(key);
       }
-      for (let key = step.is === "add" ? step.key : 0; step.is === "add" && key <= step.key + step.run; key++) {
+      for (
+        let key = step.is === "add" ? step.key : 0;
+        step.is === "add" && key <= step.key + step.run;
+        key++
+      ) {
         if (live(key) !== undefined) continue;
         const id = issuers[key % 2]?.write(2 ** (key % 48)) ?? "";
         const entry = { tenantTag: key % 3, digestTag: 2 ** 52 + key, id, addedAtMs: nowMs };

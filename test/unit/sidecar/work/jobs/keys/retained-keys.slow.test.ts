@@ -4,7 +4,14 @@ import { expect, test } from "vitest";
 import { KeyRecordSchema } from "../../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { DemandRig } from "../../../../../support/demand-rig.ts";
 import { addPage } from "../../batch-pages.ts";
-import { FailingOver, QueuePlayer, recordsOf, restoreAtOnce, restoreQueue, stepsOf } from "../../queue-steps.ts";
+import {
+  FailingOver,
+  QueuePlayer,
+  recordsOf,
+  restoreAtOnce,
+  restoreQueue,
+  stepsOf,
+} from "../../queue-steps.ts";
 
 const keys = { maxAgeMs: 86_400_000 };
 const options = { retention: { maxJobs: 0, keys }, deadLetter: { maxJobs: 0 } };
