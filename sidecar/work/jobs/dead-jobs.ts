@@ -51,6 +51,11 @@ export class DeadJobs {
     return this.#log.lastDead();
   }
 
+  /** Undefined unless the job is dead. */
+  diedAtMs(job: Job): number | undefined {
+    return job.state === "dead" ? this.#log.endedAtMs(job) : undefined;
+  }
+
   add(job: Job, nowMs: number): void {
     this.#log.add(job, nowMs);
     this.usage.count(job.tenant, job.request.length, 1);
