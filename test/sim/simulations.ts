@@ -4,6 +4,7 @@ import { extremeSessionsBreaks, sessionsBreaks } from "./breaks/sessions-breaks.
 import { ownQueueBreaks } from "./breaks/own-queue-breaks.ts";
 import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
+import { replicatedRetentionBreaks, retentionBreaks } from "./breaks/retention-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
 import { extremePostgresBreaks, postgresBreaks } from "./breaks/postgres-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
@@ -36,7 +37,7 @@ export const simulations = {
     load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,
   },
   queues: {
-    breaks: [...replicationBreaks, ...ownQueueBreaks],
+    breaks: [...replicationBreaks, ...ownQueueBreaks, ...replicatedRetentionBreaks],
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
   },
   repeats: {
@@ -61,7 +62,12 @@ export const simulations = {
     load: async () => (await import("./sessions/scenario.ts")).runValkeySimulation,
   },
   work: {
-    breaks: workBreaks,
-    load: async () => (await import("./work/scenario.ts")).runWorkSimulation,
+    breaks: [...workBreaks, ...retentionBreaks],
+    load: async () => {
+      const { runWorkSimulation } = await import("./work/scenario.ts");
+      const { isRetentionSeed, runRetentionSimulation } = await import("./retention/scenario.ts");
+      return (seed: number) =>
+        isRetentionSeed(seed) ? runRetentionSimulation(seed, "own") : runWorkSimulation(seed);
+    },
   },
 } as const;

@@ -6,6 +6,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { ownQueueBreaks } from "../../sim/breaks/own-queue-breaks.ts";
+import { replicatedRetentionBreaks, retentionBreaks } from "../../sim/breaks/retention-breaks.ts";
 import { simulations } from "../../sim/simulations.ts";
 
 const main = fileURLToPath(new URL("../../sim/main.ts", import.meta.url));
@@ -23,17 +24,23 @@ function runCommand(...args: readonly string[]): Promise<{
   });
 }
 
+/** Only every n-th seed runs the scenario that can show this break. */
+function periodOf(name: string): number {
+  if (ownQueueBreaks.some((it) => it.name === name)) return 50;
+  return [...retentionBreaks, ...replicatedRetentionBreaks].some((it) => it.name === name) ? 17 : 1;
+}
+
 describe.concurrent("a deliberately broken engine", () => {
   const breaks = Object.entries(simulations).flatMap(([simulation, { breaks: own }]) =>
     own.map((it) => ({ ...it, simulation })),
   );
   test.each(breaks)("in $simulation: $name is detected by $checker", async (damage) => {
-    const isOwnQueue = ownQueueBreaks.some((it) => it.name === damage.name);
-    const { simulation, name, checker, firstSeed = isOwnQueue ? 50 : 1 } = damage;
+    const period = periodOf(damage.name);
+    const { simulation, name, checker, firstSeed = period } = damage;
     // It ends with the first violation; the rarest break is met once in some fifty seeds.
     // The next seeds of sessions tell the same story, so a change of the engine seldom costs much.
     const isSessions = simulation === "sessions" || simulation === "valkey";
-    const step = isSessions ? "1000" : isOwnQueue ? "50" : "1";
+    const step = isSessions ? "1000" : String(period);
     const run = await runCommand(
       ...[simulation, "--seeds", "200", "--seed", String(firstSeed), "--step", step],
       ...["--break", name],

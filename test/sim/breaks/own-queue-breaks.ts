@@ -13,7 +13,7 @@ export const ownQueueBreaks: readonly SourceBreak[] = [
     name: "key-goes-with-the-outcome",
     checker: "one-id",
     file: "sidecar/work/queue/demand-calls.ts",
-    from: "? store.retainedKeys.get(options, key)",
+    from: "? store.retainedKeys.find(options, this.#state.options.retention.keys, nowMs)",
     to: "? undefined",
   },
   {

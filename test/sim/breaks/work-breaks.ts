@@ -98,14 +98,21 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "queue-unbounded",
     checker: "bounds",
     file: "sidecar/work/queue/queue-full.ts",
-    from: "pendingJobs + jobs <= maxJobs && ",
+    from: "used.jobs + jobs <= maxJobs && ",
     to: "",
+  },
+  {
+    name: "adds-ignore-dead-jobs",
+    checker: "bounds",
+    file: "sidecar/work/queue/queue-full.ts",
+    from: "jobs: pendingJobs + dead.jobs, bytes: pendingBytes + dead.bytes",
+    to: "jobs: pendingJobs, bytes: pendingBytes",
   },
   {
     name: "dead-letter-unbounded",
     checker: "bounds",
     file: "sidecar/work/jobs/job-store.ts",
-    from: "    for (const job of this.#dead.trim(options.deadLetter, nowMs)) this.#remove(job);\n",
+    from: "    this.dead.trim(deadLetter, nowMs);\n",
     to: "",
   },
   {

@@ -1,5 +1,6 @@
 /** How programs and administrators reach each sort of queue. */
 import type { BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { jobIn } from "../../../sidecar/work/jobs/state-records.ts";
 import type { Bulk, DemandReply } from "../../../sidecar/work/queue/demand-events.ts";
 import type { CallInput } from "../../support/demand-rig.ts";
 import { CheckedPod } from "../replication/checked-pod.ts";
@@ -132,8 +133,7 @@ function callPrimary(
     if (!(pod instanceof CheckedPod)) return;
     pod.call(input, (reply) => {
       const hasAdded = input.type === "batch" && input.batch.page && reply.kind === "batch";
-      const hasRedriven = reply.kind === "slice" && reply.slice.counts.dead > 0;
-      if ((hasAdded || hasRedriven) && pod instanceof SimPod) checkShares(pod, dependencies);
+      if (hasAdded && pod instanceof SimPod) checkShares(pod, dependencies);
       if (once !== undefined) network.send(pod, from.id, () => once(reply));
     });
   });
@@ -151,11 +151,14 @@ function withTimeout({ world }: JobWorker, respond: Respond): Respond {
   return once;
 }
 
+/** A redrive needs no room, so only the jobs in their first run count. */
 function checkShares({ engine }: SimPod, { options }: Dependencies): void {
   const { maxJobs } = options.queue;
   if (maxJobs > 100) return;
   const { jobs = [] } = engine.queue?.list({}, { limit: Infinity, after: 0 }, 0) ?? {};
-  const open = jobs.filter(({ batch, outcome }) => batch !== undefined && outcome === undefined);
+  const open = jobs
+    .filter(({ batch, outcome }) => batch !== undefined && outcome === undefined)
+    .filter(({ sequence }) => jobIn(engine.queue?.record(sequence, 0))?.run === 1);
   for (const [level, { length }] of Map.groupBy(open, ({ batch }) => Number(batch?.[0]))) {
     if (length > Math.max(1, maxJobs / 2 ** level))
       throw new Violation("shares", `level ${level} has ${length} of ${maxJobs} jobs`);

@@ -4,6 +4,7 @@
  * simulations `queues` and `postgres`. Parents and children share one queue, so they compete for
  * its capacity and its slots.
  */
+import { chargeOf } from "../../../sidecar/work/core/memory-charge.ts";
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { Promises } from "../replication/checkers.ts";
@@ -50,9 +51,10 @@ class JobsRun {
       retry: { maxAttempts: 1_000, backoff: { maxMs: 1_000 } },
       lease: { maxRuntimeMs },
       queue: { maxJobs: random.pick([2, 4, 16, 1_000]) },
-      ...(random.chance(0.5) && {
-        retention: { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: endAtMs } },
-      }),
+      // A saved record ends with its last outcome, or by its age.
+      retention: random.chance(0.5)
+        ? { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: endAtMs } }
+        : { ...(seed % 3 === 1 && { maxAgeMs: 1_000 }) },
       ...(random.chance(0.25) && { maxRunning: { demand: 1 } }),
       ...(random.chance(0.25) && { rateLimit: { demand: { perSecond: 3, burst: 2 } } }),
     });
@@ -132,7 +134,8 @@ function replicated(seed: number, random: SeededRandom, shared: Shared): JobsQue
     requestBytes: 2,
     isEncoded: seed % 32 === 1,
     watchesLate: false,
-    isNearlyFull: seed % 5 !== 3,
+    // In so full a pod, every expendable record is evicted at once.
+    others: seed % 5 === 3 ? undefined : chargeOf(9e8, 0),
     isCrowded: seed % 7 === 5,
     slice: seed % 5 < 2 ? { records: 8, ms: 1 } : { records: undefined, ms: 0 },
     standbys: seed % 4 === 2 ? "on" : "none",

@@ -1,4 +1,5 @@
 import type { WorkContract } from "../../../sidecar/contract/work-contract.ts";
+import type { Charge } from "../../../sidecar/work/core/memory-charge.ts";
 import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import type {
   CapabilityReply,
@@ -36,8 +37,8 @@ export interface Dependencies extends SidecarComponents {
   readonly recordMs: number;
   /** Most jobs take a few ms and come in bursts, so workers lease ahead. */
   readonly hasShortJobs?: boolean;
-  /** Other Demands take so much of each pod that every expendable record is evicted at once. */
-  readonly isNearlyFull?: boolean;
+  /** What other Demands take of each pod's 1 GB. Without it, memory has no limit. */
+  readonly others?: Charge | undefined;
   /** Each rollout also changes the labels, and the selector with them. @default false */
   readonly changesSelector?: boolean;
   /** Other Demands keep a pod that has left alive for this long. @default 0 */

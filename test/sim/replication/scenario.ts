@@ -171,7 +171,7 @@ function addJobs(dependencies: Dependencies, demand: SimDemand, maxGapMs: number
     .staying()
     .filter((it) => it.isAdding && !it.isFrozen && it.engine.term !== undefined);
   const { hasShortJobs } = dependencies;
-  const { maxJobs, maxAgeMs } = dependencies.options.retention.keys;
+  const { maxJobs = Infinity, maxAgeMs } = dependencies.options.retention.keys;
   const keepsKeys = maxJobs > 0 && maxAgeMs >= endAtMs;
   const burst = hasShortJobs ? (random.chance(0.05) ? 60 : 0) : random.pick([1, 1, 1, 3]);
   for (let count = burst; count > 0 && pods.length > 0; count--) {

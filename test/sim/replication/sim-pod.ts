@@ -19,7 +19,7 @@ import { contract, demandName, maxFillMessageMs, type Dependencies } from "./dep
 import type { SimWorker } from "./sim-worker.ts";
 import { Ticker } from "./ticker.ts";
 
-const nearlyFull = { limit: chargeOf(1e9, 0), others: chargeOf(8e8, 0), isCritical: false };
+const limit = chargeOf(1e9, 0);
 
 /** What a pod does outside the Demand's own pods. */
 export interface PodListener {
@@ -90,8 +90,8 @@ export class SimPod extends CheckedPod {
       ? { demand: demandName, terms, calmMs: 2_000 }
       : undefined;
     const components = { self, idIssuer, random, options: () => options, createQueue, spread };
-    const { world, slice } = dependencies;
-    const memory = () => (dependencies.isNearlyFull ? { ...self, ...nearlyFull } : undefined);
+    const { world, slice, others } = dependencies;
+    const memory = () => others && { ...self, limit, others, isCritical: false };
     const engine = new QueuePod({ ...components, memory, sliceRecords: slice.records });
     const paced = {
       begin: engine.begin.bind(engine),

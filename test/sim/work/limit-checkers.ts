@@ -10,6 +10,7 @@ import {
   Violation,
   type Watcher,
 } from "./observed.ts";
+import { deadTaken } from "./demand-effects.ts";
 import type { SimNode } from "./sim-node.ts";
 import { isRun } from "../schedule-load.ts";
 
@@ -168,22 +169,33 @@ export class SlotBound implements Watcher {
 /** Every queue, list and line of an engine stays within its bounds. */
 export class Bounds implements Watcher {
   readonly name = "bounds";
+  /** The jobs that were redriven since the last add, by their queues. */
+  readonly #redriven = new WeakMap<ObservedDemand, Set<number>>();
 
   afterDemand(demand: ObservedDemand, turn: DemandTurn, nowMs: number): void {
     const { queue, deadLetter, retention } = demand.options;
     const snapshot = demand.queue.snapshot(nowMs);
     const { counts } = snapshot;
+    const redriven = this.#noteRedrives(demand, turn);
+    const countsDead = deadLetter.maxJobs === undefined;
     const isFull = snapshot.pendingJobs > queue.maxJobs || snapshot.pendingBytes > queue.maxBytes;
-    const runs = isFull ? openRuns(demand, nowMs) : [];
-    const runBytes = runs.reduce((sum, { request }) => sum + (request?.length ?? 0), 0);
-    this.#most(demand.id, "pending jobs", snapshot.pendingJobs - runs.length, queue.maxJobs);
-    this.#most(demand.id, "pending bytes", snapshot.pendingBytes - runBytes, queue.maxBytes);
+    const hasAdded = turn.effects.some((it) => it.type === "reply" && it.reply.kind === "added");
+    if (isFull || (countsDead && counts.dead > 0 && hasAdded)) {
+      // Where dead jobs take no room, a redrive may exceed the limits, but no add may follow it.
+      const jobs = addedJobs(demand, nowMs).filter(({ sequence, state }) => {
+        return countsDead || (state !== "dead" && !redriven.has(sequence));
+      });
+      const bytes = jobs.reduce((sum, { request }) => sum + (request?.length ?? 0), 0);
+      this.#most(demand.id, "jobs in the room", jobs.length, queue.maxJobs);
+      this.#most(demand.id, "bytes in the room", bytes, queue.maxBytes);
+    }
     this.#most(demand.id, "waiting adds", snapshot.waiters, queue.maxWaiters);
     // What a turn ended can be read until the next one.
     const fresh = turn.effects.filter((effect) => effect.type === "outcome").length;
-    this.#most(demand.id, "dead letters", counts.dead, deadLetter.maxJobs + fresh);
+    this.#most(demand.id, "dead letters", counts.dead, (deadLetter.maxJobs ?? Infinity) + fresh);
     const kept = counts.done + counts.cancelled + counts.expired;
-    this.#most(demand.id, "outcomes", kept, Math.floor(1.01 * retention.maxJobs) + fresh);
+    const maxKept = Math.floor(1.01 * (retention.maxJobs ?? Infinity));
+    this.#most(demand.id, "outcomes", kept, maxKept + fresh);
   }
 
   afterCapability(capability: ObservedCapability, _turn: CapabilityTurn, nowMs: number): void {
@@ -193,6 +205,17 @@ export class Bounds implements Watcher {
     this.#most(capability.id, "joined demands", joined, maxDemands);
     this.#most(capability.id, "waiting pulls", snapshot.waitingPulls, maxPulls);
     this.#most(capability.id, "slots in use", snapshot.running, concurrency);
+  }
+
+  #noteRedrives(demand: ObservedDemand, { effects }: DemandTurn): ReadonlySet<number> {
+    const redriven = this.#redriven.get(demand) ?? new Set();
+    this.#redriven.set(demand, redriven);
+    for (const effect of effects) {
+      const reply = effect.type === "reply" ? effect.reply : undefined;
+      if (reply?.kind === "added" && reply.created) redriven.clear();
+      for (const sequence of deadTaken(effect)?.sequences ?? []) redriven.add(sequence);
+    }
+    return redriven;
   }
 
   #most(id: string, what: string, value: number, bound: number): void {
@@ -229,8 +252,10 @@ export class WorkBound implements Watcher {
   }
 }
 
-/** The runs of schedules are never refused, so they may exceed the limits. */
-function openRuns({ queue }: ObservedDemand, nowMs: number) {
-  const { jobs } = queue.list({ isSchedule: false }, { limit: Infinity, after: 0 }, nowMs);
-  return jobs.filter(({ id, request, outcome }) => !outcome && request && isRun({ id, request }));
+/** The open and dead jobs, without the runs of schedules, which may exceed the limits. */
+function addedJobs({ queue }: ObservedDemand, nowMs: number) {
+  const { jobs } = queue.list({}, { limit: Infinity, after: 0 }, nowMs);
+  return jobs.filter(
+    ({ id, request, schedule }) => request && (schedule || !isRun({ id, request })),
+  );
 }

@@ -34,6 +34,12 @@ export class OwnSchedules implements Watcher {
           if (node.isAlive) node.queues.get(name)?.handle({ ...input, call: this.#lastCall });
         };
         load.start(this.#storeOf(call), random, untilMs);
+        // Runs wait while dead jobs fill the room, so in the end somebody attends to those.
+        const discard = (): void => {
+          call({ type: "bulk", bulk: { action: "discard", filter: {}, all: true } }, () => {});
+          this.#world.after(3_000, discard);
+        };
+        if (demand.options.deadLetter.maxJobs === undefined) this.#world.at(untilMs, discard);
       }
     }
     if (this.#world.nowMs >= untilMs) return;

@@ -270,7 +270,7 @@ function demandOptions(random: SeededRandom): DemandOptions {
       overflow: random.pick(["refuse", "wait"]),
       maxWaiters: 10,
     },
-    deadLetter: { maxJobs: random.pick([3, 100]) },
+    deadLetter: random.pick([{ maxJobs: 3 }, {}]),
     retention: { maxJobs: random.pick([5, 1_000]) },
   });
 }

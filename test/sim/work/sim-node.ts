@@ -14,6 +14,7 @@ import type {
 import type { DemandOptions } from "../../../sidecar/work/jobs/demand-options.ts";
 import { DemandQueue } from "../../../sidecar/work/queue/demand-queue.ts";
 import { JobIdIssuer } from "../../../sidecar/work/core/job-id.ts";
+import type { PodMemory } from "../../../sidecar/work/core/memory-charge.ts";
 import {
   OwnPod,
   type QueuePodEffect,
@@ -77,6 +78,8 @@ class WatchedQueue extends DemandQueue {
 export interface NodeSpec {
   readonly demands: readonly DemandSpec[];
   readonly capability: { readonly name: string; readonly options: CapabilityOptions } | undefined;
+  /** Without it, memory has no limit. */
+  readonly memory?: PodMemory;
 }
 
 /** What the surroundings of a node give it. */
@@ -94,10 +97,12 @@ export class SimNode extends SimSidecar {
   readonly demands = new Map<string, ObservedDemand>();
   readonly capability: ObservedCapability | undefined;
   readonly #components: NodeComponents;
+  readonly #memory: PodMemory | undefined;
 
   constructor(self: WorkPeer, spec: NodeSpec, components: NodeComponents) {
     super(self, components);
     this.#components = components;
+    this.#memory = spec.memory;
     const idIssuer = new JobIdIssuer(self, new Uint8Array(16));
     for (const demand of spec.demands) {
       const observed = this.#observe(demand, idIssuer);
@@ -151,7 +156,7 @@ export class SimNode extends SimSidecar {
   #demandPump(observed: ObservedDemand, name: string): SimPump<QueuePodInput, QueuePodEffect> {
     const { watchers, onDemandEffect } = this.#components;
     let recorded: number[] = [];
-    return new SimPump(new OwnPod(observed.queue), {
+    return new SimPump(new OwnPod(observed.queue, () => this.#memory), {
       ...this.#pumpComponents(observed),
       gathered: ["add", "message"],
       beforeTake: (input) => {
