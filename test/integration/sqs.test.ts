@@ -1,4 +1,5 @@
 /** AWS's SDK calls real sidecars. The rules of the listener are in test/component. */
+import { randomUUID } from "node:crypto";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -29,7 +30,8 @@ const hidden = { visibilityTimeout: "1h" };
 const documents = (...all: object[]) => all.map((it) => stringify(it)).join("---\n");
 
 function send(sqs: SQS, MessageBody: string) {
-  return sqs.sendMessage({ ...url, MessageBody, MessageGroupId: MessageBody });
+  const ids = { MessageGroupId: MessageBody, MessageDeduplicationId: MessageBody };
+  return sqs.sendMessage({ ...url, MessageBody, ...ids });
 }
 
 /** It polls without a wait, as Laravel does. */
@@ -210,7 +212,12 @@ describe("under spillway run", () => {
 
     test("a batch keeps its order and is added once, and SQL adds too", async () => {
       const { server, database, sqs } = await startOnPostgres();
-      const Entries = [..."0123456789"].map((Id) => ({ Id, MessageBody: Id, MessageGroupId: "g" }));
+      const Entries = [..."0123456789"].map((Id) => ({
+        Id,
+        MessageBody: Id,
+        MessageGroupId: "g",
+        MessageDeduplicationId: randomUUID(),
+      }));
       const first = await sqs.sendMessageBatch({ ...url, Entries });
       const second = await sqs.sendMessageBatch({ ...url, Entries });
       expect(second.Successful).toHaveLength(10);

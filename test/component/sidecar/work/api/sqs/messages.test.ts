@@ -62,7 +62,8 @@ describe("a message", () => {
 
   test("of a small group does not wait behind a large group", async () => {
     const rig = await SqsRig.start();
-    for (const it of "aaaaab") await rig.send(it, { MessageGroupId: it });
+    for (const it of "aaaaab")
+      await rig.send(it, { MessageGroupId: it, MessageDeduplicationId: it });
     const messages = await rig.receive({ MaxNumberOfMessages: 3 });
     expect(messages.map(({ Body }) => Body).sort()).toEqual(["a", "a", "b"]);
   });
@@ -110,7 +111,10 @@ describe("the hints of a body", () => {
 
   test("delay nothing in a FIFO queue", async () => {
     const rig = await SqsRig.start("a.fifo");
-    await rig.send(task("2030-01-01T01:00:00Z"), { MessageGroupId: "g" });
+    await rig.send(task("2030-01-01T01:00:00Z"), {
+      MessageGroupId: "g",
+      MessageDeduplicationId: "1",
+    });
     expect(rig.counts).toEqual({ ready: 1 });
   });
 });
@@ -118,7 +122,12 @@ describe("the hints of a body", () => {
 describe("a FIFO queue", () => {
   test("delivers a group in the order of its batch, one at a time and through a failure", async () => {
     const rig = await SqsRig.start("a.fifo");
-    const Entries = [..."012"].map((Id) => ({ Id, MessageBody: Id, MessageGroupId: "g" }));
+    const Entries = [..."012"].map((Id) => ({
+      Id,
+      MessageBody: Id,
+      MessageGroupId: "g",
+      MessageDeduplicationId: Id,
+    }));
     await rig.sqs.sendMessageBatch({ ...rig.url, Entries });
     await rig.hide(await rig.receiveOne(), 1);
     for (const Body of "012") {
@@ -128,17 +137,26 @@ describe("a FIFO queue", () => {
     }
   });
 
-  test("drops a duplicate within five minutes, and not later", async () => {
+  test("drops a duplicate for five minutes from the first send, whenever that is", async () => {
     const rig = await SqsRig.start("a.fifo");
-    const send = async (body: string, MessageDeduplicationId?: string) =>
+    const send = async (body: string, MessageDeduplicationId: string) =>
       (await rig.send(body, { MessageGroupId: "g", MessageDeduplicationId })).MessageId;
-    const first = [await send("a"), await send("a", "1")];
-    await rig.elapse(200_000);
-    expect([await send("a"), await send("b", "1")]).toEqual(first);
+    await rig.elapse(150_000);
+    const first = await send("a", "1");
+    expect(await send("b", "1")).toBe(first);
+    await rig.elapse(299_000);
+    await send("a", "1");
+    expect(rig.counts).toEqual({ ready: 1 });
+    await rig.elapse(2_000);
+    expect(await send("a", "1")).not.toBe(first);
     expect(rig.counts).toEqual({ ready: 2 });
-    await rig.elapse(100_000);
-    await send("a");
-    expect(rig.counts).toEqual({ ready: 3 });
+  });
+
+  test("never compares bodies, and so refuses a send without a deduplication id", async () => {
+    const rig = await SqsRig.start("a.fifo");
+    await expect(rig.send("a", { MessageGroupId: "g" })).rejects.toThrow(/MessageDeduplicationId/);
+    for (const it of "12") await rig.send("a", { MessageGroupId: "g", MessageDeduplicationId: it });
+    expect(rig.counts).toEqual({ ready: 2 });
   });
 
   test("gives the job of another producer a group", async () => {
