@@ -4,7 +4,7 @@
  */
 
 /** Not in TypeScript's library yet. Source: tc39.es/proposal-json-parse-with-source. */
-const sourceJson = JSON as unknown as {
+export const sourceJson = JSON as unknown as {
   parse(
     text: string,
     reviver: (key: string, value: unknown, context: { readonly source?: string }) => unknown,

@@ -18,6 +18,7 @@ import { FeatureSet_FieldPresence, FileDescriptorSetSchema } from "@bufbuild/pro
 import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 import { countValues } from "../../runtime/pure/value-count.ts";
 import { WireLayouts } from "../../runtime/pure/wire-layout.ts";
+import { formatLosslessJson, parseLosslessJson } from "./lossless-json.ts";
 import { payloadLimits } from "./payload-rules.ts";
 
 /** A message, or a plain object with some of its fields. In a JSON contract, the value itself. */
@@ -108,15 +109,15 @@ function encoderOf(schema: DescMessage): (message: Message) => Uint8Array {
 
 /**
  * The codec of a JSON contract. `undefined` is sent as `null`. Nothing checks that a value is an
- * `M`: that is the program's claim.
+ * `M`: that is the program's claim. A value that would change throws a `JsonLossError`.
  */
 export function jsonCodec<M>(typeName: string): MessageCodec<M> {
   const decoder = new TextDecoder();
   return {
     typeName,
     create: (input) => input as M,
-    toBinary: (value) => Buffer.from(JSON.stringify(value) ?? "null"),
-    fromBinary: (bytes) => JSON.parse(decoder.decode(bytes)) as M,
+    toBinary: (value) => Buffer.from(formatLosslessJson(value) ?? "null"),
+    fromBinary: (bytes) => parseLosslessJson(bytes) as M,
     toJson: (bytes) => decoder.decode(bytes),
   };
 }

@@ -265,7 +265,8 @@ const pushAnswers = [
   [
     "one of these statuses with a header such as `Spillway-Pause-Tenant: 30s`",
     "As `fail` with `pauseTenant`: no job of this tenant starts for that long, and no attempt " +
-      "is counted. A value that is no duration is ignored",
+      "is counted. A value that is no duration is ignored. One beyond 366 days fails the " +
+      "attempt with `INVALID_ARGUMENT`",
   ],
   [
     "any status with a header such as `Spillway-Sleep: 1h`",

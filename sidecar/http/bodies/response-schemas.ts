@@ -15,6 +15,10 @@ const problemSchema = {
     fieldPath: { type: "string" },
     bound: { type: ["string", "number"] },
     value: { type: ["string", "number"] },
+    isEarly: {
+      type: "boolean",
+      description: "With OUTCOME_DROPPED: a limit may have forced the outcome out before its age.",
+    },
   },
 } as const;
 

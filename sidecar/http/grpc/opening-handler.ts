@@ -54,6 +54,7 @@ export function openingHandler<Command, Event>(
 }
 
 /** Converts a refusal to its protobuf message. */
-export function refusalMessage({ code, detail, retryAfterMs = 0 }: Refusal): RefusalMessage {
-  return create(RefusalSchema, { code, message: detail, retryAfterMs: Math.ceil(retryAfterMs) });
+export function refusalMessage(refusal: Refusal): RefusalMessage {
+  const { code, detail: message, retryAfterMs = 0, isEarly } = refusal;
+  return create(RefusalSchema, { code, message, retryAfterMs: Math.ceil(retryAfterMs), isEarly });
 }

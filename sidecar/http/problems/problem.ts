@@ -16,13 +16,14 @@ export interface ProblemBody {
   readonly fieldPath?: string;
   readonly bound?: number | string;
   readonly value?: number | string;
+  readonly isEarly?: boolean;
 }
 
 /** A longer value is truncated before it is echoed to the client. */
 const maxValueLength = 200;
 
 export function problemBody(refusal: Refusal): ProblemBody {
-  const { code, detail, fieldPath, bound, value } = refusal;
+  const { code, detail, fieldPath, bound, value, isEarly } = refusal;
   return {
     type: `urn:spillway:problem:${code}`,
     title: problemDescriptions[code].title,
@@ -31,6 +32,7 @@ export function problemBody(refusal: Refusal): ProblemBody {
     detail,
     fieldPath,
     bound,
+    isEarly,
     ...(value === undefined
       ? {}
       : { value: typeof value === "string" ? value.slice(0, maxValueLength) : value }),

@@ -206,7 +206,7 @@ export class QueueInspector implements InspectionService {
       attemptCount: job.acquired,
       idempotencyKey: details.idempotencyKey,
       orderingKey: details.orderingKey,
-      tenant: details.tenant,
+      tenant: job.tenant,
       uniqueKey: details.uniqueKey,
       schedule: job.schedule && plainOf(ScheduleSchema, job.schedule),
       worker: details.attempts.at(-1)?.worker || undefined,

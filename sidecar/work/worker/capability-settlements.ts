@@ -19,7 +19,8 @@ import { shortenStack } from "../../../runtime/pure/stack-trace.ts";
 import { type ApplicationErrorInfo, type JobState, jobStates } from "../core/job.ts";
 import { staleRefusal } from "./lapsed-lease.ts";
 import { renewMessage, reportStepSoon } from "./lease-renewal.ts";
-import { maxCheckpointBytes, maxDurationMs } from "../core/limits.ts";
+import { splitWait } from "./long-waits.ts";
+import { maxCheckpointBytes } from "../core/limits.ts";
 import { toDemand } from "../core/messages.ts";
 import { stepNameOf } from "../core/progress.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
@@ -318,10 +319,9 @@ function settlementMessage(lease: HeldLease, settlement: FinalSettlement): ToDem
       const error = errorMessage(settlement.error);
       const value = { $typeName: "spillway.work.v1.Fail", lease: wire, error } as const;
       const { delayMs, pauseTenantMs } = settlement;
-      const delay = delayMs !== undefined && { delayMs: Math.max(0, Math.round(delayMs)) };
-      // NaN and Infinity could not be encoded.
-      const pauseMs = Math.min(Math.round(pauseTenantMs ?? 0), maxDurationMs);
-      const pause = pauseMs > 0 && { pauseTenantMs: pauseMs };
+      const delay = delayMs !== undefined && { delayMs: splitWait(delayMs)[0] };
+      const [pauseMs, longPauseTenantMs] = splitWait(pauseTenantMs ?? 0);
+      const pause = pauseMs > 0 && { pauseTenantMs: pauseMs, longPauseTenantMs };
       return toDemand({ case: "fail", value: { ...value, ...delay, ...pause } });
     }
     case "reject": {
@@ -333,9 +333,8 @@ function settlementMessage(lease: HeldLease, settlement: FinalSettlement): ToDem
       const reason = settlement.reason.slice(0, 4_096);
       const { delayMs, cause } = settlement;
       const value = { $typeName: "spillway.work.v1.Release", lease: wire, reason } as const;
-      const delay = delayMs !== undefined && {
-        delayMs: Math.min(Math.round(delayMs), maxDurationMs),
-      };
+      const [shortMs, longDelayMs] = splitWait(delayMs ?? 0);
+      const delay = delayMs !== undefined && { delayMs: shortMs, longDelayMs };
       return toDemand({ case: "release", value: { ...value, ...delay, ...(cause && { cause }) } });
     }
     default:

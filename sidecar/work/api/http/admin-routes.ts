@@ -75,7 +75,7 @@ const redriveResponse = {
   },
   isFull: {
     type: "boolean",
-    description: "Jobs stay dead for lack of room in the queue. Repeat the call later.",
+    description: "Only a primary of an older release sets it, if jobs stay dead for lack of room.",
   },
 } as const;
 
@@ -163,7 +163,7 @@ function changeRoute(app: FastifyInstance, { node }: WorkContext, action: keyof 
         200: jsonResponse(
           isRedrive
             ? "`changed` counts the jobs. Those in `skipped` have a newer request of their " +
-                "unique key. With `isFull`, jobs stay dead for lack of room."
+                "unique key."
             : "`changed` counts the jobs.",
           {
             type: "object",

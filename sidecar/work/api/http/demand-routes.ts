@@ -326,7 +326,8 @@ function jobsRoute(app: FastifyInstance, context: WorkContext): void {
       description:
         "Jobs that were added at the same pod are listed together, the oldest first. Ended jobs " +
         "are listed while their outcome is kept. Open and dead jobs have their `request`. A " +
-        "page may have fewer than `limit` if payloads are large.",
+        "page may have fewer than `limit` if payloads are large. A list by `batch` is refused " +
+        "if the batch's record or one of its outcomes is gone, so it never lacks a job.",
       params: demandParams,
       querystring: closedObject({ ...pageQuerySchema.properties, ...filterFields }),
       response: {
@@ -335,7 +336,7 @@ function jobsRoute(app: FastifyInstance, context: WorkContext): void {
           required: ["jobs"],
           properties: { jobs: { type: "array", items: jobSchema }, next: text },
         }),
-        ...problemResponses("UNKNOWN_DEMAND"),
+        ...problemResponses("UNKNOWN_DEMAND", "OUTCOME_DROPPED"),
       },
     },
     handler: async (request, reply) => {

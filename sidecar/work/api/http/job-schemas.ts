@@ -121,7 +121,7 @@ export const jobSchema = {
         },
       },
     },
-    tenant: { type: "string", description: "Only in a list." },
+    tenant: { type: "string" },
     schedule: {
       type: "object",
       description: "Only for a schedule that is open or dead.",

@@ -28,7 +28,7 @@ import type {
 } from "../../service/work-service.ts";
 import { applicationErrorSchema, jobStateSchema } from "./job-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
-import { parseSleep, unknownKind } from "./releases.ts";
+import { parseSleep, parseWaitField, unknownKind } from "./releases.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
 
 /** Leases are opaque to clients. */
@@ -54,7 +54,7 @@ export const settlementSchemas = {
       description:
         "No job with this job's tenant starts for this long, such as 30s, and a " +
         "retryable attempt is not counted. Use it for a 429 of another API. Jobs without a " +
-        "tenant share one.",
+        "tenant share one. At most 366 days.",
     },
     error: applicationErrorSchema,
   }),
@@ -65,7 +65,7 @@ export const settlementSchemas = {
       type: "string",
       maxLength: 64,
       description:
-        "The job comes back after this time, such as 1h, at most 168h. It keeps its ordering key.",
+        "The job comes back after this time, such as 1h, at most 366 days. It keeps its ordering key.",
     },
     unknownKind: {
       type: "boolean",
@@ -260,7 +260,7 @@ function parseSettlement(
   if (kind === "reject") return { ok: true, value: { kind, error: error.value } };
   const delayMs = parseDurationField(body.delay, `${at}delay`);
   if (!delayMs.ok) return delayMs;
-  const pauseTenantMs = parseDurationField(body.pauseTenant, `${at}pauseTenant`);
+  const pauseTenantMs = parseWaitField(body.pauseTenant, `${at}pauseTenant`);
   if (!pauseTenantMs.ok) return pauseTenantMs;
   const durations = { delayMs: delayMs.value, pauseTenantMs: pauseTenantMs.value };
   return { ok: true, value: { kind, error: error.value, ...durations } };

@@ -169,7 +169,11 @@ const changes = {
       },
     },
   },
-  resume: { summary: "Ends the pause of a tenant, also that of a worker.", fields: {} },
+  resume: {
+    summary:
+      "Ends the pause of a tenant, also that of a worker. After an erasure, it allows adds again.",
+    fields: {},
+  },
 } as const;
 
 function changeOf(action: keyof typeof changes, body: ChangeBody): Result<ChangeTenant["kind"]> {
@@ -235,7 +239,9 @@ function eraseRoute(app: FastifyInstance, { node }: WorkContext): void {
       ...tag,
       operationId: "eraseTenant",
       summary: "Cancels the open jobs of a tenant, and deletes all that the Demand has of it.",
-      description: "The tenant is paused until the end. If the call is interrupted, repeat it.",
+      description:
+        "The tenant is paused until the end. If the call is interrupted, repeat it. For " +
+        "24 hours, or until a resume, the adds of a named tenant are refused with TENANT_ERASED.",
       params,
       body: closedObject({ tenant, all, ...sliceFields }, ["tenant"]),
       response: {

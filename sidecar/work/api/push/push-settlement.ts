@@ -8,12 +8,13 @@
  * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */
 import type { PayloadCodec } from "../../../contract/contract.ts";
-import { parseDuration } from "../../../../runtime/index.ts";
+import { parseDurationMs } from "../../../../runtime/pure/duration-format.ts";
 import { jsonExcess } from "../../../../runtime/pure/value-count.ts";
 import { formatExactJson, parseExactJson } from "../../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../../http/bodies/media-type.ts";
 import { payloadFromBytes, redactedDetail } from "../../../http/bodies/payload.ts";
 import type { ApplicationErrorInfo, Settlement } from "../../service/work-service.ts";
+import { validateWait } from "../../worker/long-waits.ts";
 import { parseSleep, unknownKind } from "../http/releases.ts";
 import type { PushResponse } from "./push-exchange.ts";
 
@@ -91,14 +92,11 @@ function settlementOfStatus(
   }
   const delayMs = parseRetryAfter(response.retryAfter, nowEpochMs);
   const error = errorOfBody(response, true);
-  const pause =
-    response.pauseTenant === undefined ? undefined : parseDuration(response.pauseTenant);
-  return {
-    kind: "fail",
-    error,
-    ...(delayMs !== undefined && { delayMs }),
-    ...(pause?.ok === true && { pauseTenantMs: pause.valueMs }),
-  };
+  const failure = { kind: "fail", error, ...(delayMs !== undefined && { delayMs }) } as const;
+  const pauseTenantMs = parseDurationMs(response.pauseTenant?.slice(0, 64) ?? "");
+  const tooLong = validateWait("Spillway-Pause-Tenant", pauseTenantMs);
+  if (tooLong) return { ...failure, error: errorOf(tooLong.code, tooLong.detail, true) };
+  return pauseTenantMs > 0 ? { ...failure, pauseTenantMs } : failure;
 }
 
 /** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */

@@ -81,13 +81,13 @@ export type ListedJob = Message<"spillway.queues.v1.ListedJob"> & {
   orderingKey?: string | undefined;
 
   /**
-   * A finished job loses this field, the next and `preview` when its queue needs the memory.
-   *
    * @generated from field: optional string tenant = 11;
    */
   tenant?: string | undefined;
 
   /**
+   * A finished job loses this field and `preview` when its queue needs the memory.
+   *
    * @generated from field: optional string unique_key = 12;
    */
   uniqueKey?: string | undefined;

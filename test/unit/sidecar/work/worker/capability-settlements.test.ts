@@ -37,8 +37,8 @@ describe("a settlement", () => {
   });
 
   test.each([
-    [30_000.4, 30_000],
-    [Infinity, 604_800_000],
+    [29_999.6, 30_000],
+    [Infinity, 2 ** 32 - 1],
     [NaN, undefined],
   ])("sends a hold of %d ms as %s", (pauseTenantMs, sent) => {
     const { rig, demand, lease } = working();

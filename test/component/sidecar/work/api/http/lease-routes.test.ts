@@ -205,10 +205,10 @@ describe("a checkpoint", () => {
   });
 });
 
-test("a release lets the job sleep for up to a week, or says that its kind is unknown", async () => {
+test("a release lets the job sleep for up to 366 days, or says that its kind is unknown", async () => {
   const fixture = await apiFixture();
   const lease = await leased(fixture);
-  for (const body of [{ sleep: "169h" }, { sleep: "1s", unknownKind: true }]) {
+  for (const body of [{ sleep: "8785h" }, { sleep: "1s", unknownKind: true }]) {
     const refused = (await verb(fixture, lease, "release", body)).json();
     expect(refused).toMatchObject({ status: 400, fieldPath: "sleep" });
   }
@@ -218,4 +218,13 @@ test("a release lets the job sleep for up to a week, or says that its kind is un
     { kind: "release", delayMs: 3_600_000, cause: ReleaseCause.SLEEP },
     { kind: "release", cause: ReleaseCause.UNKNOWN_KIND },
   ]);
+});
+
+test("a worker's pause beyond 366 days is refused, and its lease stays", async () => {
+  const fixture = await apiFixture();
+  const lease = await leased(fixture);
+  const refused = (await verb(fixture, lease, "fail", { pauseTenant: "8785h" })).json();
+  expect(refused).toMatchObject({ status: 400, fieldPath: "pauseTenant" });
+  await verb(fixture, lease, "fail", { pauseTenant: "8784h" });
+  expect(fixture.node.settled).toMatchObject([{ pauseTenantMs: 366 * 86_400_000 }]);
 });

@@ -176,3 +176,10 @@ test("the stack trace in an error response travels with the failure", () => {
     error: { code: "BUG", stack: "at work" },
   });
 });
+
+test("a pause beyond 366 days fails the attempt with its limit, and pauses nobody", () => {
+  expect(verbOf({ status: 429, pauseTenant: "8785h" })).toEqual({
+    kind: "fail",
+    error: expect.objectContaining({ code: "INVALID_ARGUMENT", retryable: true }),
+  });
+});

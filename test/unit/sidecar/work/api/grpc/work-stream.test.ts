@@ -81,3 +81,16 @@ test.each([
   });
   expect(cancellation).toMatchObject({ isWithdrawn });
 });
+
+const tooLongMs = BigInt(367 * 86_400_000);
+
+test.each([
+  { case: "sleep", value: { delayMs: 1, longDelayMs: tooLongMs } },
+  { case: "fail", value: { error, pauseTenantMs: 1, longPauseTenantMs: tooLongMs } },
+])("a $case that waits beyond 366 days is refused, and not cut", async (settlement) => {
+  const { pods, pod, attempt } = await rig();
+  const id = await pods.add(pod);
+  await attempt(settlement);
+  const { outcome } = await pods.value(pod.work.job(id));
+  expect(outcome).toMatchObject({ error: { code: "INVALID_ARGUMENT" } });
+});
