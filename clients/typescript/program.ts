@@ -35,8 +35,8 @@ export interface TestMode extends WorkBackend {
   run<T>(title: string, action: () => Promise<T>): Promise<T>;
   /** A function of the program has thrown an error that it did not expect. */
   reportError(error: unknown): void;
-  /** Whether a Demand has `store: Postgres`. Undefined if the test has not given its settings. */
-  isInPostgres(demand: string): boolean | undefined;
+  /** Throws unless an add in a transaction can be imitated by a plain one. */
+  checkTransaction(demand: string): void;
   /** Records an accepted add. */
   observe(add: ObservedAdd, outcome: Promise<Outcome<unknown>>): void;
   /** The ids of the jobs that a batch has gained since the last call, in order. */
@@ -71,6 +71,8 @@ export class Program {
   readonly unreadRefusals = new UnreadRefusals(this.warn);
   /** The newest open Capability of each name and contract. */
   readonly capabilities = new Map<string, { close(): Promise<void> }>();
+  /** The job on which the calling function works. */
+  readonly currentJob = new AsyncLocalStorage<{ readonly id: string; readonly tenant: string }>();
   readonly #producers = new Map<string, Counted<Producer>>();
   readonly #hintStreams = new Map<string, Counted<HintStream>>();
   #backend: Counted<WorkBackend> | undefined;

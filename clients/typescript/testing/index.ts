@@ -129,6 +129,7 @@ export class TestEnvironment {
       ...types,
       manifests: "string",
       allowErrors: "boolean",
+      assumeCommits: "boolean",
       timeoutMs: "number",
     });
     await this.#runtime.reset(options);

@@ -20,6 +20,7 @@ import type { ResolvedSessionOptions } from "../sessions/session-options.ts";
 import { TableSessions } from "../sessions/table-sessions.ts";
 import type { WarningListener } from "../warning.ts";
 import { type Optional, resolveSettings } from "../work/demand-options.ts";
+import { JobError } from "../work/job-error.ts";
 import type { Manifests } from "./manifests.ts";
 import type { TestOptions } from "./test-values.ts";
 
@@ -43,6 +44,7 @@ export class TestNode {
   readonly context;
   readonly #components: TestNodeComponents;
   readonly #node: Node;
+  readonly #assumesCommits: boolean;
   readonly #startEpochMs: number;
   readonly #demands: ReadonlyMap<string, DemandSettings>;
   /** The cursor after the last job that `newChildren` has returned, by batch. */
@@ -72,6 +74,7 @@ export class TestNode {
       ...resolveEach(sessionTierSettings, tiers),
     ]);
     this.allowsErrors = options.allowErrors ?? false;
+    this.#assumesCommits = options.assumeCommits ?? false;
     this.timeoutMs = timeoutMs;
     const timers = {
       after(delayMs: number, callback: () => void) {
@@ -116,9 +119,18 @@ export class TestNode {
     }
   }
 
-  isInPostgres(demand: string): boolean | undefined {
-    const settings = this.#demands.get(demand);
-    return settings && settings.store === "postgres";
+  /** See `TestMode.checkTransaction`. */
+  checkTransaction(demand: string): void {
+    if ((this.#demands.get(demand)?.store ?? "postgres") !== "postgres") {
+      const message = `The Demand ${demand} is not in the database. Give it store Postgres.`;
+      throw new JobError({ code: "UNKNOWN_DEMAND", message });
+    }
+    if (this.#assumesCommits) return;
+    const message =
+      "addInTransaction: the test environment cannot see a rollback, and would run the job all " +
+      "the same. If this test's transactions commit, call reset({ assumeCommits: true }). Test " +
+      "a rollback with a database.";
+    throw new SdkError("INVALID_OPTION", message);
   }
 
   /** See `TestMode.newChildren`. */

@@ -103,8 +103,8 @@ export class TestRuntime implements TestMode {
     for (const reject of this.#rejecters) reject(error);
   }
 
-  isInPostgres(demand: string): boolean | undefined {
-    return this.node.isInPostgres(demand);
+  checkTransaction(demand: string): void {
+    this.node.checkTransaction(demand);
   }
 
   newChildren(demand: string, batch: string): Promise<string[]> {

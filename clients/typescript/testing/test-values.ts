@@ -25,6 +25,11 @@ export interface TestOptions {
    * that is neither a RejectError nor a RetryableError is thrown in the test. @default false
    */
   readonly allowErrors?: boolean;
+  /**
+   * Lets `addInTransaction` add its job at once, as if the transaction had committed. Otherwise it
+   * is refused, because the environment cannot see a rollback. @default false
+   */
+  readonly assumeCommits?: boolean;
   /** The real time that the work of one moment of the clock may take, in ms. @default 10,000 */
   readonly timeoutMs?: number;
 }

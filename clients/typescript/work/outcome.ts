@@ -1,5 +1,9 @@
 import type { Outcome as OutcomeMessage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
-import type { MessageCodec } from "../../../sidecar/work/shared-with-clients.ts";
+import {
+  JsonLossError,
+  type MessageCodec,
+  parseLosslessJson,
+} from "../../../sidecar/work/shared-with-clients.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 
 /** An error of the worker. */
@@ -9,7 +13,7 @@ export interface ApplicationError {
   readonly message: string;
   /** True if all attempts failed, false if the worker rejected the job. */
   readonly retryable: boolean;
-  /** The `details` of the worker's error. Undefined if it had none. */
+  /** The `details` of the worker's error, if any. It is their JSON text if an integer is too long. */
   readonly details: unknown;
 }
 
@@ -18,8 +22,8 @@ export interface SystemError {
   /**
    * From the queue: `CANCELLED`, `DEADLINE_EXCEEDED`, `ATTEMPTS_EXHAUSTED`, `QUEUE_FULL`,
    * `QUEUE_LOST`, `UNKNOWN_DEMAND`, `IDEMPOTENCY_CONFLICT`, `PAYLOAD_TOO_LARGE`, `INVALID_PAYLOAD`,
-   * `DRAINING`, … (docs/reference/errors.md). From the SDK: `DEMAND_CLOSED`, `SIDECAR_UNREACHABLE`,
-   * `CONTRACT_MISMATCH`, `INVALID_RESULT`, `NODE_FAILED`.
+   * `TENANT_ERASED`, `DRAINING`, … (docs/reference/errors.md). From the SDK: `DEMAND_CLOSED`,
+   * `SIDECAR_UNREACHABLE`, `CONTRACT_MISMATCH`, `INVALID_RESULT`, `NODE_FAILED`.
    */
   readonly code: string;
   readonly message: string;
@@ -58,8 +62,9 @@ export function decodeOutcome<Res>(codec: MessageCodec<Res>, sent: OutcomeMessag
   try {
     return { run, worker, kind: "result", result: codec.fromBinary(kind.value) };
   } catch (error) {
+    const code = error instanceof JsonLossError ? "INVALID_PAYLOAD" : "INVALID_RESULT";
     const message = `The result is not a valid ${codec.typeName}: ${errorMessage(error)}.`;
-    return { run, worker, kind: "system", system: { code: "INVALID_RESULT", message } };
+    return { run, worker, kind: "system", system: { code, message } };
   }
 }
 
@@ -68,7 +73,7 @@ function parseDetails(details: string): unknown {
     return undefined;
   }
   try {
-    return JSON.parse(details);
+    return parseLosslessJson(Buffer.from(details));
   } catch {
     return details;
   }

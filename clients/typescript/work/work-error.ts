@@ -3,9 +3,13 @@
  * failed attempt that may be retried: a bug or a lost database should not lose the job.
  */
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
-import type { ApplicationErrorInfo } from "../../../sidecar/work/shared-with-clients.ts";
+import {
+  type ApplicationErrorInfo,
+  validateWait,
+} from "../../../sidecar/work/shared-with-clients.ts";
 import { brandError } from "../error-brand.ts";
 import { codeOfChain, errorChain, formatCauses, formatStacks, truncate } from "../error-chain.ts";
+import { SdkError } from "../sdk-error.ts";
 
 /** Options of an error that a worker throws. */
 export interface WorkErrorOptions extends ErrorOptions {
@@ -62,7 +66,7 @@ export class RetryableError extends Error {
   /**
    * Pauses this job's tenant for this long, in ms, with this error as the reason. The attempt is
    * not counted. Use it for a 429 of another API. It never shortens a pause. Jobs without a tenant
-   * share one. @default none
+   * share one. At most 366 days. @default none
    */
   readonly pauseTenantMs: number | undefined;
 
@@ -73,6 +77,7 @@ export class RetryableError extends Error {
   /**
    * @param code your own code, at most 64 characters, for example `DATABASE_UNAVAILABLE`.
    * @param message a sentence for the producer, at most 4,096 characters.
+   * @throws {SdkError} `INVALID_OPTION` if the pause is too long.
    */
   constructor(
     code: string,
@@ -84,6 +89,8 @@ export class RetryableError extends Error {
     this.details = options?.details;
     this.delayMs = options?.delayMs;
     this.pauseTenantMs = options?.pauseTenantMs;
+    const tooLong = validateWait("pauseTenantMs", this.pauseTenantMs);
+    if (tooLong !== undefined) throw new SdkError("INVALID_OPTION", tooLong.detail);
   }
 }
 

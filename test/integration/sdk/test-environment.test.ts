@@ -469,7 +469,7 @@ describe("a Demand in PostgreSQL", () => {
   const demands = { rows: { store: "postgres" }, plain: {} } as const;
 
   test("records and runs an add in a transaction, without SQL", async () => {
-    await environment.reset({ demands });
+    await environment.reset({ demands, assumeCommits: true });
     const rows = demandOf("rows");
     workerOf("rows", (request) => [request]);
     const job = await rows.addInTransaction(client, "a", { priority: 7 });

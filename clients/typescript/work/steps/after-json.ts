@@ -1,6 +1,6 @@
 /**
- * The type of a value after `JSON.stringify` and `JSON.parse`. A `Date` is a string, a `Map` or a
- * `Set` is empty, and methods are gone.
+ * The type of a value after `JSON.stringify` and `JSON.parse`. A `Date` is a string, and methods
+ * are gone. A `Map` or a `Set` is refused.
  */
 export type AfterJson<Value> = unknown extends Value
   ? Value
@@ -26,12 +26,13 @@ export type ElementAfterJson<Value> = Value extends undefined | void ? null : Af
 export type ObjectAfterJson<Value> = Value extends
   | ReadonlyMap<unknown, unknown>
   | ReadonlySet<unknown>
-  | ArrayBufferView
   | ArrayBuffer
   | RegExp
-  ? object
-  : {
-      [Key in keyof Value as Value[Key] extends CallableFunction
-        ? never
-        : Exclude<Key, symbol>]: AfterJson<Value[Key]>;
-    };
+  ? never
+  : Value extends ArrayBufferView
+    ? object
+    : {
+        [Key in keyof Value as Value[Key] extends CallableFunction
+          ? never
+          : Exclude<Key, symbol>]: AfterJson<Value[Key]>;
+      };

@@ -14,7 +14,7 @@ test("addAndWait refuses a schedule, and adds nothing", async () => {
 });
 
 test("a wait on the handle or the ticket of a schedule ends at once", async () => {
-  const reports = (await testApp()).demand("report");
+  const reports = (await testApp({ assumeCommits: true })).demand("report");
   const handles = [
     await reports.add(1, daily),
     await reports.addInTransaction({ query: async () => ({ rows: [] }) }, 1, daily),

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
@@ -109,9 +110,10 @@ describe("a parent ends", () => {
   test("when it is erased while its source is read, and adds no page", async () => {
     const { environment, demand, worker } = await testApp();
     const [parents, mails] = [demand("parents"), demand("mails")];
+    const outsideOfJob = AsyncLocalStorage.snapshot();
     worker("parents", (_request, job) =>
       job.batch("send", mails, async () => {
-        await parents.tenant("gone").erase();
+        await outsideOfJob(() => parents.tenant("gone").erase());
         if (!job.signal.aborted) await once(job.signal, "abort");
         return { requests: [1] };
       }),

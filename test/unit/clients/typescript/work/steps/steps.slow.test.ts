@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { describe, expect, expectTypeOf, test } from "vitest";
+import { describe, expect, expectTypeOf, test, vi } from "vitest";
 import { RejectError, type WorkContext } from "../../../../../../clients/typescript/index.ts";
 import { deliver, type Job, later, start } from "./step-jobs.ts";
 import { testApp } from "../test-app.ts";
@@ -29,7 +29,7 @@ describe("a step", () => {
   test("has the type of its result after JSON", async () => {
     type Json = string | null | Json[] | { [key: string]: Json };
     type Row = { at: Date; ids: Set<number>; pair: [Date, undefined]; note?: Date[]; save(): void };
-    type Saved = { at: string; ids: object; pair: [string, null]; note?: string[] };
+    type Saved = { at: string; ids: never; pair: [string, null]; note?: string[] };
     await start(async ({ step }) => {
       expectTypeOf(await step("a", async () => ({}) as Row)).toEqualTypeOf<Saved>();
       expectTypeOf(await step("b", () => null as Json)).toExtend<Json>();
@@ -171,7 +171,7 @@ describe("a mistake makes the job dead at once, although the program catches it"
     ["a function as a cursor", ({ save }) => save(one)],
     ["a sleep in a step", ({ step, sleep }) => step("a", () => sleep("b", 1))],
     ["a snooze in a step", ({ step, snooze }) => step("a", () => snooze(1))],
-    ["a snooze of 8 days", ({ snooze }) => snooze(8 * dayMs)],
+    ["a snooze of 367 days", ({ snooze }) => snooze(367 * dayMs)],
     ["an invalid date", ({ sleep }) => sleep("a", new Date("soon"))],
     ["a sleep of NaN", ({ sleep }) => sleep("a", NaN)],
     ["a sleep of 367 days", ({ sleep }) => sleep("a", 367 * dayMs)],
@@ -239,14 +239,14 @@ describe("a sleep", () => {
     expect(warnings).toEqual([]);
   });
 
-  test("of more than 7 days is taken in parts, and one of 0 ms returns at once", async () => {
+  test("beyond 32 bits has a long delay, and one of 0 ms returns at once", async () => {
     const { link, confirm } = await deliver(async ({ sleep }) => {
       await sleep("none", 0);
-      await sleep("long", 30 * dayMs);
+      await sleep("long", 60 * dayMs);
     });
     await confirm();
     await confirm();
-    const value = { delayMs: 7 * dayMs, hasOnlyLooked: false };
+    const value = { delayMs: 2 ** 32 - 1, longDelayMs: expect.any(BigInt), hasOnlyLooked: false };
     expect(link.settled).toMatchObject([{ case: "sleep", value }]);
   });
 
@@ -424,4 +424,15 @@ describe("a closing worker repeats nothing", () => {
     });
     expect(ran).toEqual(["old 0", "new 1"]);
   });
+});
+
+test("a snooze beyond 49 days ends at its time", async () => {
+  const { demand, worker, environment } = await testApp();
+  const started = vi.fn();
+  worker("jobs", (_, job) => (started(), job.snooze(60 * dayMs)));
+  await demand("jobs").add(1);
+  await environment.advance(60 * dayMs - 1);
+  expect(started).toHaveBeenCalledTimes(1);
+  await environment.advance(1);
+  expect(started).toHaveBeenCalledTimes(2);
 });
