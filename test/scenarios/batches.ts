@@ -80,7 +80,7 @@ batches.scenario("each child counts once, through a redrive and a discard", asyn
   expect(await queue.result(parent)).toMatchObject({ result: [counts] });
 });
 
-batches.scenario("children that expire are counted", { needs: ["deadlines"] }, async (queue) => {
+batches.scenario("children that expire are counted", { needs: ["running jobs"] }, async (queue) => {
   const parent = await queue.add(parentOf([{ hang: true }], { deadlineMs: 200 }));
   expect(await queue.result(parent)).toMatchObject({ result: [{ ...none, added: 1, expired: 1 }] });
 });

@@ -104,34 +104,16 @@ export const differences = {
   ],
   "python-test-mode": [
     {
-      subject: "idempotency and unique keys",
-      lacks: "merged adds",
-      text: "They are checked and recorded, but each add is a job of its own.",
-    },
-    {
       subject: "order",
       lacks: "scheduling",
       text:
-        "Jobs that are due run in the order of their adds. Priorities, ordering keys and " +
-        "tenants have no effect on it, but the jobs of a paused tenant wait.",
-    },
-    {
-      subject: "a tenant's settings",
-      text:
-        "They are checked and recorded, so `status` and `tenants` show them. A weight or a limit " +
-        "holds no job back, and any number of tenants may have settings or a pause.",
-    },
-    {
-      subject: "deadlines",
-      lacks: "deadlines",
-      text: "They are checked and recorded, but no job expires.",
+        "Jobs that are due run by priority, and then in the order of their adds. Tenants do not " +
+        "take turns, so a weight has no effect.",
     },
     {
       subject: "schedules",
-      lacks: "cron",
-      text:
-        "They are recorded, but their expressions and zones are not read, so they have no next " +
-        'time. One adds a run only at `redrive_many(state="delayed", is_schedule=True)`.',
+      lacks: "a wall clock",
+      text: "They follow the test's clock. An expression with `W` is refused.",
     },
     {
       subject: "the Demand's settings",

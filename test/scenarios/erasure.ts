@@ -49,6 +49,7 @@ erasure.scenario(
       settings: { weight: 2 },
       pause: {},
     });
+    await queue.tenant(tenant).resume();
     const again = await queue.addEnded({ result: "new" }, { tenant, idempotencyKey: "done" });
     expect(await queue.result(again)).toEqual({ result: "new" });
   },
@@ -72,22 +73,19 @@ erasure.scenario(
   },
 );
 
-erasure.scenario(
-  "it covers merged adds, and their keys",
-  { needs: ["merged adds"] },
-  async (queue) => {
-    const add = (name: string, key: string, result = secret) =>
-      queue.add({ result }, { tenant: name, uniqueKey: "u", idempotencyKey: key, delayMs: hourMs });
-    const ids = [await add(tenant, "erased-1"), await add(tenant, "erased-2")];
-    await queue.counts();
-    const other = await add("other", "k", "kept");
-    ids.push(await add(tenant, "erased-3"));
-    expect(await queue.tenant(tenant).erase()).toEqual({ changed: 1 });
-    await expectNothingLeft(queue, ids);
-    expect(await queue.ids()).toEqual([other]);
-    expect(ids).not.toContain(await add(tenant, "erased-2", "new"));
-  },
-);
+erasure.scenario("it covers merged adds, and their keys", async (queue) => {
+  const add = (name: string, key: string, result = secret) =>
+    queue.add({ result }, { tenant: name, uniqueKey: "u", idempotencyKey: key, delayMs: hourMs });
+  const ids = [await add(tenant, "erased-1"), await add(tenant, "erased-2")];
+  await queue.counts();
+  const other = await add("other", "k", "kept");
+  ids.push(await add(tenant, "erased-3"));
+  expect(await queue.tenant(tenant).erase()).toEqual({ changed: 1 });
+  await expectNothingLeft(queue, ids);
+  expect(await queue.ids()).toEqual([other]);
+  await queue.tenant(tenant).resume();
+  expect(ids).not.toContain(await add(tenant, "erased-2", "new"));
+});
 
 erasure.scenario(
   "it covers the keys of jobs that are no longer retained",
@@ -97,6 +95,7 @@ erasure.scenario(
     await queue.until(async () => (await queue.lookup(id)) === undefined);
     await queue.tenant(tenant).erase();
     await expectNothingLeft(queue, [id]);
+    await queue.tenant(tenant).resume();
     expect(await queue.add({}, { tenant, idempotencyKey: "erased-1" })).not.toBe(id);
   },
 );

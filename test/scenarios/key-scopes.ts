@@ -10,7 +10,7 @@ const later = { delayMs: hourMs };
 
 keyScopes.scenario(
   "an idempotency key holds within its kind, also when its outcome is gone",
-  { needs: ["merged adds", "clock"], spec: { retention: { maxAge: "1s" } } },
+  { needs: ["clock"], spec: { retention: { maxAge: "1s" } } },
   async (queue) => {
     const addAll = () =>
       Promise.all(kinds.map((it) => queue.add({}, { ...it, idempotencyKey: "order-7" })));
@@ -49,7 +49,7 @@ keyScopes.scenario("an ordering key spans kinds", { needs: ["scheduling"] }, asy
 
 keyScopes.scenario(
   "an idempotency key holds within its tenant, also when its outcome is gone",
-  { needs: ["merged adds", "clock"], spec: { retention: { maxAge: "1s" } } },
+  { needs: ["clock"], spec: { retention: { maxAge: "1s" } } },
   async (queue) => {
     const addAll = () =>
       Promise.all(
@@ -67,7 +67,7 @@ keyScopes.scenario(
 for (const ifExists of ["replace", "keep"] as const) {
   keyScopes.scenario(
     `tenants that use one unique key with ${ifExists} each have a job with their own data`,
-    { needs: ["merged adds", "running jobs"], concurrency: 3 },
+    { needs: ["running jobs"], concurrency: 3 },
     async (queue) => {
       await queue.pause();
       for (const name of ["first", "second"]) {
@@ -172,3 +172,15 @@ for (const field of ["idempotencyKey", "uniqueKey", "orderingKey"] as const) {
     expect(await queue.counts()).toEqual({ delayed: 1 });
   });
 }
+
+keyScopes.scenario("a lookup has the job's tenant, also after its end", async (queue) => {
+  const options = { tenant: "acme" };
+  const open = await queue.add({}, { ...options, ...later });
+  for (const id of [
+    open,
+    await queue.addEnded({}, options),
+    await queue.addEnded({ reject }, options),
+  ]) {
+    expect(await queue.lookup(id)).toMatchObject(options);
+  }
+});

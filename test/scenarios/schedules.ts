@@ -12,8 +12,9 @@ const uniqueKey = "report";
 const minutely = { uniqueKey, cron: "* * * * *" };
 /** Its time comes once in four years, so no scenario on a real clock meets it. */
 const rare = { uniqueKey, cron: "0 0 29 2 *" };
-const onClock = { needs: ["clock", "cron"] } as const;
-const inSql = { needs: ["clock", "cron", "sql"] } as const;
+const onClock = { needs: ["clock"] } as const;
+const onWallClock = { needs: ["clock", "a wall clock"] } as const;
+const inSql = { needs: ["clock", "sql"] } as const;
 const isSchedule = true;
 
 /** The next full minute, which is about 2 s after the start of a scenario on the clock. */
@@ -37,7 +38,7 @@ async function addSchedule(queue: Queue, task: Task, options: JobOptions): Promi
   const id = await queue.add(task, options);
   await queue.until(async () => {
     const schedule = (await queue.lookup(id))?.schedule;
-    return schedule?.cron === options.cron && (schedule?.next !== undefined || !queue.has("cron"));
+    return schedule?.cron === options.cron && schedule?.next !== undefined;
   });
   return id;
 }
@@ -98,10 +99,10 @@ for (const add of ["add", "addInSql"] as const) {
       await queue[add]({}, { ...rare, tenant: "other" });
       await queue[add]({}, { tenant: "acme", delayMs: hourMs });
       const list = async () => (await queue.list({ tenant: "acme", isSchedule })).jobs;
-      await queue.until(async () => !queue.has("cron") || (await list())[0]?.schedule?.next);
+      await queue.until(async () => (await list())[0]?.schedule?.next);
       const jobs = await list();
       expect(jobs).toMatchObject([{ id, state: "delayed", schedule: rule }]);
-      if (queue.has("cron")) expect(jobs[0]?.schedule?.next?.toJSON()).toMatch(/-02-28T15:00:00/);
+      expect(jobs[0]?.schedule?.next?.toJSON()).toMatch(/-02-28T15:00:00/);
       expect(await queue.counts({ isSchedule: false })).toEqual({ delayed: 1 });
     },
   );
@@ -115,7 +116,7 @@ schedules.scenario("a batch cannot contain a schedule", { needs: ["steps"] }, as
 });
 
 schedules.scenario(
-  "the first time follows the add, and only a queue that knows cron adds a run at it",
+  "the first time follows the add, and the queue adds a run at it",
   { needs: ["clock"] },
   async (queue) => {
     await passMinute(queue);
@@ -123,7 +124,7 @@ schedules.scenario(
     await queue.wait(1_000);
     expect(startedTimes(queue)).toEqual([]);
     const time = await passMinute(queue);
-    expect(startedTimes(queue)).toEqual(queue.has("cron") ? [time] : []);
+    expect(startedTimes(queue)).toEqual([time]);
     expect(await queue.counts({ isSchedule })).toEqual({ delayed: 1 });
   },
 );
@@ -194,7 +195,7 @@ schedules.scenario(
 
 schedules.scenario(
   "runs never overlap, and at most one waits",
-  { ...onClock, concurrency: 2 },
+  { needs: ["clock", "running jobs"], concurrency: 2 },
   async (queue) => {
     await queue.add({ hang: true }, minutely);
     const first = await passMinute(queue);
@@ -224,28 +225,28 @@ schedules.scenario("a new run waits behind one that has a checkpoint", onClock, 
   expect(await queue.counts({ isSchedule: false })).toEqual({ delayed: 1, ready: 1 });
 });
 
+schedules.scenario("a dead run can be redriven until the next is added", async (queue) => {
+  const id = await addSchedule(queue, { reject }, rare);
+  await redrive(queue, id);
+  const run = await queue.until(async () => (await queue.ids({ state: "dead" }))[0]);
+  expect(await queue.redriveMany({ ids: [run] })).toMatchObject({ changed: 1 });
+  await queue.until(() => queue.events("started").length === 2);
+  await queue.reaches(run, "dead");
+  await redrive(queue, id);
+  await queue.until(async () => (await queue.counts()).dead === 2);
+  expect(await queue.redriveMany({ ids: [run] })).toMatchObject({ changed: 0, skipped: 1 });
+});
+
 schedules.scenario(
-  "a dead run can be redriven until the next is added",
-  { needs: ["merged adds"] },
+  "missed times add one run, with the latest of them",
+  onWallClock,
   async (queue) => {
-    const id = await addSchedule(queue, { reject }, rare);
-    await redrive(queue, id);
-    const run = await queue.until(async () => (await queue.ids({ state: "dead" }))[0]);
-    expect(await queue.redriveMany({ ids: [run] })).toMatchObject({ changed: 1 });
-    await queue.until(() => queue.events("started").length === 2);
-    await queue.reaches(run, "dead");
-    await redrive(queue, id);
-    await queue.until(async () => (await queue.counts()).dead === 2);
-    expect(await queue.redriveMany({ ids: [run] })).toMatchObject({ changed: 0, skipped: 1 });
+    await addSchedule(queue, {}, minutely);
+    queue.shiftWallClock(3 * hourMs);
+    const time = Date.parse(await passMinute(queue));
+    expect(startedTimes(queue)).toEqual([new Date(time + 3 * hourMs).toISOString()]);
   },
 );
-
-schedules.scenario("missed times add one run, with the latest of them", onClock, async (queue) => {
-  await addSchedule(queue, {}, minutely);
-  queue.shiftWallClock(3 * hourMs);
-  const time = Date.parse(await passMinute(queue));
-  expect(startedTimes(queue)).toEqual([new Date(time + 3 * hourMs).toISOString()]);
-});
 
 schedules.scenario(
   "the times without a primary add one run, with the latest of them",
@@ -261,7 +262,6 @@ schedules.scenario(
 
 schedules.scenario(
   "another add replaces the request and the rule, but not a run that exists",
-  { needs: ["merged adds"] },
   async (queue) => {
     await queue.pause();
     const id = await addSchedule(queue, { name: "old" }, rare);
@@ -289,7 +289,7 @@ schedules.scenario("adds with the same rule skip and double no time", onClock, a
   expect(startedTimes(queue)).toEqual([time.toISOString()]);
 });
 
-schedules.scenario("a new rule does not skip a time that has come", onClock, async (queue) => {
+schedules.scenario("a new rule does not skip a time that has come", onWallClock, async (queue) => {
   const id = await addSchedule(queue, {}, minutely);
   const time = nextMinute(queue);
   // The time has come, but the delay has not ended.
@@ -354,7 +354,6 @@ const invalidRules = [{ cron: "61 * * * *" }, { cron: "0 0 30 2 *" }, { timeZone
 
 schedules.scenario(
   "a sidecar refuses an invalid expression or zone, and the schedule stays",
-  { needs: ["cron"] },
   async (queue) => {
     const id = await addSchedule(queue, {}, rare);
     for (const rule of invalidRules) {
@@ -418,13 +417,13 @@ schedules.scenario("a cancel by key leaves no run of an overdue schedule", inSql
   expect(await queue.ids({ uniqueKey, state: "ready" })).toEqual([]);
 });
 
-schedules.scenario("a schedule lasts as long as its queue", onClock, async (queue) => {
+schedules.scenario("a schedule lasts as long as its queue", onWallClock, async (queue) => {
   await addSchedule(queue, {}, rare);
   await queue.restart();
   expect(await queue.counts()).toEqual(queue.has("restart") ? { delayed: 1 } : {});
 });
 
-schedules.scenario("a run waits for a wall clock that is behind", onClock, async (queue) => {
+schedules.scenario("a run waits for a wall clock that is behind", onWallClock, async (queue) => {
   await addSchedule(queue, {}, minutely);
   queue.shiftWallClock(-3_000);
   const time = await passMinute(queue);
@@ -436,7 +435,7 @@ schedules.scenario("a run waits for a wall clock that is behind", onClock, async
 
 schedules.scenario(
   "the time is computed again if the wall clock is over five minutes behind",
-  onClock,
+  onWallClock,
   async (queue) => {
     await addSchedule(queue, {}, minutely);
     queue.shiftWallClock(-hourMs - 3_000);
@@ -510,14 +509,18 @@ schedules.scenario("at most one run waits while its tenant is paused", onClock, 
   expect(startedTimes(queue)).toEqual([last]);
 });
 
-schedules.scenario("a run gets its tenant's share of the slots", onClock, async (queue) => {
-  await queue.pause();
-  for (let count = 0; count < 5; count++) await queue.add({ name: "busy" }, { tenant: "busy" });
-  await queue.add({ name: "run" }, { ...minutely, tenant: "acme" });
-  await passMinute(queue);
-  await queue.resume();
-  expect(await queue.firstStarted(2)).toContain("run");
-});
+schedules.scenario(
+  "a run gets its tenant's share of the slots",
+  { needs: ["clock", "scheduling"] },
+  async (queue) => {
+    await queue.pause();
+    for (let count = 0; count < 5; count++) await queue.add({ name: "busy" }, { tenant: "busy" });
+    await queue.add({ name: "run" }, { ...minutely, tenant: "acme" });
+    await passMinute(queue);
+    await queue.resume();
+    expect(await queue.firstStarted(2)).toContain("run");
+  },
+);
 
 schedules.scenario("erase ends the schedules of its tenant, and no other", async (queue) => {
   const id = await addSchedule(queue, {}, { ...rare, tenant: "acme" });

@@ -42,7 +42,7 @@ for (const add of ["add", "addInSql"] as const) {
 
 times.scenario(
   "a job expires while it runs, waits for a retry, or waits for its ordering key",
-  { needs: ["deadlines"] },
+  { needs: ["running jobs"] },
   async (queue) => {
     const deadlineMs = 1_500;
     await queue.add({}, { orderingKey: "account", delayMs: hourMs });
@@ -58,7 +58,7 @@ times.scenario(
 
 times.scenario(
   "a redrive gives a job its whole deadline again",
-  { needs: ["clock", "deadlines"] },
+  { needs: ["clock"] },
   async (queue) => {
     await queue.addEnded({ reject }, { deadlineMs: 1_000 });
     await queue.pause();
@@ -85,3 +85,9 @@ times.scenario(
     await expectChange(queue, 2_000, ["running", "dead"]);
   },
 );
+
+times.scenario("a job that waits expires at its deadline", async (queue) => {
+  await queue.add({}, { orderingKey: "account", delayMs: hourMs });
+  const id = await queue.add({}, { orderingKey: "account", deadlineMs: 300 });
+  await queue.reaches(id, "expired");
+});

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { hourMs, reject, Subject } from "./rig/scenario.ts";
 
-export const uniqueKeys = new Subject("unique-keys", ["merged adds"]);
+export const uniqueKeys = new Subject("unique-keys");
 
 const key = { uniqueKey: "key" };
 const later = { ...key, delayMs: hourMs };
@@ -49,24 +49,28 @@ uniqueKeys.scenario(
   },
 );
 
-uniqueKeys.scenario("keep leaves an open job as it is, and an end frees the key", async (queue) => {
-  await queue.pause();
-  const id = await queue.add({ name: "first", hang: true, result: 1 }, keep);
-  const early = await queue.add({ name: "while it waits" }, keep);
-  expect(await queue.lookup(early)).toMatchObject({ id, state: "ready" });
-  await queue.resume();
-  await queue.seen("started", id);
-  const late = await queue.add({ name: "while it runs" }, keep);
-  expect(await queue.lookup(late)).toMatchObject({ id, state: "running" });
-  await queue.finish(id);
-  expect(await queue.result(late)).toEqual({ result: 1 });
-  await queue.result(await queue.add({ name: "after its end" }, keep));
-  expect(queue.started).toEqual(["first", "after its end"]);
-});
+uniqueKeys.scenario(
+  "keep leaves an open job as it is, and an end frees the key",
+  { needs: ["running jobs"] },
+  async (queue) => {
+    await queue.pause();
+    const id = await queue.add({ name: "first", hang: true, result: 1 }, keep);
+    const early = await queue.add({ name: "while it waits" }, keep);
+    expect(await queue.lookup(early)).toMatchObject({ id, state: "ready" });
+    await queue.resume();
+    await queue.seen("started", id);
+    const late = await queue.add({ name: "while it runs" }, keep);
+    expect(await queue.lookup(late)).toMatchObject({ id, state: "running" });
+    await queue.finish(id);
+    expect(await queue.result(late)).toEqual({ result: 1 });
+    await queue.result(await queue.add({ name: "after its end" }, keep));
+    expect(queue.started).toEqual(["first", "after its end"]);
+  },
+);
 
 uniqueKeys.scenario(
   "adds wait as one job behind the running one, unless their kind is another",
-  { concurrency: 3 },
+  { needs: ["running jobs"], concurrency: 3 },
   async (queue) => {
     const first = await queue.add({ name: "first", hang: true }, key);
     await queue.seen("started", first);
@@ -118,6 +122,7 @@ uniqueKeys.scenario(
 
 uniqueKeys.scenario(
   "a job that has added its next run is retried until that is due",
+  { needs: ["running jobs"] },
   async (queue) => {
     const id = await queue.add({ hang: true, failures: 1, retryMs: hourMs }, key);
     await queue.seen("started", id);

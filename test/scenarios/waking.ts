@@ -64,3 +64,16 @@ waking.scenario("a wake returns false for an ended or unknown job", async (queue
   for (const id of [done, dead, unknown, "no-id"]) expect(await queue.wake(id)).toBe(false);
   expect(await queue.counts()).toEqual({ done: 1, dead: 1, delayed: 1 });
 });
+
+const yearMs = 366 * 24 * hourMs;
+
+waking.scenario("a snooze may last 366 days, and a longer one is refused", async (queue) => {
+  await expectWaiting(queue, await queue.add({ snoozeMs: yearMs }), 1);
+  if (queue.has("steps")) await queue.reaches(await queue.add({ snoozeMs: yearMs + 1 }), "dead");
+});
+
+waking.scenario("a worker's pause of 366 days is not cut", async (queue) => {
+  await queue.add({ pauseTenantMs: yearMs }, { tenant: "acme" });
+  const pause = await queue.until(async () => (await queue.tenant("acme").status()).pause);
+  expect(Number(pause.until) - Number(pause.since)).toBeGreaterThan(yearMs - hourMs);
+});

@@ -68,3 +68,14 @@ def test_a_wait_by_id_fails_if_the_sidecar_has_no_such_demand(rig: Rig) -> None:
     refused = pytest.raises(SpillwayError, match="UNKNOWN_DEMAND")
     with Demand("absent", socket=rig.producer_socket) as demand, refused:
         demand.result("any", timeout=WAIT_SECONDS)
+
+
+@pytest.mark.demand(retention={"maxJobs": 1})
+def test_a_lookup_fails_for_an_outcome_that_was_dropped_early(rig: Rig) -> None:
+    demand = rig.demand()
+    handles = demand.add_many(range(5))
+    for handle in handles:
+        handle.cancel()
+    eventually(lambda: demand.counts().cancelled == 1)
+    with pytest.raises(SpillwayError, match="OUTCOME_DROPPED"):
+        demand.lookup(handles[0].id)

@@ -110,13 +110,15 @@ def test_the_checkpoint_has_the_form_that_all_clients_share(deliver: Deliver) ->
     }
 
 
-def test_a_sleep_goes_on_from_its_saved_end_for_at_most_a_week(deliver: Deliver) -> None:
+def test_a_sleep_goes_on_from_its_saved_end(deliver: Deliver) -> None:
     def woken(until_ms: int) -> pb.Settle:
         checkpoint = {"steps": [{"name": "rest", "untilEpochMs": until_ms}]}
         return deliver(lambda _: current_attempt().sleep("rest", 60), checkpoint).settlement()
 
     assert woken(NOW_MS).complete == b"null"
-    assert woken(NOW_MS + 30 * DAY_MS) == sleep_of(7 * DAY_MS, has_only_looked=True)
+    assert woken(NOW_MS + 30 * DAY_MS) == sleep_of(30 * DAY_MS, has_only_looked=True)
+    long = woken(NOW_MS + 60 * DAY_MS).sleep
+    assert (long.delay_ms, long.long_delay_ms) == (2**32 - 1, 60 * DAY_MS)
 
 
 @pytest.mark.parametrize("is_async", [False, True])
@@ -326,7 +328,7 @@ def test_no_step_starts_after_a_refused_save_or_a_cancellation(
         (lambda it: it.step("a", lambda _: it.sleep("b", 1)), None, "INVALID_STEP"),
         (lambda it: it.sleep("a", float("nan")), None, "INVALID_STEP"),
         (lambda it: it.sleep("a", datetime(2020, 1, 1)), None, "INVALID_STEP"),
-        (lambda it: it.snooze(8 * 86_400), None, "INVALID_STEP"),
+        (lambda it: it.snooze(367 * 86_400), None, "INVALID_STEP"),
         (lambda it: it.step("a", lambda _: it.snooze(1)), None, "INVALID_STEP"),
         (lambda it: it.cursor, {"steps": [{"name": "a", "failure": 1}]}, "INVALID_STEP"),
         (lambda it: it.sleep("a", 367 * 86_400), None, "INVALID_STEP"),

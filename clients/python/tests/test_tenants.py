@@ -204,11 +204,11 @@ def test_a_worker_does_not_replace_a_longer_pause(environment: Environment) -> N
     assert pause and (pause.reason, pause.until) == ("unpaid invoice", None)
 
 
-def test_limits_hold_no_job_back_in_a_test(environment: Environment) -> None:
+def test_a_rate_holds_a_job_back_in_a_test(environment: Environment) -> None:
     mails.tenant("acme").configure(max_running=1, rate_limit=RateLimit(per_second=0.001))
     mails.add_many([None, None], tenant="acme")
     environment.run()
-    assert states(environment) == ["done", "done"]
+    assert states(environment) == ["done", "ready"]
 
 
 def test_an_erased_job_does_not_run_and_is_unknown(environment: Environment) -> None:

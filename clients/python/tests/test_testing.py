@@ -7,13 +7,17 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from datetime import datetime
 from typing import Any
 from unittest.mock import Mock
+from zoneinfo import ZoneInfo
 
 import pytest
 from google.protobuf.wrappers_pb2 import StringValue
 
 import spillway
+from spillway._add_options import OutcomeKey
+from spillway._test_cron import Rule
 from spillway.testing import Environment
 
 MAIL, ORDER = spillway.JsonContract("mail"), spillway.JsonContract("order")
@@ -53,6 +57,7 @@ def test_adds_are_recorded_and_wait_for_a_run(environment: Environment) -> None:
 
 
 def test_each_sort_of_add_is_refused_as_by_a_sidecar(environment: Environment) -> None:
+    environment.assume_commits = True
     with pytest.raises(spillway.AddManyError, match="INVALID_ARGUMENT"):
         mails.add_many(["mail", "no kind"], each=lambda it: {"kind": it})
     with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
@@ -233,6 +238,9 @@ def test_an_add_in_a_transaction_is_recorded_without_sql(environment: Environmen
         close = cursor
 
     environment.workers.append(worker_of(MAIL, str.upper))
+    with pytest.raises(ValueError, match="cannot see a rollback"):
+        mails.add_in_transaction(Unused(), "a")
+    environment.assume_commits = True
     handle = mails.add_in_transaction(Unused(), "a", priority=7)
     assert [(it.request, it.options) for it in environment.added(mails)] == [("a", {"priority": 7})]
     assert handle.result() == "A"
@@ -318,20 +326,122 @@ def test_a_job_polls_until_a_time_after_its_add(environment: Environment) -> Non
     assert (mails.add(None).result(), environment.added(mails)[0].attempts) == (1, 1_001)
 
 
-def test_a_schedule_adds_a_run_only_at_a_redrive(environment: Environment) -> None:
+def test_a_schedule_adds_a_run_at_each_of_its_times(environment: Environment) -> None:
     environment.workers.append(worker_of(MAIL, str.upper))
-    mails.add("a", unique_key="daily", cron="0 9 * * *", time_zone="Europe/Berlin", tenant="acme")
+    mails.add("a", unique_key="daily", cron="0 9 * * *", time_zone="Asia/Tokyo", tenant="acme")
     environment.advance(7 * 86_400)
-    [schedule] = environment.added(mails)
-    mails.redrive_many(state="delayed", is_schedule=True)
-    environment.run()
-    _, run = environment.added(mails)
+    schedule, *runs = environment.added(mails)
     assert (schedule.state, schedule.options.get("cron")) == ("delayed", "0 9 * * *")
-    assert run.options == {"unique_key": "daily", "tenant": "acme"}
-    assert mails.result(run.id) == "A"
+    assert [it.options for it in runs] == [{"unique_key": "daily", "tenant": "acme"}] * 7
+    assert [it.state for it in runs] == ["done"] * 7
+
+
+@pytest.mark.parametrize(
+    ("cron", "after", "expected"),
+    [
+        ("*/15 9-17 * * MON-FRI", "01-01T17:45", "01-04T09:00"),
+        ("0 0 1 * MON", "01-01T00:00", "01-04T00:00"),
+        ("0 0 1 * +MON", "01-01T00:00", "02-01T00:00"),
+        ("0 0 L * *", "01-01T00:00", "01-31T00:00"),
+        ("0 0 * * FRI#2", "01-01T00:00", "01-08T00:00"),
+        ("0 0 * feb 5L", "01-01T00:00", "02-26T00:00"),
+        ("@weekly", "01-01T00:00", "01-03T00:00"),
+        ("30 2 * * *", "03-28T00:00", "03-28T03:00"),
+        ("30 2 * * *", "10-31T02:30", "11-01T02:30"),
+        ("*/30 2 * * *", "10-31T02:30", "10-31T02:00"),
+    ],
+)
+def test_cron_times_are_those_of_the_reference(cron: str, after: str, expected: str) -> None:
+    zone = ZoneInfo("Europe/Berlin")
+    start = datetime.fromisoformat(f"2027-{after}").replace(tzinfo=zone)
+    epoch_ms = Rule(cron, zone.key).next_epoch_ms(int(start.timestamp() * 1000))
+    assert f"{datetime.fromtimestamp(epoch_ms / 1000, zone):%m-%dT%H:%M}" == expected
+
+
+@pytest.mark.parametrize("cron", ["never", "0/15 * * * *", "* * * * * *", "0 0 16W * *"])
+def test_a_rule_that_is_invalid_or_cannot_be_imitated_is_refused(
+    environment: Environment, cron: str
+) -> None:
+    with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
+        mails.add("a", unique_key="daily", cron=cron)
+
+
+def test_jobs_follow_their_ordering_keys_and_their_last_priority(environment: Environment) -> None:
+    started: list[str] = []
+    environment.workers.append(worker_of(MAIL, started.append))
+    mails.add("first", ordering_key="o", delay_seconds=1)
+    mails.add("second", ordering_key="o", priority=9)
+    mails.add("plain")
+    for priority in (0, 9, None):
+        mails.add("urgent", unique_key="u", priority=priority)
+    environment.advance(1)
+    assert started == ["urgent", "plain", "first", "second"]
+
+
+def test_a_failing_job_is_superseded_once_its_next_run_is_due(environment: Environment) -> None:
+    def send(request: str) -> None:
+        if request == "old":
+            mails.add("new", unique_key="u", delay_seconds=5)
+            raise spillway.RetryableError("DOWN", "", delay_seconds=60)
+
+    environment.workers.append(worker_of(MAIL, send))
+    handle = mails.add("old", unique_key="u")
+    with pytest.raises(spillway.RetryableError):
+        environment.run()
+    environment.advance(5)
+    assert [it.state for it in environment.added(mails)] == ["cancelled", "done"]
+    with pytest.raises(spillway.SpillwayError, match="SUPERSEDED"):
+        handle.result()
+
+
+def test_only_a_key_of_the_library_ends_with_its_outcome(environment: Environment) -> None:
+    for key in ("own", OutcomeKey("made up")):
+        mails.add(None, idempotency_key=key)
+    assert [it._add.options.key_lifetime for it in environment.added(mails)] == ["", "outcome"]
+
+
+def test_a_tenants_rate_follows_the_clock(environment: Environment) -> None:
+    environment.workers.append(worker_of(MAIL, str))
+    mails.tenant("acme").configure(rate_limit=spillway.RateLimit(per_second=0.1, burst=2))
+    *_, last = mails.add_many(range(5), tenant="acme")
+    environment.advance(19)
+    assert mails.counts().done == 3
+    assert last.result() == "4"
+
+
+def test_a_job_cannot_erase_its_own_tenant(environment: Environment) -> None:
+    def delete(_: None) -> None:
+        orders.tenant("ann").erase()
+        mails.tenant("bob").erase()
+        mails.tenant("ann").erase()
+
+    environment.workers.append(worker_of(MAIL, delete))
+    with pytest.raises(spillway.SpillwayError, match="without a tenant"):
+        mails.add_and_wait(None, tenant="ann")
+    assert mails.counts().ready == 1
+
+
+def test_an_erased_tenant_stays_erased_for_a_day(environment: Environment) -> None:
+    def order(tenants: list[str]) -> list[int]:
+        sent = spillway.current_attempt().batch("s", mails, tenants, each=lambda t: {"tenant": t})
+        return [sent.added, sent.done, sent.cancelled]
+
+    environment.workers += [worker_of(MAIL, str), worker_of(ORDER, order)]
+    mails.tenant("ann").erase()
+    with pytest.raises(spillway.SpillwayError, match="TENANT_ERASED"):
+        mails.add("late", tenant="ann")
+    assert orders.add_and_wait(["ann", "bob"]) == [2, 1, 1]
+    environment.advance(86_400)
+    assert mails.add_and_wait("new", tenant="ann") == "new"
+
+
+def test_a_pause_beyond_366_days_is_refused() -> None:
+    with pytest.raises(ValueError, match="366 days"):
+        spillway.RetryableError("BUSY", "", pause_tenant_seconds=367 * 86_400)
 
 
 def test_no_wait_for_the_result_of_a_schedule_hangs(environment: Environment) -> None:
+    environment.assume_commits = True
     daily: spillway.AddOptions = {"unique_key": "daily", "cron": "@daily"}
     with pytest.raises(spillway.SpillwayError, match="INVALID_ARGUMENT"):
         mails.add_and_wait("a", **daily)

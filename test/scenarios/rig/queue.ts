@@ -29,7 +29,7 @@ export interface Fixture {
 
 const pollMs = 50;
 const maxPolls = 1_200;
-const needsLocalNode = "The scenario must need `clock`, and `cron` or `manifests`.";
+const needsLocalNode = "The scenario must need `clock`, and `a wall clock` or `manifests`.";
 
 /** The Demand of one scenario, which has one worker. */
 export class Queue {

@@ -59,6 +59,10 @@ class AddOptions(TypedDict, total=False):
     it for long enough. The sidecars need memory for that until the job ends. Default: False."""
 
 
+class OutcomeKey(str):
+    """An idempotency key that this library has made up. It ends with the job's outcome."""
+
+
 def check_add_options(options: Mapping[str, object]) -> None:
     """Refuses what protobuf would refuse without a name. The sidecar checks the rest."""
     if unknown := options.keys() - AddOptions.__optional_keys__:
@@ -128,6 +132,8 @@ def encode_add(
         raise SpillwayError("INVALID_ARGUMENT", f"An option is not valid: {cause}.") from cause
     if options.get("if_exists") == "keep":
         message.keep_existing = True
+    if isinstance(options.get("idempotency_key"), OutcomeKey):
+        message.key_lifetime = "outcome"
     add = pb.Add(
         request=payload,
         without_outcome=not options.get("watch"),

@@ -102,6 +102,15 @@ class Admin:
         page = (yield from self.ask(pb.Call(list=query))).page
         return JobPage([read_status(it, contract) for it in page.jobs], page.next or None)
 
+    def has_ended(self, id: str) -> Flow[bool]:
+        """It is also True for a job that this Demand does not have."""
+        try:
+            return (yield from self.ask(pb.Call(lookup=id))).job.HasField("outcome")
+        except SpillwayError as error:
+            if error.code in ("UNKNOWN_JOB", "OUTCOME_DROPPED", "QUEUE_LOST"):
+                return True
+            raise
+
     def set_paused(self, is_paused: bool) -> Flow[bool]:
         return (yield from self.ask(pb.Call(set_paused=is_paused))).has_changed
 

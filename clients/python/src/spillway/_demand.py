@@ -118,7 +118,7 @@ class JobHandle(_JobHandle[Result]):
 
     def done(self) -> bool:
         """Returns whether the job has ended. It asks the queue, and raises like `lookup`."""
-        return self._has_outcome() or run(self._demand._has_ended(self.id))
+        return self._has_outcome() or run(Admin(self._demand._call).has_ended(self.id))
 
     def cancel(self) -> bool:
         """Cancels the job like `Demand.cancel`."""
@@ -140,7 +140,7 @@ class AsyncJobHandle(_JobHandle[Result]):
 
     async def done(self) -> bool:
         """Returns whether the job has ended, like `JobHandle.done`."""
-        return self._has_outcome() or await run_async(self._demand._has_ended(self.id))
+        return self._has_outcome() or await run_async(Admin(self._demand._call).has_ended(self.id))
 
     async def cancel(self) -> bool:
         """Cancels the job like `Demand.cancel`."""
@@ -270,13 +270,10 @@ class _Demand(Generic[Request, Result]):
 
     def _lookup(self, id: str) -> Flow[JobStatus[Request, Result] | None]:
         response = yield from self._call(pb.Call(lookup=_safe_id(id)))
+        if isinstance(response, SpillwayError) and response._is_early:
+            raise response
         job = _job_of(response, "UNKNOWN_JOB", "OUTCOME_DROPPED")
         return None if job is None else read_status(job, self._contract)
-
-    def _has_ended(self, id: str) -> Flow[bool]:
-        response = yield from self._call(pb.Call(lookup=id))
-        job = _job_of(response, "UNKNOWN_JOB", "OUTCOME_DROPPED", "QUEUE_LOST")
-        return job is None or job.HasField("outcome")
 
     def _cancel(self, id: str) -> Flow[bool]:
         response = yield from self._call(pb.Call(cancel=_safe_id(id)))
@@ -309,10 +306,7 @@ class _Demand(Generic[Request, Result]):
             entry = self._entry(request, options, traced.traceparent)
             parameters = parameters_of(connection, self.name, request, cast(pb.Add, entry.add))
             if _Demand._stand_in is not None:
-                self._producer().add(entry)
-                if isinstance(entry.end, SpillwayError):
-                    raise entry.end
-                traced.id = entry.id
+                traced.id = cast(Any, self._producer()).add_in_transaction(entry, connection)
             yield parameters, traced
         self._send_hint(options)
 
@@ -404,7 +398,7 @@ class Demand(_Demand[Request, Result]):
         ```
 
         Raises:
-            SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `CONTRACT_MISMATCH`, or
+            SpillwayError: For example `QUEUE_FULL`, `INVALID_PAYLOAD` or `TENANT_ERASED`, or
                 `SIDECAR_UNREACHABLE` after 60 s without a sidecar. If its `may_be_added` is
                 True, the queue may have the job all the same.
         """
@@ -538,10 +532,11 @@ class Demand(_Demand[Request, Result]):
         ```
 
         Returns:
-            None if the job id is unknown, or its outcome is no longer retained.
+            None if the job id is unknown, or its outcome has reached its age.
 
         Raises:
-            SpillwayError: For example `QUEUE_AWAY`, or `SIDECAR_UNREACHABLE` after 20 s.
+            SpillwayError: For example `QUEUE_AWAY`, or `SIDECAR_UNREACHABLE` after 20 s. It is
+                `OUTCOME_DROPPED` if a limit may have forced the outcome out before its age.
         """
         return run(self._lookup(id))
 
@@ -557,6 +552,8 @@ class Demand(_Demand[Request, Result]):
         self, *, limit: int = 100, cursor: str | None = None, **filter: Unpack[JobFilter]
     ) -> JobPage[Request, Result]:
         """Returns a page of the jobs that match the filter. It raises like `counts`.
+
+        With a `batch_id`, it raises `OUTCOME_DROPPED` rather than lack a job whose outcome is gone.
 
         Args:
             limit: From 1 to 1,000. A page has fewer jobs if their payloads are large.

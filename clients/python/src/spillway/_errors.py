@@ -13,6 +13,9 @@ from spillway._causes import chain_of, code_of, leaves_of, own_code_of, stack_of
 from spillway._contract import encode_json
 from spillway.app.v1 import work_pb2 as pb
 
+MAX_WAIT_DAYS = 366
+"""The limit of a sleep, a snooze and a pause."""
+_MAX_UINT32 = 2**32 - 1
 _MAX_DETAILS_BYTES = 16_384
 _MAX_STEP_MESSAGE_BYTES = 256
 SURROGATE = re.compile("[\ud800-\udfff]")
@@ -48,6 +51,7 @@ class SpillwayError(_CodedError):
 
     retry_after_seconds: float | None = None
     may_be_added: bool = False
+    _is_early: bool = False
 
 
 class WorkerError(SpillwayError):
@@ -143,7 +147,7 @@ class RetryableError(_CodedError):
         delay_seconds: The time until the next attempt. Default: `retry.backoff` of the Demand.
         pause_tenant_seconds: Pauses the job's tenant for this long, with this error as the reason,
             unless it has a longer pause. The attempt is not counted. Use it for a 429 of another
-            API. Jobs without a tenant share one.
+            API. Jobs without a tenant share one. Beyond 366 days it raises `ValueError`.
     """
 
     def __init__(
@@ -161,7 +165,7 @@ class RetryableError(_CodedError):
         self.pause_tenant_ms = (
             None
             if pause_tenant_seconds is None
-            else to_ms("pause_tenant_seconds", pause_tenant_seconds)
+            else to_ms("pause_tenant_seconds", pause_tenant_seconds, MAX_WAIT_DAYS)
         )
 
 
@@ -248,9 +252,15 @@ def check_seconds(name: str, value: object) -> None:
 def to_ms(name: str, seconds: float, max_days: int = 7) -> int:
     """Converts a duration for the wire. The sidecar checks the limit of each option."""
     check_seconds(name, seconds)
-    if not 0 <= seconds * 1000 < max(2**32 - 1, max_days * 86_400_000 + 1):
+    if not 0 <= seconds * 1000 < max(_MAX_UINT32, max_days * 86_400_000 + 1):
         raise ValueError(f"{name} is {seconds}. It must be from 0 to {max_days} days, in seconds")
     return round(seconds * 1000)
+
+
+def split_wait(duration_ms: int | None) -> tuple[int | None, int | None]:
+    """Returns the values of a field with 32 bits, and of the long one that replaces it."""
+    is_long = duration_ms is not None and duration_ms > _MAX_UINT32
+    return (_MAX_UINT32, duration_ms) if is_long else (duration_ms, None)
 
 
 def cut(value: object, max_length: int) -> str:

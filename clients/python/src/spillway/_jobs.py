@@ -66,7 +66,7 @@ class Schedule:
         unique_key: An add with this key changes the schedule. A cancel with it also ends its runs.
         cron: As in its last add.
         time_zone: As in its last add, or UTC.
-        next: Its next time, in UTC. It is None if the schedule is dead, and in a test environment.
+        next: Its next time, in UTC. It is None if the schedule is dead.
     """
 
     unique_key: str
@@ -86,7 +86,7 @@ class JobStatus(Generic[Request, Result]):
         kind: As in its add.
         batch_id: The batch that has added it.
         batches: Those that it has begun as a parent, also once it has ended. A list has none.
-        tenant: Only a list has it.
+        tenant: As in its add, or that of its batch's parent.
         schedule: Only for a schedule that is open or dead. Its runs have none.
         created_at: When it was added, in UTC.
         attempts: The attempts that have begun since it was added or last redriven.
@@ -153,7 +153,7 @@ class RedriveResult(BulkResult):
 
     Attributes:
         skipped: The dead jobs that stay dead, because their unique keys have newer requests.
-        is_full: Some jobs stay dead, because the queue or their tenant is full.
+        is_full: Only a primary of an older release sets it, if jobs stay dead for lack of room.
     """
 
     skipped: int

@@ -59,6 +59,7 @@ _DEFINITE_REFUSALS = (
     "QUEUE_FULL",
     "STORAGE_FULL",
     "IDEMPOTENCY_CONFLICT",
+    "TENANT_ERASED",
     "PAYLOAD_TOO_LARGE",
     "INVALID_ARGUMENT",
 )
@@ -583,6 +584,7 @@ def _error_of(refusal: Refusal) -> SpillwayError:
     message = re.sub(r"(?<=[a-z])Key\b", "_key", refusal.message)
     error = SpillwayError(refusal.code, message.replace("timeZone", "time_zone"))
     error.retry_after_seconds = refusal.retry_after_ms / 1000 or None
+    error._is_early = refusal.is_early
     return error
 
 

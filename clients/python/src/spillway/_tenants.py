@@ -1,16 +1,27 @@
 """The calls that read and change the tenants of a Demand, and the values that describe them."""
 
+from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from spillway._admin import Admin, OnProgress
-from spillway._errors import check_number, check_option, check_text, check_whole, refusing_arguments
+from spillway._errors import (
+    SpillwayError,
+    check_number,
+    check_option,
+    check_text,
+    check_whole,
+    refusing_arguments,
+)
 from spillway._flows import Flow, run, run_async
 from spillway._jobs import BulkResult
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_LIMIT = 1_000_000
 _MAX_PAUSE_SECONDS = 366 * 86_400
+
+current_job: ContextVar[pb.Job] = ContextVar("spillway.job")
+"""The job on which the calling function works."""
 
 
 @dataclass(frozen=True)
@@ -145,7 +156,14 @@ class _Tenant:
         return (yield from _read(self._admin, pb.ReadTenants(name=self._name))).tenants[0]
 
     def _erase(self, all: bool, on_progress: OnProgress | None) -> Flow[BulkResult]:
-        return self._admin.change("erase", {"tenant": self._name, "all": all}, None, on_progress)
+        job, admin, name = current_job.get(None), self._admin, self._name
+        if job and job.tenant == name and not (yield from admin.has_ended(job.id)):
+            raise SpillwayError(
+                "INVALID_ARGUMENT",
+                "A job cannot erase its own tenant, because it would vanish before its later "
+                f"steps. Add such a job {'without a tenant' if name else 'to another Demand'}.",
+            )
+        return (yield from admin.change("erase", {"tenant": name, "all": all}, None, on_progress))
 
 
 class Tenant(_Tenant):
@@ -199,7 +217,11 @@ class Tenant(_Tenant):
         return run(self._pause(reason, duration_seconds))
 
     def resume(self) -> bool:
-        """Ends its pause, also that of a worker. Returns whether that has changed anything."""
+        """Ends its pause, also that of a worker. After `erase`, it allows its adds again.
+
+        Returns:
+            Whether that has changed anything.
+        """
         return run(self._resume())
 
     def status(self) -> TenantStatus:
@@ -210,8 +232,9 @@ class Tenant(_Tenant):
         """Cancels its open jobs, and deletes all that this Demand has of it. That is final.
 
         That is its jobs in every state, their results and checkpoints, its keys, its settings and
-        its pause. Jobs that are added during the call may survive. It works in slices, like
-        `Demand.cancel_many`. If it is interrupted, the tenant stays paused until you repeat it.
+        its pause. For 24 hours, or until `resume`, the adds of a named tenant are then refused with
+        `TENANT_ERASED`. It works in slices, like `Demand.cancel_many`. If it is interrupted, the
+        tenant stays paused until you repeat it. A job that it would delete cannot call it.
 
         Args:
             all: Only True lets it erase the jobs without a tenant.

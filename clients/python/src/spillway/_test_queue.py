@@ -7,6 +7,7 @@ import math
 import secrets
 import time
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
@@ -25,16 +26,22 @@ from spillway._test_checks import (
     check_tenant,
     check_tenant_query,
 )
+from spillway._test_cron import Rule
 from spillway.app.v1 import work_pb2 as pb
 
 _MAX_PAGE_JOBS = 1_000
+_HOUR_MS = 3_600_000
+_DAY_MS = 24 * _HOUR_MS
+_MAX_DELAYS = 10
+"""However often a job is replaced, it is ready after this many delays."""
+_NO_SETTINGS = pb.TenantSettings()
 _TenantKey = tuple[str, str]
 """The names of a Demand and of one of its tenants."""
 
 
-@dataclass
+@dataclass(eq=False)
 class AddedJob:
-    """A job that the application has added, also through a batch.
+    """A job that the application has added, also through a batch. Merged adds are one job.
 
     Attributes:
         id: The id of the job.
@@ -70,12 +77,53 @@ class AddedJob:
         self._pauses = 0
         self._is_discarded = self._is_retry = self._is_sleep = self._is_woken = False
         self._goes_to_handler = self.batch_id is None and "cron" not in self.options
+        self._is_superseded = False
+        self._rule: Rule | None = None
+        self._expiry_epoch_ms = math.inf
+        # When its adds began to have each of their delays, by that delay.
+        self._debounce: list[tuple[int, int]] = []
+
+    def _scope(self, key: str) -> tuple[object, ...]:
+        """The jobs of one scope share an idempotency key or a unique key."""
+        return self._tenant(), self._add.options.kind, self._rule is not None, key
+
+    def _line(self) -> tuple[object, ...] | None:
+        """The jobs of one line run one at a time, in the order of their adds."""
+        options = self._add.options
+        if options.unique_key:
+            return self._scope(options.unique_key)
+        return (self._tenant(), options.ordering_key) if options.ordering_key else None
+
+    def _replace(self, new: "AddedJob") -> None:
+        """Takes the request of an add. Source: sidecar/work/jobs/unique-keys.ts."""
+        for name in ("priority", "idempotency_key"):
+            if name in self.options and (name != "priority" or name not in new.options):
+                value = cast(dict[str, Any], new.options)[name] = self.options.get(name)
+                setattr(new._add.options, name, value)
+        if self.attempts > 0:
+            self._generation, self._failure, self._debounce = self._generation + 1, None, []
+            self.attempts = self._failed_attempts = self._all_failures = self._pauses = 0
+        self.request, self.options, self._add = new.request, new.options, new._add
+        self._rule, self._expiry_epoch_ms = new._rule, new._expiry_epoch_ms
+        now_epoch_ms, wake_epoch_ms = new._created_epoch_ms, new._wake_epoch_ms
+        if not (self._debounce and new._debounce):
+            self._debounce = new._debounce
+        else:
+            if new._debounce[0][1] != self._debounce[-1][1]:
+                self._debounce += new._debounce
+            first = self._debounce[0][0], max(delay_ms for _, delay_ms in self._debounce)
+            limits = (at + _MAX_DELAYS * delay_ms for at, delay_ms in (first, self._debounce[-1]))
+            wake_epoch_ms = min(wake_epoch_ms, *limits)
+        self._wait(now_epoch_ms, wake_epoch_ms - now_epoch_ms)
+
+    def _has_key(self, added_epoch_ms: int, now_epoch_ms: int) -> bool:
+        """An idempotency key lasts for a day, and at least as long as a queue retains its job."""
+        retained_ms = 7 * _DAY_MS if self.state == "dead" else _HOUR_MS
+        end_epoch_ms = max(added_epoch_ms + _DAY_MS, self._failed_epoch_ms + retained_ms)
+        return not self._is_discarded and (self.outcome is None or now_epoch_ms < end_epoch_ms)
 
     def _is_schedule(self) -> bool:
         return "cron" in self.options and self.outcome is None
-
-    def _waits_for_clock(self) -> bool:
-        return self.state == "delayed" and not self._is_schedule()
 
     def _tenant(self) -> _TenantKey:
         return self._demand.name, self._add.options.tenant
@@ -106,6 +154,7 @@ class AddedJob:
 
     def _redrive(self, now_epoch_ms: int, restarts: bool) -> None:
         self._wait(now_epoch_ms, 0)
+        self._expiry_epoch_ms = now_epoch_ms + (self._add.options.deadline_ms or math.inf)
         self.outcome, self._entry = None, Entry(None)
         self._entry.id, self._run = self.id, self._run + 1
         self.attempts = self._failed_attempts = self._all_failures = self._pauses = 0
@@ -123,14 +172,15 @@ class AddedJob:
     def _status(self, *, is_listed: bool) -> pb.JobStatus:
         has_request = self.state == "dead" or (is_listed and self.outcome is None)
         options = self._add.options
-        rule = {"cron": options.cron, "time_zone": options.time_zone or "UTC"}
+        rule: dict[str, Any] = {"cron": options.cron, "time_zone": options.time_zone or "UTC"}
+        rule["next_epoch_ms"] = self._wake_epoch_ms
         return pb.JobStatus(
             id=self.id,
             state=self.state,
             kind=self._add.options.kind,
             batch=self.batch_id,
             batches=None if is_listed else self._batches(),
-            tenant=self._add.options.tenant if is_listed else None,
+            tenant=self._add.options.tenant,
             schedule={"unique_key": options.unique_key, **rule} if self._is_schedule() else None,
             created_epoch_ms=self._created_epoch_ms,
             attempts=self.attempts,
@@ -151,11 +201,114 @@ class Queues:
         self.tenant_pauses: dict[_TenantKey, pb.TenantPause] = {}
         self._tenant_settings: dict[_TenantKey, pb.TenantSettings] = {}
         self._batches: dict[tuple[str, str], pb.Batch] = {}
+        # It may also have jobs that have ended since the clock last moved.
+        self._recent: list[AddedJob] = []
+        # The job of each idempotency key, and the request and time of its add.
+        self._keys: dict[tuple[object, ...], tuple[AddedJob, object, int]] = {}
+        # The job of each unique key that has started last.
+        self._last_started: dict[object, AddedJob] = {}
+        # When each erased tenant may add again.
+        self._tombstones: dict[_TenantKey, int] = {}
+        # The tokens that each tenant's rate has left, and when.
+        self._buckets: dict[_TenantKey, tuple[float, int]] = {}
 
-    def new_job(
+    def open_jobs(self) -> Iterator[AddedJob]:
+        return (it for it in self._recent if it.outcome is None)
+
+    def add(self, demand: _Demand[Any, Any], entry: Entry) -> AddedJob:
+        """Returns the job that has the add, which may be an earlier one. Raises the refusal."""
+        new = self._new_job(demand, entry)
+        if self._is_erased(new):
+            message = "The tenant was erased. Its adds are refused for 24 hours, or until `resume`."
+            raise SpillwayError("TENANT_ERASED", message)
+        key, now_epoch_ms = new._add.options.idempotency_key, self.now_epoch_ms
+        # The test may change the request that it sees.
+        request = demand._contract.decode_request(new._add.request)
+        job, first_request, added_epoch_ms = self._keys.get(new._scope(key), (None, None, 0))
+        if job is None or not job._has_key(added_epoch_ms, now_epoch_ms):
+            job = self._merge(new)
+            if key:
+                self._keys[new._scope(key)] = job, request, now_epoch_ms
+        elif request != first_request:
+            message = "The idempotency key was already used for another request. Use a new key."
+            raise SpillwayError("IDEMPOTENCY_CONFLICT", message)
+        entry.id = job.id
+        return job
+
+    def remove(self, job: AddedJob) -> None:
+        """Takes back an add, because its transaction has rolled back."""
+        job._is_discarded = True
+        self.jobs = [it for it in self.jobs if it is not job]
+        self._recent = [it for it in self._recent if it is not job]
+
+    def ahead_of(self, job: AddedJob) -> AddedJob | None:
+        """Returns the first job of its ordering key or unique key, if that is another."""
+        line = job._line()
+        first = next(it for it in self.open_jobs() if it._line() == line) if line else job
+        return None if first is job else first
+
+    def may_start(self, job: AddedJob) -> bool:
+        is_ready = job.state == "ready" and not job._is_discarded
+        return is_ready and not self.held_back_by(job._tenant()) and self.ahead_of(job) is None
+
+    def start(self, job: AddedJob) -> None:
+        """Takes a token of its tenant's rate, and supersedes the dead job of its unique key."""
+        if self._rate_of(tenant := job._tenant()).per_second:
+            self._buckets[tenant] = self._tokens_of(tenant) - 1, self.now_epoch_ms
+        if job._add.options.unique_key:
+            if (before := self._last_started.get(job._line(), job)) is not job:
+                before._is_superseded = True
+            self._last_started[job._line()] = job
+
+    def supersede(self) -> None:
+        """Ends each job that has failed, and holds up a ready one of its unique key."""
+        for job in self.open_jobs():
+            if job.state == "ready" and job._add.options.unique_key:
+                first = self.ahead_of(job) or job
+                has_failed = first._failed_attempts + first._pauses > 0 and not first._checkpoint
+                if first is not job and has_failed and first.state != "running":
+                    self._withdraw(first, "cancelled", "SUPERSEDED", "A newer request is ready.")
+
+    def token_epoch_ms(self, tenant: _TenantKey) -> int:
+        """Returns when the tenant's rate allows its next job."""
+        per_second = self._rate_of(tenant).per_second
+        missing = round(1 - self._tokens_of(tenant), 9) if per_second else 0
+        return self.now_epoch_ms + (math.ceil(1000 * missing / per_second) if missing > 0 else 0)
+
+    def _rate_of(self, tenant: _TenantKey) -> pb.RateLimit:
+        return self._tenant_settings.get(tenant, _NO_SETTINGS).rate_limit
+
+    def _tokens_of(self, tenant: _TenantKey) -> float:
+        rate, (tokens, at_epoch_ms) = (
+            self._rate_of(tenant),
+            self._buckets.get(tenant, (math.inf, 0)),
+        )
+        return min(rate.burst, tokens + rate.per_second * (self.now_epoch_ms - at_epoch_ms) / 1000)
+
+    def _is_erased(self, job: AddedJob) -> bool:
+        return self._tombstones.get(job._tenant(), 0) > self.now_epoch_ms
+
+    def _merge(self, new: AddedJob) -> AddedJob:
+        """Stores a job, or returns the one of its unique key that stands for it."""
+        options, line = new._add.options, new._line()
+        same = [it for it in self.open_jobs() if it._line() == line] if options.unique_key else []
+        last = same[-1] if same else None
+        if last and options.keep_existing:
+            return last
+        if last and last._run == 1 and last.state != "running" and not last._checkpoint:
+            last._replace(new)
+        else:
+            new._entry.id = new.id
+            self.jobs.append(last := new)
+            self._recent.append(new)
+        if same:
+            self.supersede()
+        return last
+
+    def _new_job(
         self, demand: _Demand[Any, Any], entry: Entry, batch_id: str | None = None
     ) -> AddedJob:
-        """Raises the refusal. The caller appends the job to `jobs`."""
+        """Raises the refusal."""
         add, entry.add, now_epoch_ms = cast(pb.Add, entry.add), None, self.now_epoch_ms
         options = cast(AddOptions, {k: v for k, v in entry.options.items() if v is not None})
         options.pop("watch", None)
@@ -165,12 +318,16 @@ class Queues:
             delay_seconds = max(0, run_at.timestamp() - now_epoch_ms / 1000)
         with refusing_arguments():
             check_add(options, delay_seconds)
-        entry.id = secrets.token_urlsafe(16)
-        request = demand._contract.decode_request(add.request)
-        job = AddedJob(entry.id, request, options, demand, entry, add, now_epoch_ms, batch_id)
-        job._wait(now_epoch_ms, round(delay_seconds * 1000))
-        if job._is_schedule():
-            job.state = "delayed"
+            cron, zone = options.get("cron"), options.get("time_zone") or "UTC"
+            rule = None if cron is None else Rule(cron, zone)
+            next_epoch_ms = rule.next_epoch_ms(now_epoch_ms) if rule else None
+        id, request = secrets.token_urlsafe(16), demand._contract.decode_request(add.request)
+        job = AddedJob(id, request, options, demand, entry, add, now_epoch_ms, batch_id)
+        job._rule = rule
+        delay_ms = next_epoch_ms - now_epoch_ms if next_epoch_ms else round(delay_seconds * 1000)
+        job._wait(now_epoch_ms, delay_ms)
+        job._expiry_epoch_ms = now_epoch_ms + (add.options.deadline_ms or math.inf)
+        job._debounce = [(now_epoch_ms, delay_ms)] if add.options.delay_ms else []
         return job
 
     def find(self, name: str, job_id: str) -> AddedJob | None:
@@ -178,31 +335,48 @@ class Queues:
         return job if job and job._demand.name == name and not job._is_discarded else None
 
     def next_wake_epoch_ms(self) -> float:
-        """Returns the first end of a delay or of a tenant's pause, or infinity."""
-        wakes = [it._wake_epoch_ms for it in self.jobs if it._waits_for_clock()]
-        return min([*wakes, *map(end_of, self.tenant_pauses.values())], default=math.inf)
+        """Returns when time next changes a job or a tenant, or infinity."""
+        times = [*map(end_of, self.tenant_pauses.values())]
+        times += [it for it in map(self.token_epoch_ms, self._buckets) if it > self.now_epoch_ms]
+        for job in self.open_jobs():
+            times.append(job._expiry_epoch_ms)
+            if job.state == "delayed":
+                times.append(job._wake_epoch_ms)
+        return min(times, default=math.inf)
 
     def move_clock(self, epoch_ms: float) -> None:
-        """Wakes the jobs whose delay has ended by then, and ends the pauses that are over."""
-        self.now_epoch_ms = max(self.now_epoch_ms, int(epoch_ms))
+        """Ends the delays, deadlines and pauses that are over, and adds the runs of schedules."""
+        self.now_epoch_ms = now_epoch_ms = max(self.now_epoch_ms, int(epoch_ms))
+        self._recent = list(self.open_jobs())
         for tenant, pause in list(self.tenant_pauses.items()):
-            if end_of(pause) <= self.now_epoch_ms:
+            if end_of(pause) <= now_epoch_ms:
                 del self.tenant_pauses[tenant]
-        for job in self.jobs:
-            if job._waits_for_clock() and job._wake_epoch_ms <= self.now_epoch_ms:
+        for job in self.open_jobs():
+            is_due = job.state == "delayed" and job._wake_epoch_ms <= now_epoch_ms
+            if job._expiry_epoch_ms <= now_epoch_ms:
+                self._withdraw(job, "expired", "DEADLINE_EXCEEDED", "The deadline has passed.")
+            elif is_due and job._rule:
+                self._add_run(job, job._wake_epoch_ms)
+                job._wake_epoch_ms = job._rule.next_epoch_ms(now_epoch_ms)
+            elif is_due:
                 job.state = "ready"
+        self.supersede()
 
     def held_back_by(self, tenant: _TenantKey) -> list[str]:
-        """Only pauses hold jobs back here."""
+        """No limit of running jobs applies, because they run one at a time."""
         causes = {
             "tenant.pause": tenant in self.tenant_pauses,
+            "tenant.rateLimit": self.token_epoch_ms(tenant) > self.now_epoch_ms,
             "demand.pause": tenant[0] in self.paused,
         }
         return [name for name, applies in causes.items() if applies]
 
     def pause_by_worker(self, job: AddedJob, fail: pb.Fail) -> None:
         """Lets the job wait, and pauses its tenant, unless that has a pause that lasts as long."""
-        now_epoch_ms, pause_ms = self.now_epoch_ms, fail.pause_tenant_ms
+        now_epoch_ms, pause_ms = (
+            self.now_epoch_ms,
+            fail.long_pause_tenant_ms or fail.pause_tenant_ms,
+        )
         job._pauses += 1
         # A delay that the pause covers is left out, so that `resume` starts the job.
         job._wait(now_epoch_ms, fail.delay_ms if fail.delay_ms > pause_ms else 0, is_retry=True)
@@ -245,8 +419,10 @@ class Queues:
         return pb.Called(job=job._status(is_listed=False))
 
     def _cancel(self, job: AddedJob) -> None:
-        system = {"code": "CANCELLED", "message": "A call has cancelled the job."}
-        block_on(job._end("cancelled", self.now_epoch_ms, system=system))
+        self._withdraw(job, "cancelled", "CANCELLED", "A call has cancelled the job.")
+
+    def _withdraw(self, job: AddedJob, state: str, code: str, message: str) -> None:
+        block_on(job._end(state, self.now_epoch_ms, system={"code": code, "message": message}))
 
     def _matches(self, job: AddedJob, name: str, filter: pb.JobFilter) -> bool:
         own = {
@@ -297,6 +473,8 @@ class Queues:
             wakes = bulk.filter.state == "delayed"
             if not (wakes and bulk.filter.is_schedule):
                 jobs = [it for it in jobs if (it._is_retry if wakes else it.state == "dead")]
+        skipped = [it for it in jobs if action == "redrive" and self._has_newer(it)]
+        jobs = [it for it in jobs if it not in skipped]
         jobs = jobs[: bulk.limit] if bulk.HasField("limit") else jobs
         counts = Counter(it.state for it in jobs)
         if action == "erase":
@@ -305,25 +483,33 @@ class Queues:
             if action == "cancel":
                 self._cancel(job)
             elif action == "redrive" and job._is_schedule():
-                self._add_run(job)
+                self._add_run(job, self.now_epoch_ms)
             elif action == "redrive" and job.state == "delayed":
                 job._wait(self.now_epoch_ms, 0)
             elif action == "redrive":
                 job._redrive(self.now_epoch_ms, bulk.restart)
+                self._recent = [*(it for it in self._recent if it is not job), job]
             elif action == "discard":
                 job._is_discarded = True
-        return pb.BulkSlice(counts=pb.JobCounts(**counts))
+        return pb.BulkSlice(counts=pb.JobCounts(**counts), skipped=len(skipped))
 
-    def _add_run(self, schedule: AddedJob) -> None:
+    def _has_newer(self, job: AddedJob) -> bool:
+        """Whether a dead job's unique key has a newer request, which waits or has started."""
+        if job.state != "dead" or not job._add.options.unique_key:
+            return False
+        return job._is_superseded or any(it._line() == job._line() for it in self.open_jobs())
+
+    def _add_run(self, schedule: AddedJob, epoch_ms: int) -> None:
         options = schedule.options.copy()
         options.pop("cron")
         options.pop("time_zone", None)
         add = pb.Add(request=schedule._add.request, options=schedule._add.options)
-        for name in ("cron", "time_zone", "traceparent"):
+        for name in ("cron", "time_zone", "traceparent", "keep_existing"):
             add.options.ClearField(name)
-        add.options.run_at_epoch_ms = self.now_epoch_ms
-        self.jobs.append(run := self.new_job(schedule._demand, Entry(add, options=options)))
+        add.options.run_at_epoch_ms = epoch_ms
+        run = self._new_job(schedule._demand, Entry(add, options=options))
         run._goes_to_handler = False
+        self._merge(run)
 
     def _check_tenants(self, name: str, bulk: pb.Bulk) -> None:
         """Refuses a key that a named tenant has, on an open job or on one that would change."""
@@ -349,13 +535,16 @@ class Queues:
             job._is_discarded = True
         self._tenant_settings.pop(tenant, None)
         self.tenant_pauses.pop(tenant, None)
+        if tenant[1]:
+            self._tombstones[tenant] = self.now_epoch_ms + _DAY_MS
 
     def _change_tenant(self, name: str, change: pb.ChangeTenant) -> bool:
         with refusing_arguments():
             check_tenant(change.name, change.pause.reason)
         tenant = name, change.name
         if change.HasField("resume"):
-            return self.tenant_pauses.pop(tenant, None) is not None
+            was_erased = self._tombstones.pop(tenant, 0) > self.now_epoch_ms
+            return self.tenant_pauses.pop(tenant, None) is not None or was_erased
         if change.HasField("pause"):
             return self._pause(tenant, change.pause)
         before = self._tenant_settings.pop(tenant, pb.TenantSettings())
@@ -427,7 +616,11 @@ class Queues:
             message = "A job of a batch has no idempotency key and no unique key. Leave it out."
             raise SpillwayError("INVALID_ARGUMENT", message)
         entries = [Entry(add, options=own) for add, own in zip(page.jobs, options, strict=True)]
-        self.jobs += [self.new_job(demand, entry, call.id) for entry in entries]
+        for job in [self._new_job(demand, entry, call.id) for entry in entries]:
+            if self._is_erased(job):
+                record.cancelled += 1
+            else:
+                self._merge(job)
         record.pages, record.added = record.pages + 1, record.added + count
         record.cursor, record.is_sealed = page.next, not page.HasField("next")
 
@@ -435,7 +628,8 @@ class Queues:
         jobs = (it for it in self.jobs if it.batch_id == id and it._demand.name == name)
         counts: dict[str, Any] = Counter(it.state if it.outcome else "open" for it in jobs)
         batch = pb.Batch(**counts)
-        batch.MergeFrom(self._batches.get((name, id), pb.Batch()))
+        batch.MergeFrom(record := self._batches.get((name, id), pb.Batch()))
+        batch.cancelled = record.cancelled + counts["cancelled"]
         return batch
 
 
