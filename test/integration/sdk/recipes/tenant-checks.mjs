@@ -63,7 +63,8 @@ test("only the jobs of a suspended customer wait, until it is reinstated", async
 });
 
 test("a deleted customer has no job left, whatever runs between the steps", async (t) => {
-  const { deleteCustomer, startImport } = await recipe("deletion");
+  const { deleteCustomer } = await recipe("deletion");
+  const startImport = (tenant, file) => imports.add({ file }, { tenant });
   startWorker(t, "imports", (job) => job.batch("mail", mails, requests(3)));
   for (const customer of ["ann", "bob"]) await startImport(customer, "first.csv");
   await spillway.runDue();
@@ -73,7 +74,7 @@ test("a deleted customer has no job left, whatever runs between the steps", asyn
   t.mock.method(Demand.prototype, "tenant", function (name) {
     const erase = async () => {
       await tenant.call(this, name).erase();
-      await assert.rejects(startImport("ann", "late.csv"));
+      await assert.rejects(startImport("ann", "late.csv"), { code: "TENANT_ERASED" });
       await spillway.runDue();
     };
     return { erase };

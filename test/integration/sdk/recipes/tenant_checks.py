@@ -87,15 +87,15 @@ def test_a_deleted_customer_has_no_job_left(spillway_environment, monkeypatch):
     def erase_and_interfere(tenant):
         """After each erasure, the customer tries another import, and the waiting parents run."""
         erase(tenant)
-        with pytest.raises(PermissionError):
-            deletion.start_import("ann", "late.csv")
+        with pytest.raises(spillway.SpillwayError, match="erased"):
+            imports.add({"file": "late.csv"}, tenant="ann")
         spillway_environment.run()
 
     spillway_environment.workers.append(worker)
     for customer in ["ann", "bob"]:
-        deletion.start_import(customer, "first.csv")
+        imports.add({"file": "first.csv"}, tenant=customer)
     spillway_environment.run()
-    deletion.start_import("ann", "second.csv")
+    imports.add({"file": "second.csv"}, tenant="ann")
     tenant_class = type(mails.tenant("ann"))
     erase = tenant_class.erase
     monkeypatch.setattr(tenant_class, "erase", erase_and_interfere)
