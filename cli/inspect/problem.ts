@@ -36,7 +36,10 @@ export const problemCodes = [
   "DATABASE_SLOW",
   /** Every role may call routines of the schema, or some role may write to its tables. */
   "DATABASE_OPEN",
-  /** A Demand has unfinished jobs in the database, but no primary, or it now has another store. */
+  /**
+   * A Demand has unfinished jobs in the database, but no primary, or it now has another store. Or a
+   * node leaves a Demand with limits or schedules to an older node.
+   */
   "DEMAND_UNSERVED",
   /** A replicated queue has no backup, so it would be lost with its primary. */
   "NO_BACKUP",

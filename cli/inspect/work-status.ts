@@ -206,12 +206,12 @@ interface QueueContext {
 }
 
 function queueProblems(queue: DemandReport, context: QueueContext): Problem[] {
-  const { name, fullRefusals } = queue;
+  const { name, fullRefusals, notServed } = queue;
   const { observed, target, isExplained } = context;
   // A removed Demand needs no workers, and its jobs cannot be redriven.
   if (!isActive(queue)) return removalProblems(queue);
   return [
-    ...workerProblems(queue, isExplained),
+    ...(notServed ? [problem("DEMAND_UNSERVED", notServed)] : workerProblems(queue, isExplained)),
     ...(fullRefusals ? [problem("QUEUE_FULL", `The Demand ${name} is full: ${fullRefusals}`)] : []),
     ...roomProblems(queue, target),
     ...stallProblems(queue, observed, target),

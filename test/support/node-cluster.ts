@@ -69,6 +69,8 @@ export interface ClusterNodeSpec {
   readonly peers?: readonly string[];
   /** The maximum number of inputs in one tick of an engine. Read at the start. @default 32 */
   readonly maxInputsPerTick?: number;
+  /** How long its own queues wait for news of others. Read at the start. @default no time */
+  readonly discoveryMs?: number;
   /** As the embedded SDK has it; taken at the start. */
   readonly endsRemoved?: boolean;
   /** It is in a cluster, and its operator has named no peers yet. */
@@ -198,6 +200,7 @@ export class NodeCluster {
       ticks: time,
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,
+      discoveryMs: spec.discoveryMs,
       ...(spec.isControlled === true && { controlPeers: [] }),
       wallClock: { nowEpochMs: () => this.nowEpochMs() },
       announceDemands: (demands) => {

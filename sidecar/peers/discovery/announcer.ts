@@ -31,7 +31,7 @@ import {
   announcementSources,
   demandKey,
   type Sighting,
-  isSamePrimary,
+  isSameQueue,
 } from "./sighting.ts";
 
 /** Errors in this node's configuration. Invalid packets are refused and counted instead. */
@@ -233,7 +233,7 @@ function isMaterialChange(
       other === undefined ||
       other.desiredProviders !== demand.desiredProviders ||
       other.maxProviders !== demand.maxProviders ||
-      !isSamePrimary(other, demand) ||
+      !isSameQueue(other, demand) ||
       group(other) !== group(demand)
     );
   });

@@ -58,14 +58,15 @@ export function sameDemands(
       other.desiredProviders === demand.desiredProviders &&
       other.maxProviders === demand.maxProviders &&
       other.connectedWorkers === demand.connectedWorkers &&
-      isSamePrimary(other, demand)
+      isSameQueue(other, demand)
     );
   });
 }
 
-/** Whether both say the same about a replicated queue. */
-export function isSamePrimary(a: DemandSummary, b: DemandSummary): boolean {
+/** Whether both say the same about the kind of their queue, and about its primary. */
+export function isSameQueue(a: DemandSummary, b: DemandSummary): boolean {
   return (
+    a.isExclusive === b.isExclusive &&
     a.isReplicated === b.isReplicated &&
     a.queueId === b.queueId &&
     a.primarySince === b.primarySince

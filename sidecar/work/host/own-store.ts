@@ -1,9 +1,13 @@
 /** The store of a node's own queue. ../replication/own-pod.ts says what that is. */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
+import type { DemandReport } from "../../reports/demand-report.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
 import type { SystemCode } from "../core/job.ts";
 import { droppedOutcome, type JobIdIssuer, type JobIdParts } from "../core/job-id.ts";
-import { OwnPod } from "../replication/index.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+import { type AnnouncedQueue, isExclusive, OwnPod, OwnQueues } from "../replication/index.ts";
 import type { LocalCaller } from "../service/work-service.ts";
 import type { HostComponents } from "./host-components.ts";
 import { noReply, uncommitted } from "./host-refusals.ts";
@@ -15,12 +19,54 @@ export class OwnStore extends MemoryStore implements Store {
   readonly isShared = false;
   protected readonly hasSuccessor = false;
   readonly #idIssuer: JobIdIssuer;
+  #queues: OwnQueues | undefined;
 
   constructor(components: HostComponents, host: StoreHost) {
     super(components, host);
     this.#idIssuer = components.idIssuer.of(this.name);
     const queue = host.createQueue({ options: host.prepared().options, idIssuer: this.#idIssuer });
     this.pod = new OwnPod(queue, () => host.ledger.memoryFor(this.name));
+  }
+
+  /** The queues of the Demand at all nodes. Undefined until the node has looked for others. */
+  get queues(): OwnQueues | undefined {
+    return this.#queues;
+  }
+
+  /** The options for the engine, which has the manifest's schedules only at the serving node. */
+  get engineOptions(): DemandOptions {
+    const { options } = this.host.prepared();
+    // The engine adds the schedules again only if it gets another list.
+    return { ...options, schedules: this.#isServed ? [...(options.schedules ?? [])] : [] };
+  }
+
+  /** Call it when the other queues or the manifest may have changed. */
+  setOthers(others: readonly AnnouncedQueue[]): void {
+    const { self, logger } = this.components;
+    const { name: demand, options, contract } = this.host.prepared();
+    const [wasServed, before] = [this.#isServed, this.#queues?.notServed];
+    this.#queues = new OwnQueues(demand, { ...self, isExclusive: isExclusive(options) }, others);
+    const reason = this.#queues.notServed?.detail;
+    if (reason !== undefined && before === undefined) {
+      logger.error({ demand, reason }, "a Demand is not served");
+    } else if (reason === undefined && before !== undefined) {
+      logger.info({ demand }, "this node serves the Demand now");
+    }
+    if (wasServed === this.#isServed || !options.schedules?.length) return;
+    this.host.handle({ type: "configure", contract: contract.work, options: this.engineOptions });
+  }
+
+  override add(
+    request: Uint8Array,
+    options: AddOptions,
+    caller: LocalCaller,
+    closed?: WorkRefusal,
+  ) {
+    return super.add(request, options, caller, closed ?? this.#queues?.addRefusal(options));
+  }
+
+  report(): Partial<DemandReport> {
+    return { notServed: this.#queues?.notServed?.detail };
   }
 
   override async batch(call: BatchCall, contractTag: number): Promise<Result<Batch>> {
@@ -43,7 +89,9 @@ export class OwnStore extends MemoryStore implements Store {
   whyMissing(id: string, parts: JobIdParts): Refusal {
     // QUEUE_LOST would make a program add a job again that the other node still has.
     if (parts.nodeId !== this.components.self.nodeId) {
-      const detail = `The id is of the node ${parts.nodeId}, which has its own queue. Ask there.`;
+      const detail =
+        `The id is of the node ${parts.nodeId}, whose own queue has ended or cannot be found ` +
+        "from here. If that node runs, ask there.";
       return { code: "UNKNOWN_JOB", detail };
     }
     const resolved = this.#idIssuer.resolve(id, parts);
@@ -54,6 +102,10 @@ export class OwnStore extends MemoryStore implements Store {
     if (code === "SHUTDOWN") this.warnOfLoss();
     this.host.handle({ type: "close", code, reason });
     return false;
+  }
+
+  get #isServed(): boolean {
+    return this.#queues !== undefined && this.#queues.notServed === undefined;
   }
 
   protected get endangeredJobs(): number {

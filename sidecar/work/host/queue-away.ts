@@ -20,3 +20,12 @@ export function primaryAway(primary: NodeId | undefined, problem?: string): Refu
         "replaced. A change may still have been made.";
   return { code: "QUEUE_AWAY", detail: `${cause} ${tryAgain}`, retryAfterMs: 1_000 };
 }
+
+/** @param isKnown whether discovery still lists the node, so that a repeat may reach it. */
+export function ownQueueAway(nodeId: NodeId, isKnown: boolean): Refusal {
+  const detail =
+    `The node ${nodeId} has its own queue of the Demand, and ` +
+    `${isKnown ? "does not respond" : "has just left"}. A change may have been made at some ` +
+    "nodes, so repeat the call. With `store: Postgres`, all nodes share one queue.";
+  return { code: "QUEUE_AWAY", detail, ...(isKnown && { retryAfterMs: 1_000 }) };
+}

@@ -2,7 +2,7 @@
  * Routes calls (../service/calls.ts). Unless the store takes a call here, it goes over a channel to
  * the primary (queue-responder.ts). The primary's own calls take the channel too, so every pod
  * gives the same responses. While no primary responds, a call is repeated for about the time of a
- * failover.
+ * failover. Among own queues, a call goes to the node of its job id, or to all (all-queues.ts).
  *
  * Only the primary can say that a job is unknown or lost. `QUEUE_LOST` makes a program add its job
  * again, so any doubt gives `QUEUE_AWAY` instead.
@@ -19,15 +19,23 @@ import { contractTagOf } from "../core/contract-cache.ts";
 import { readBulk, readQuery } from "../wire/call-messages.ts";
 import type { HostComponents } from "../host/host-components.ts";
 import { resultOf } from "../wire/queue-messages.ts";
-import { primaryAway } from "../host/queue-away.ts";
+import { ownQueueAway, primaryAway } from "../host/queue-away.ts";
 import type { OtherQueue, QueueClient } from "./queue-client.ts";
 import { maxWaitMs } from "./queue-responder.ts";
 import { refusalIf } from "../core/refusal.ts";
-import { type Call, type Caller, type CallResult, isResultOf } from "../service/calls.ts";
+import { parseJobId } from "../core/job-id.ts";
+import type { OwnQueues } from "../replication/index.ts";
+import { callAll, type CallAt } from "./all-queues.ts";
+import { type Call, type Caller, type CallResult, hasJobId, isResultOf } from "../service/calls.ts";
 
-export interface QueueCallsComponents extends Pick<HostComponents, "clock" | "timers"> {
+export interface QueueCallsComponents extends Pick<HostComponents, "self" | "clock" | "timers"> {
   readonly clientFor: (queue: OtherQueue) => QueueClient;
+  /** See `QueuePeers.discoveryFor`. */
+  readonly discoveryFor: (host: DemandHost) => Promise<void> | undefined;
 }
+
+/** A call that may name the node of an own queue. Otherwise it is for the primary. */
+type RoutedCall = Call & { readonly to?: NodeId };
 
 /** No attempt begins after this time. */
 const failoverMs = 8_000;
@@ -45,9 +53,16 @@ export class QueueCalls {
   /** See `ProducerService.call`. */
   async call<C extends Call>(call: C, caller: Caller): Promise<CallResult<C["case"]>> {
     const host = this.#local.guard(call, caller);
-    const result = host.ok ? await this.#route(host.value, call) : host;
-    if (isResultOf(call, result)) return result;
-    return refusal("INTERNAL", `The queue's response to ${call.case} is of the wrong type.`);
+    return checked(call, host.ok ? await this.#route(host.value, call) : host);
+  }
+
+  /** Runs calls at single own queues of a Demand. */
+  at(host: DemandHost): CallAt {
+    return async (to, call) => {
+      const isHere = to === this.#components.self.nodeId;
+      const sent = isHere ? this.#local.execute(host, call) : this.#forward(host, { ...call, to });
+      return checked(call, await sent);
+    };
   }
 
   /** Adds the primary's numbers to this pod's report of a Demand, if the primary responds. */
@@ -64,7 +79,23 @@ export class QueueCalls {
   }
 
   async #route(host: DemandHost, call: Call): Promise<CallResult> {
-    if (host.store.isLocal(call)) return this.#local.execute(host, call);
+    const discovery = this.#components.discoveryFor(host);
+    if (discovery && !(hasJobId(call) && host.queue.sequenceOf(call.value))) await discovery;
+    // A removed Demand is no longer announced, so other nodes would refuse its calls.
+    const queues = host.removedUntilMs === Infinity ? host.ownStore?.queues : undefined;
+    const routed = queues && this.#routeAmong(queues, host, call);
+    if (routed !== undefined) return routed;
+    return host.store.isLocal(call) ? this.#local.execute(host, call) : this.#forward(host, call);
+  }
+
+  /** @returns undefined if the call concerns only this node's own queue. */
+  #routeAmong(queues: OwnQueues, host: DemandHost, call: Call) {
+    if (!hasJobId(call)) return callAll(queues, call, this.at(host));
+    const nodeId = queues.all.length > 1 ? parseJobId(call.value)?.nodeId : undefined;
+    return nodeId !== undefined && queues.has(nodeId) ? this.at(host)(nodeId, call) : undefined;
+  }
+
+  async #forward(host: DemandHost, call: RoutedCall): Promise<CallResult> {
     // An invalid call could be too large for the channel.
     const valid = this.#validate(host, call);
     if (valid?.ok === false) return valid;
@@ -85,7 +116,7 @@ export class QueueCalls {
     return refusalIf(validateBatchCall(call.value, options.queue, this.#local.clocks().nowEpochMs));
   }
 
-  async #wait(demand: string, call: Call & { case: "lookup" }): Promise<CallResult> {
+  async #wait(demand: string, call: RoutedCall & { case: "lookup" }): Promise<CallResult> {
     const { value: id, waitMs = 0, signal } = call;
     const { clock } = this.#components;
     const untilMs = clock.nowMs() + waitMs;
@@ -105,7 +136,7 @@ export class QueueCalls {
     }
   }
 
-  async #repeat(demand: string, call: Call): Promise<CallResult> {
+  async #repeat(demand: string, call: RoutedCall): Promise<CallResult> {
     const { clock } = this.#components;
     const untilMs = clock.nowMs() + failoverMs;
     for (;;) {
@@ -116,15 +147,22 @@ export class QueueCalls {
   }
 
   /** A removed Demand is retained for its outcomes, but its pod does not wait for a primary. */
-  async #attempt(demand: string, call: Call): Promise<CallResult> {
+  async #attempt(demand: string, call: RoutedCall): Promise<CallResult> {
     const result = await this.#send(demand, call);
     const isRemoved = this.#local.hosts.get(demand)?.removedUntilMs !== Infinity;
     if (!isAway(result) || !isRemoved || this.#local.isClosed) return result;
     return refusal("UNKNOWN_DEMAND", `The Demand ${demand} was removed from this pod.`);
   }
 
-  async #send(demand: string, call: Call): Promise<CallResult> {
+  async #send(demand: string, call: RoutedCall): Promise<CallResult> {
     const host = this.#local.hosts.get(demand);
+    const { to } = call;
+    if (to !== undefined) {
+      // A queue that has been forgotten gets no repeat.
+      const isKnown = host?.ownStore?.queues?.has(to) === true;
+      const result = isKnown ? await this.#ask(to, demand, call) : undefined;
+      return result ?? { ok: false, refusal: ownQueueAway(to, isKnown) };
+    }
     const primary = host?.term?.primary.nodeId;
     const result = primary === undefined ? undefined : await this.#ask(primary, demand, call);
     return result ?? { ok: false, refusal: primaryAway(primary, host?.store.problem) };
@@ -150,6 +188,11 @@ export class QueueCalls {
   }
 }
 
+function checked<C extends Call>(call: C, result: CallResult): CallResult<C["case"]> {
+  if (isResultOf(call, result)) return result;
+  return refusal("INTERNAL", `The queue's response to ${call.case} is of the wrong type.`);
+}
+
 /** Whether a repeat may reach the queue. */
 function isAway(result: Result<unknown>): boolean {
   const { code, retryAfterMs } = result.ok ? {} : result.refusal;
@@ -160,7 +203,7 @@ function isAway(result: Result<unknown>): boolean {
  * A redrive must not be repeated, and a repeat could exceed the limit of a bulk call. So these are
  * sent once, after a call that changes nothing has waited for a primary.
  */
-function probeOf(call: Call): Call | undefined {
+function probeOf(call: RoutedCall): RoutedCall | undefined {
   if (call.case === "redrive" || call.case === "restart") return { ...call, case: "lookup" };
   if (call.case !== "bulk" || call.value.limit === undefined) return undefined;
   return call.value.action === "count"

@@ -3,22 +3,27 @@ import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import { NamedChannels } from "../../peers/named-channels.ts";
 import type { Demands } from "../host/demands.ts";
 import type { HostComponents } from "../host/host-components.ts";
+import type { DemandHost } from "../host/demand-host.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import {
+  type AnnouncedQueue,
+  isExclusive,
+  needsSingleQueue,
+  queueKey,
+} from "../replication/index.ts";
+import { passOn } from "./all-queues.ts";
 import { QueueResponder } from "./queue-responder.ts";
 import { replicationService } from "../host/pod-channels.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { type OtherQueue, QueueClient, queuesService } from "./queue-client.ts";
 
-/** Another pod of a Demand. */
-export interface OtherPod {
-  readonly nodeId: NodeId;
-  readonly incarnation?: number;
-}
-
 export interface QueuePeersComponents
-  extends Pick<HostComponents, "self" | "clock" | "timers" | "logger"> {
+  extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger"> {
   readonly neighbourhood: Pick<Neighbourhood, "channels" | "want">;
   /** The other pods that have a queue of each Demand, by its name. */
-  readonly queues: () => ReadonlyMap<string, readonly OtherPod[]>;
+  readonly queues: () => ReadonlyMap<string, readonly AnnouncedQueue[]>;
+  /** How long discovery needs after the start to find the other own queues. @default no time */
+  readonly discoveryMs?: number | undefined;
 }
 
 /** A client that has been idle for this long is closed. */
@@ -49,8 +54,13 @@ export class QueuePeers {
    */
   readonly #leaving = new Map<OtherQueue, () => void>();
   /** The other pods of each Demand, as of the last `refresh`. */
-  readonly #pods = new Map<string, readonly OtherPod[]>();
+  readonly #pods = new Map<string, readonly AnnouncedQueue[]>();
   #cancelSweep: (() => void) | undefined;
+  /** Resolves, and is removed, when `discoveryMs` has passed. */
+  #discovery: PromiseWithResolvers<void> | undefined;
+  #cancelDiscovery: (() => void) | undefined;
+  /** The Demands with an add that waits for discovery. */
+  readonly #held = new Set<string>();
 
   constructor(demands: Demands, components: QueuePeersComponents) {
     this.#demands = demands;
@@ -58,7 +68,29 @@ export class QueuePeers {
     this.#served = new NamedChannels(components.neighbourhood.channels, queuesService);
     this.#servedToPods = new NamedChannels(components.neighbourhood.channels, replicationService);
     const clientFor = (queue: OtherQueue): QueueClient => this.#clientFor(queue);
-    this.calls = new QueueCalls(demands, { ...components, clientFor });
+    const discoveryFor = (host: DemandHost) => this.discoveryFor(host);
+    this.calls = new QueueCalls(demands, { ...components, clientFor, discoveryFor });
+    if (components.discoveryMs === undefined) return;
+    this.#discovery = Promise.withResolvers();
+    this.#cancelDiscovery = components.timers.after(components.discoveryMs, () => {
+      this.#endDiscovery();
+      this.refresh();
+    });
+  }
+
+  /**
+   * A program that has just started would otherwise get what it is refused a moment later, or erase
+   * a tenant only in its own empty queue. Plain adds do not wait, unless they would overtake one.
+   * @param add its options. Absent for any other call.
+   * @returns undefined if the call need not wait for discovery.
+   */
+  discoveryFor(host: DemandHost, add?: AddOptions): Promise<void> | undefined {
+    if (this.#discovery === undefined || host.store.isShared) return undefined;
+    if (add !== undefined) {
+      if (isExclusive(host.options) || needsSingleQueue(add)) this.#held.add(host.name);
+      if (!this.#held.has(host.name)) return undefined;
+    }
+    return this.#discovery.promise;
   }
 
   /** Call it when a queue of this pod or of another pod has appeared or disappeared. */
@@ -71,13 +103,11 @@ export class QueuePeers {
       this.#servedToPods.serve(name, undefined);
     }
     for (const [name, pods] of queues) {
+      this.#followOwnQueues(name, pods);
       if (isSamePods(this.#pods.get(name), pods)) continue;
       this.#noteLeaving(name, pods);
-      const hasFirstPeer = pods.length > 0 && !this.#pods.get(name)?.length;
       this.#pods.set(name, pods);
-      // An own queue answers only for itself.
-      if (this.#demands.hosts.get(name)?.store.isShared === true) this.#serve(name);
-      else if (hasFirstPeer) this.#warnOfOwnLimits(name);
+      this.#serve(name);
     }
   }
 
@@ -91,21 +121,30 @@ export class QueuePeers {
     this.#updateWanted();
   }
 
-  #warnOfOwnLimits(demand: string): void {
-    const {
-      maxRunning,
-      rateLimit,
-      schedules = [],
-    } = this.#demands.hosts.get(demand)?.options ?? {};
-    if ((maxRunning ?? rateLimit) === undefined && schedules.length === 0) return;
-    this.#components.logger.warn(
-      { demand },
-      "another node has a queue of this Demand too. Each applies the limits and runs the " +
-        "schedules on its own. Give the Demand to one node, or use `store: Postgres`",
-    );
+  #endDiscovery(): void {
+    this.#cancelDiscovery?.();
+    this.#discovery?.resolve();
+    this.#discovery = undefined;
   }
 
-  #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
+  #followOwnQueues(demand: string, others: readonly AnnouncedQueue[]): void {
+    const { self, wallClock, logger } = this.#components;
+    const host = this.#demands.hosts.get(demand);
+    const store = host?.ownStore;
+    if (host === undefined || store === undefined || this.#discovery !== undefined) return;
+    const known = new Set(store.queues?.all.map(queueKey));
+    store.setOthers(others);
+    if (store.queues?.all[0]?.nodeId !== self.nodeId) return;
+    for (const { nodeId: to } of others.filter((it) => !known.has(queueKey(it)))) {
+      void passOn({ from: self.nodeId, to }, this.calls.at(host), wallClock).then((isDone) => {
+        if (isDone) return;
+        const message = "another node has not got this queue's pauses and settings of tenants";
+        logger.warn({ demand, peer: to }, message);
+      });
+    }
+  }
+
+  #noteLeaving(demand: string, staying: readonly AnnouncedQueue[]): void {
     const connected = new Set<NodeId>();
     const term = this.#demands.hosts.get(demand)?.term;
     for (const member of [term?.primary, term?.backup]) if (member) connected.add(member.nodeId);
@@ -140,6 +179,7 @@ export class QueuePeers {
           channels: this.#components.neighbourhood.channels,
         }),
     });
+    if (this.#demands.hosts.get(name)?.store.isShared !== true) return;
     this.#servedToPods.serve(name, {
       from: others,
       accept: (id, peer) => {
@@ -150,6 +190,7 @@ export class QueuePeers {
   }
 
   close(): void {
+    this.#endDiscovery();
     this.#cancelSweep?.();
     for (const cancel of this.#leaving.values()) cancel();
     for (const { client } of this.#clients.values()) client.close();
@@ -188,7 +229,10 @@ export class QueuePeers {
   }
 }
 
-function isSamePods(before: readonly OtherPod[] | undefined, now: readonly OtherPod[]): boolean {
+function isSamePods(
+  before: readonly AnnouncedQueue[] | undefined,
+  now: readonly AnnouncedQueue[],
+): boolean {
   const incarnations = new Map(before?.map(({ nodeId, incarnation }) => [nodeId, incarnation]));
   return (
     before !== undefined &&

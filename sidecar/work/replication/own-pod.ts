@@ -1,7 +1,8 @@
 /**
  * A node with its *own queue*, as under `spillway run` and in a program without a sidecar. No
  * authority could name a primary there. So the queue has no terms and no backup, its effects leave
- * in the tick that causes them, and it ends with the process.
+ * in the tick that causes them, and it ends with the process. own-queues.ts says what holds if
+ * several nodes have one of the same Demand.
  */
 import type { Charge, PodMemory } from "../core/memory-charge.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";

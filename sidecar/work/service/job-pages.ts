@@ -31,7 +31,10 @@ export function truncatePage(page: JobPage): JobPage {
   return end === -1 ? page : { ...page, jobs: page.jobs.slice(0, end), more: true };
 }
 
+/** A job of a page that has the jobs of several queues needs more than its sequence. */
+export type PagedJob = JobInfo & { readonly cursor?: string };
+
 /** The cursor of the page that follows this job. */
-export function cursorAfter({ sequence }: JobInfo): string {
-  return String(sequence);
+export function cursorAfter({ sequence, cursor }: PagedJob): string {
+  return cursor ?? String(sequence);
 }

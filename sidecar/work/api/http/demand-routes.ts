@@ -79,6 +79,10 @@ const demandSchema = {
       ...text,
       description: "How many jobs were refused in the last 5 minutes because the queue was full.",
     },
+    notServed: {
+      ...text,
+      description: "Why this node takes no jobs: an older one has its own queue of the Demand.",
+    },
     failing: {
       type: "object",
       description:

@@ -48,12 +48,11 @@ test("the jobs that are left at the end get an outcome and a warning", async () 
   expect(warn.mock.calls).toMatchObject([[{ demand: "echo", jobs: 1 }, expect.any(String)]]);
 });
 
-test("the id of another node is unknown at once, with that node's name", async () => {
+test("the id of a node that cannot be found is unknown at once, with that node's name", async () => {
   const cluster = new NodeCluster();
   // The issuer has the lower incarnation, as a lost queue would.
   const issuer = await cluster.start("web-0", { demands });
-  const other = await cluster.start("web-1", { demands, peers: ["web-0"] });
-  await cluster.time.elapse(1_000);
+  const other = await cluster.start("web-1", { demands });
   const id = await cluster.add(issuer, "echo");
   const refusal = { code: "UNKNOWN_JOB", detail: expect.stringContaining("web-0") };
   const { work } = other;

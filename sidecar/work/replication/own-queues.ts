@@ -1,0 +1,109 @@
+/**
+ * Several nodes that each have an own queue (own-pod.ts) of one Demand.
+ *
+ * **The problem.** No authority can make one queue of them. Plain jobs need none. But a key, a
+ * limit or a schedule holds only in the queue that has it.
+ *
+ * **The rule.** Once a node has heard of another queue of its Demand, no call succeeds for only a
+ * part of the Demand.
+ * - Adds with a program's keys or a schedule are refused, and so are limits for a tenant.
+ * - Every other call reaches each queue, or fails. ../pods/all-queues.ts sends it.
+ * - A Demand whose manifest has limits or schedules is *exclusive*, and its node announces that.
+ *   Only the oldest node *serves* it. The others refuse all adds, and run no schedules. They finish
+ *   the jobs that they took before they knew, and the oldest of them takes over when it is left.
+ *
+ * **Age** is the incarnation and then the node id. All nodes compare the same numbers, so they
+ * agree even if their clocks do not.
+ *
+ * **Failures.** A node learns of the others from discovery, and waits for that after its start. It
+ * forgets a node that says goodbye, or that has been silent for 25 s: the queue of a crashed node
+ * is gone, and nothing tells a crash from a partition. Until then, calls that need that node fail.
+ */
+import type { ChangeTenant } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
+import type { AddOptions } from "../core/add-options.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
+import type { DemandOptions } from "../jobs/demand-options.ts";
+
+/** A queue, as its node announces it. */
+export interface AnnouncedQueue {
+  readonly nodeId: NodeId;
+  readonly incarnation?: number | undefined;
+  readonly isExclusive: boolean;
+}
+
+const remedy = "Give the Demand to one node, or use `store: Postgres` under `spillway run`.";
+
+export function isExclusive({ maxRunning, rateLimit, schedules = [] }: DemandOptions): boolean {
+  const limits = [...Object.values(maxRunning ?? {}), ...Object.values(rateLimit ?? {})];
+  return schedules.length > 0 || limits.some((it) => it !== undefined);
+}
+
+/** Identifies a queue. That of an older node sorts first. */
+export function queueKey({ nodeId, incarnation = 0 }: AnnouncedQueue): string {
+  return `${incarnation.toString(36).padStart(11, "0")}.${nodeId}`;
+}
+
+/** The queues of a Demand that one node knows at one moment. */
+export class OwnQueues {
+  /** With the node's own. The oldest is first. */
+  readonly all: readonly AnnouncedQueue[];
+  /** Why this node does not serve the Demand, if it does not. */
+  readonly notServed: WorkRefusal | undefined;
+  readonly #demand: string;
+  /** Another node that takes adds. */
+  readonly #rival: NodeId | undefined;
+
+  constructor(demand: string, own: AnnouncedQueue, others: readonly AnnouncedQueue[]) {
+    this.#demand = demand;
+    this.all = [own, ...others].sort((one, other) => (queueKey(one) < queueKey(other) ? -1 : 1));
+    const older = this.all.slice(0, this.all.indexOf(own));
+    const serving = older.find((it) => own.isExclusive || it.isExclusive);
+    // A younger node whose Demand is exclusive yields to this one.
+    this.#rival = others.find((it) => older.includes(it) || !it.isExclusive)?.nodeId;
+    this.notServed =
+      serving &&
+      invalid(
+        `The node ${own.nodeId} does not serve the Demand ${demand}, because the older node ` +
+          `${serving.nodeId} has a queue of it, and its limits or schedules need a single one. ` +
+          `Add jobs there, or stop that node. ${remedy}`,
+      );
+  }
+
+  has(nodeId: NodeId): boolean {
+    return this.all.some((it) => it.nodeId === nodeId);
+  }
+
+  addRefusal(options: AddOptions): WorkRefusal | undefined {
+    if (this.#rival === undefined) return undefined;
+    const subject = needsSingleQueue(options);
+    return this.notServed ?? (subject === undefined ? undefined : this.#refuse(subject));
+  }
+
+  tenantRefusal({ kind }: ChangeTenant): WorkRefusal | undefined {
+    const hasLimit = kind.case === "configure" && (kind.value.maxRunning ?? kind.value.rateLimit);
+    const isSplit = this.#rival !== undefined && this.notServed === undefined;
+    return hasLimit && isSplit ? this.#refuse("A tenant's limit") : undefined;
+  }
+
+  #refuse(subject: string): WorkRefusal {
+    return invalid(
+      `${subject} would hold for only a part of the Demand ${this.#demand}, because the node ` +
+        `${this.#rival} has its own queue of it too. ${remedy}`,
+    );
+  }
+}
+
+function invalid(detail: string): WorkRefusal {
+  return { code: "INVALID_ARGUMENT", detail };
+}
+
+/** @returns the option of an add that holds only in one queue, as the subject of a sentence. */
+export function needsSingleQueue(options: AddOptions): string | undefined {
+  if (options.cron !== undefined) return "A schedule";
+  if (options.uniqueKey !== undefined) return "A unique key";
+  if (options.orderingKey !== undefined) return "An ordering key";
+  // A key that ends with its outcome is a library's random name for one job. Nobody repeats it.
+  const isName = options.keyLifetime === "outcome";
+  return options.idempotencyKey === undefined || isName ? undefined : "An idempotency key";
+}

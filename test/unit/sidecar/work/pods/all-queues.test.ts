@@ -1,0 +1,326 @@
+/** Several nodes with their own queues of one Demand. */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { describe, expect, test, vi } from "vitest";
+import {
+  ChangeTenantSchema,
+  ReadTenantsSchema,
+} from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { silentLogger } from "../../../../../runtime/index.ts";
+import type { Result } from "../../../../../sidecar/refusals/refusal.ts";
+import { cursorAfter } from "../../../../../sidecar/work/service/job-pages.ts";
+import type { AddOptions, Bulk } from "../../../../../sidecar/work/service/work-service.ts";
+import {
+  type ClusterNode,
+  type ClusterNodeSpec,
+  NodeCluster,
+  port,
+} from "../../../../support/node-cluster.ts";
+
+const demand = "echo";
+const limit = { maxRunning: { demand: 1 } };
+const schedule = { schedules: [{ name: "tick", cron: "* * * * *" }] };
+const rumorTtlMs = 25_000;
+
+/** Nodes that hear of each other only when the test says so. */
+class Nodes {
+  readonly cluster = new NodeCluster();
+
+  static async of(more: object = {}): Promise<readonly [Nodes, ClusterNode, ClusterNode]> {
+    const nodes = new Nodes();
+    // The names are in the opposite order of the ages.
+    const [older, younger] = [await nodes.start("web-2", more), await nodes.start("web-1", more)];
+    await nodes.gossip(older, younger);
+    return [nodes, older, younger];
+  }
+
+  async start(name: string, more: object = {}, spec: ClusterNodeSpec = {}): Promise<ClusterNode> {
+    const node = await this.cluster.start(name, { demands: [{ name: demand, more }], ...spec });
+    await this.cluster.time.elapse(50);
+    return node;
+  }
+
+  async gossip(...all: ClusterNode[]): Promise<void> {
+    for (const { nodeId, incarnation, announced } of all) {
+      const endpoints = [{ host: nodeId, port }];
+      const sighting = { nodeId, incarnation, endpoints, demands: announced(), ttlMs: rumorTtlMs };
+      for (const { node } of all) node.notify({ type: "sighted", source: "gossip", sighting });
+    }
+    await this.cluster.time.elapse(500);
+  }
+
+  async leave(gone: ClusterNode, ...others: ClusterNode[]): Promise<void> {
+    const { nodeId, incarnation } = gone;
+    await gone.kill();
+    for (const it of others)
+      it.node.notify({ type: "left", source: "gossip", nodeId, incarnation });
+    await this.cluster.time.elapse(5_000);
+  }
+
+  result<T>(call: Promise<T>): Promise<T> {
+    return this.cluster.after(call, 20_000);
+  }
+
+  async value<T>(call: Promise<Result<T>>): Promise<T> {
+    const result = await this.result(call);
+    return result.ok ? result.value : expect.unreachable(result.refusal.detail);
+  }
+
+  add({ work }: ClusterNode, options: AddOptions = {}) {
+    return this.result(work.add(demand, new Uint8Array(), options));
+  }
+
+  /** @returns the number of jobs in all slices. */
+  async bulk({ work }: ClusterNode, bulk: Bulk): Promise<number> {
+    let sum = 0;
+    let cursor: string | undefined;
+    do {
+      const slice = await this.value(work.bulk(demand, { ...bulk, cursor }));
+      sum += (slice.counts?.ready ?? 0) + (slice.counts?.cancelled ?? 0);
+      cursor = slice.next;
+    } while (cursor !== undefined);
+    return sum;
+  }
+
+  change({ work }: ClusterNode, name: string, kind: TenantChange) {
+    const value = create(ChangeTenantSchema, { name, kind });
+    return this.result(work.call({ demand, case: "changeTenant", value }));
+  }
+
+  tenants({ work }: ClusterNode, query: MessageInitShape<typeof ReadTenantsSchema>) {
+    const value = create(ReadTenantsSchema, query);
+    return this.value(work.call({ demand, case: "readTenants", value }));
+  }
+}
+
+type TenantChange = NonNullable<MessageInitShape<typeof ChangeTenantSchema>["kind"]>;
+
+function queueOf({ node }: ClusterNode) {
+  return (node.demands.hosts.get(demand) ?? expect.unreachable()).queue;
+}
+
+function reportOf({ work }: ClusterNode) {
+  const report = work.demand(demand);
+  return report.ok ? report.value : expect.unreachable();
+}
+
+function tenantAt(node: ClusterNode, name: string) {
+  return queueOf(node).tenants(create(ReadTenantsSchema, { name }), 0).tenants[0];
+}
+
+function refusedFor(nodeId: string, code = "INVALID_ARGUMENT") {
+  const detail = expect.stringMatching(new RegExp(`node ${nodeId} .*\`store: Postgres\``));
+  return { ok: false, refusal: { code, detail } };
+}
+
+describe("adds", () => {
+  test.each<AddOptions>([
+    { idempotencyKey: "order-7" },
+    { idempotencyKey: "of-sqs", keyLifetime: "window" },
+    { uniqueKey: "index" },
+    { orderingKey: "account" },
+    { uniqueKey: "nightly", cron: "@daily" },
+  ])("%j is refused at each node, which names the other", async (options) => {
+    const [nodes, older, younger] = await Nodes.of();
+    expect(await nodes.add(older, options)).toMatchObject(refusedFor(younger.nodeId));
+    expect(await nodes.add(younger, options)).toMatchObject(refusedFor(older.nodeId));
+  });
+
+  test.each<AddOptions>([
+    {},
+    { tenant: "ann", priority: 9, delayMs: 5, kind: "mail" },
+    { idempotencyKey: "task.1", keyLifetime: "outcome" },
+  ])("%j is accepted at each node", async (options) => {
+    const [nodes, ...both] = await Nodes.of();
+    for (const node of both) expect(await nodes.add(node, options)).toMatchObject({ ok: true });
+  });
+
+  test("keys work again once the other node has left", async () => {
+    const [nodes, older, younger] = await Nodes.of();
+    await nodes.leave(older, younger);
+    expect(await nodes.add(younger, { idempotencyKey: "a" })).toMatchObject({ ok: true });
+  });
+});
+
+describe("calls", () => {
+  test("a pause and a resume reach every queue", async () => {
+    const [nodes, older, younger] = await Nodes.of();
+    expect(await nodes.value(younger.work.setPaused(demand, true))).toBe(true);
+    expect([older, younger].map((it) => reportOf(it).paused)).toEqual([true, true]);
+    expect(await nodes.value(older.work.setPaused(demand, true))).toBe(false);
+    await nodes.value(older.work.setPaused(demand, false));
+    expect([older, younger].map((it) => reportOf(it).paused)).toEqual([false, false]);
+  });
+
+  test("a tenant's weight, pause and resume reach every queue, but a limit is refused", async () => {
+    const [nodes, older, younger] = await Nodes.of();
+    await nodes.change(older, "ann", { case: "configure", value: { weight: 4 } });
+    await nodes.change(younger, "ann", { case: "pause", value: { reason: "unpaid" } });
+    for (const value of [{ maxRunning: 1 }, { rateLimit: { perSecond: 1 } }]) {
+      const limited = await nodes.change(older, "ann", { case: "configure", value });
+      expect(limited).toMatchObject(refusedFor(younger.nodeId));
+    }
+    const expected = { settings: { weight: 4 }, pause: { reason: "unpaid" } };
+    for (const node of [older, younger]) expect(tenantAt(node, "ann")).toMatchObject(expected);
+    await nodes.change(older, "ann", { case: "resume", value: true });
+    for (const node of [older, younger]) expect(tenantAt(node, "ann")?.pause).toBeUndefined();
+  });
+
+  test.each(["erase", "cancel", "count"] as const)("%s covers every queue", async (action) => {
+    const [nodes, ...both] = await Nodes.of();
+    for (const node of both) for (const tenant of ["ann", "bob"]) await nodes.add(node, { tenant });
+    expect(await nodes.bulk(both[1], { action, filter: { tenant: "ann" } })).toBe(2);
+    const left = action === "count" ? 2 : 1;
+    expect(both.map((it) => reportOf(it).counts.ready)).toEqual([left, left]);
+  });
+
+  test("a list has each job once, whichever node gets its cursor", async () => {
+    const [nodes, ...both] = await Nodes.of();
+    const added: string[] = [];
+    for (const node of both) {
+      for (let i = 0; i < 3; i++) added.push(await nodes.cluster.add(node, demand));
+    }
+    const pages: string[][] = [];
+    let cursor: string | undefined;
+    do {
+      const { work } = both[pages.length % 2] ?? expect.unreachable();
+      const { jobs, more } = await nodes.value(work.jobs(demand, { filter: {}, limit: 2, cursor }));
+      pages.push(jobs.map(({ id }) => id));
+      cursor = more ? jobs.map(cursorAfter).at(-1) : undefined;
+    } while (cursor !== undefined);
+    expect(pages).toEqual([added.slice(0, 2), added.slice(2, 4), added.slice(4)]);
+  });
+
+  test("tenants are read with the jobs of every queue", async () => {
+    const [nodes, older, younger] = await Nodes.of();
+    for (const tenant of ["ann", "bob"]) await nodes.add(older, { tenant });
+    for (const tenant of ["bob", "cy"]) await nodes.add(younger, { tenant });
+    const ready = async (query: object) =>
+      (await nodes.tenants(younger, query)).tenants.map((it) => `${it.name} ${it.counts?.ready}`);
+    expect(await ready({})).toEqual(["bob 2", "ann 1", "cy 1"]);
+    expect(await ready({ name: "bob" })).toEqual(["bob 2"]);
+    for (const name of ["cy", "bob"]) await nodes.change(older, name, { case: "pause", value: {} });
+    const { next: cursor } = await nodes.tenants(older, { managed: true, limit: 1 });
+    expect(await ready({ managed: true, cursor })).toEqual(["cy 1"]);
+  });
+
+  test("a job id works at every node", async () => {
+    const [nodes, older, younger] = await Nodes.of();
+    const id = await nodes.cluster.add(older, demand);
+    const outcome = younger.work.waitForJob(id, 15_000);
+    expect(await nodes.value(younger.work.job(id))).toMatchObject({ id, state: "ready" });
+    await nodes.value(younger.work.cancel(id));
+    expect(await nodes.value(outcome)).toMatchObject({ state: "cancelled" });
+  });
+
+  test("a call fails while a known node is silent, and works when that is forgotten", async () => {
+    const [nodes, older, younger] = await Nodes.of();
+    await younger.kill();
+    const away = refusedFor(younger.nodeId, "QUEUE_AWAY");
+    const calls = [
+      older.work.setPaused(demand, true),
+      older.work.jobs(demand, { filter: {}, limit: 10 }),
+    ];
+    expect(await nodes.result(Promise.all(calls))).toMatchObject([away, away]);
+    const erase = { action: "erase", filter: { tenant: "ann" } } as const;
+    await expect(nodes.bulk(older, erase)).rejects.toThrow("web-1 has its own queue");
+    await nodes.cluster.time.elapse(rumorTtlMs);
+    expect(await nodes.bulk(older, erase)).toBe(0);
+  });
+
+  test("a node that starts later gets the pauses and the settings", async () => {
+    const nodes = new Nodes();
+    const older = await nodes.start("web-0");
+    await nodes.value(older.work.setPaused(demand, true));
+    await nodes.change(older, "ann", { case: "configure", value: { weight: 4 } });
+    await nodes.change(older, "bob", { case: "pause", value: { reason: "x", durationMs: 9_000 } });
+    const younger = await nodes.start("web-1");
+    await nodes.gossip(older, younger);
+    expect(reportOf(younger).paused).toBe(true);
+    expect(tenantAt(younger, "ann")).toMatchObject({ settings: { weight: 4 } });
+    const paused = async () => (await nodes.tenants(younger, { name: "bob" })).tenants[0]?.pause;
+    await nodes.leave(older, younger);
+    expect(await paused()).toMatchObject({ reason: "x" });
+    await nodes.cluster.time.elapse(4_000);
+    expect(await paused()).toBeUndefined();
+  });
+});
+
+describe("a manifest with limits or schedules", () => {
+  test.each([limit, { rateLimit: { perTenant: { perSecond: 1, burst: 1 } } }, schedule])(
+    "%j is served only by the older node, with keys, until that has left",
+    async (more) => {
+      const [nodes, older, younger] = await Nodes.of(more);
+      expect(await nodes.add(younger)).toMatchObject(refusedFor(older.nodeId));
+      expect(await nodes.add(older, { idempotencyKey: "a" })).toMatchObject({ ok: true });
+      await nodes.leave(older, younger);
+      expect(await nodes.add(younger, { idempotencyKey: "b" })).toMatchObject({ ok: true });
+    },
+  );
+
+  test("the younger node says why in its log and its report", async () => {
+    const nodes = new Nodes();
+    const error = vi.fn();
+    const older = await nodes.start("web-0", limit);
+    const younger = await nodes.start("web-1", limit, { logger: { ...silentLogger, error } });
+    await nodes.gossip(older, younger);
+    await nodes.gossip(older, younger);
+    const reason = expect.stringContaining("the older node web-0");
+    expect(error.mock.calls).toEqual([[{ demand, reason }, "a Demand is not served"]]);
+    expect([older, younger].map((it) => reportOf(it).notServed)).toEqual([undefined, reason]);
+  });
+
+  test("a younger node yields also if only the older one has the limit", async () => {
+    const nodes = new Nodes();
+    const [older, younger] = [await nodes.start("web-0", limit), await nodes.start("web-1")];
+    await nodes.gossip(older, younger);
+    expect(await nodes.add(younger)).toMatchObject(refusedFor(older.nodeId));
+  });
+
+  test("a schedule runs at one node, and then at its successor", async () => {
+    const [nodes, older, younger] = await Nodes.of(schedule);
+    for (let round = 0; round < 4; round++) {
+      await nodes.cluster.time.elapse(20_000);
+      await nodes.gossip(older, younger);
+    }
+    expect([older, younger].map((it) => reportOf(it).counts.ready)).toEqual([1, 0]);
+    await nodes.leave(older, younger);
+    await nodes.cluster.time.elapse(60_000);
+    expect(reportOf(younger).counts.ready).toBe(1);
+  });
+});
+
+describe("a node that has just started", () => {
+  const spec = { discoveryMs: 1_000 };
+  const request = new Uint8Array();
+
+  test("takes a plain add at once, but decides a key and a pause after discovery", async () => {
+    const nodes = new Nodes();
+    const [older, younger] = [await nodes.start("web-0"), await nodes.start("web-1", {}, spec)];
+    await nodes.cluster.after(younger.work.add(demand, request, {}), 1);
+    const keyed = younger.work.add(demand, request, { idempotencyKey: "a" });
+    const paused = younger.work.setPaused(demand, true);
+    await nodes.gossip(older, younger);
+    expect(await nodes.result(keyed)).toMatchObject(refusedFor(older.nodeId));
+    await nodes.value(paused);
+    expect(reportOf(older).paused).toBe(true);
+  });
+
+  test("keeps the order of its adds if it is alone", async () => {
+    const nodes = new Nodes();
+    const { work } = await nodes.start("web-0", {}, spec);
+    const adds = [{ uniqueKey: "a" }, {}].map((it) => nodes.value(work.add(demand, request, it)));
+    const ids = (await Promise.all(adds)).map(({ id }) => id);
+    const { jobs } = await nodes.value(work.jobs(demand, { filter: {}, limit: 2 }));
+    expect(jobs.map(({ id }) => id)).toEqual(ids);
+  });
+
+  test("takes no job of a Demand with limits that an older node serves", async () => {
+    const nodes = new Nodes();
+    const older = await nodes.start("web-0", limit, spec);
+    const younger = await nodes.start("web-1", limit, spec);
+    const adds = [older, younger].map(({ work }) => work.add(demand, request, {}));
+    await nodes.gossip(older, younger);
+    const expected = [{ ok: true }, refusedFor(older.nodeId)];
+    expect(await nodes.result(Promise.all(adds))).toMatchObject(expected);
+  });
+});
