@@ -94,7 +94,11 @@ export async function askPrimaries<T>(
   await Promise.all(missing.flatMap(({ pods }) => pods).map(ask));
   const unheard = silent.filter(({ pod }) => queues.unheardPods.includes(pod));
   const causes = missing.flatMap((demand) => whyMissing(demand, silent));
-  return { readAtMs, responses, silent: uniqueByPod([...causes, ...unheard]) };
+  const elsewhere = queues.demands.flatMap(({ name, otherQueues = [] }) => {
+    const reason = `it has its own queue of the Demand ${name}, which is shown only there`;
+    return otherQueues.map((pod) => ({ pod, reason }));
+  });
+  return { readAtMs, responses, silent: uniqueByPod([...causes, ...unheard, ...elsewhere]) };
 }
 
 function whyMissing(demand: SourceDemand, silent: Coverage["silent"]): Coverage["silent"] {

@@ -28,13 +28,14 @@ export interface StatusSections {
 /** The result ends in a newline. */
 export function formatStatus({ hosts, ...work }: StatusSections): string {
   const demands = work.demands.map((demand) => {
-    const { name, counts, progress, limited, replication } = demand;
+    const { name, counts, progress, limited, replication, otherQueues } = demand;
     const isKnown = demand.countsUnknown !== true;
     return [
       name,
       ...Object.entries(counts).map(([state, count]) => `${isKnown ? count : "?"} ${state}`),
       isKnown ? formatWorkers(demand) : "? workers",
       ...(replication === undefined ? [] : [formatReplication(replication)]),
+      ...(otherQueues === undefined ? [] : [`without the jobs at ${otherQueues.join(", ")}`]),
       ...(limited === undefined ? [] : [`${limited.jobs} held back by ${limited.by.join(", ")}`]),
       ...(progress === undefined ? [] : [formatProgress(progress)]),
     ];

@@ -53,6 +53,8 @@ export interface DemandSummary {
   /** Only while attempts keep failing. */
   readonly failing?: DemandReport["failing"];
   readonly schedules?: DemandReport["schedules"];
+  /** The other nodes with an own queue of the Demand, whose jobs are not counted. */
+  readonly otherQueues?: DemandReport["otherQueues"];
   /** Absent for a node's own queue. */
   readonly replication?: ReplicationStatus;
 }
@@ -164,6 +166,7 @@ function summaryOf(name: string, reports: readonly DemandReport[]): DemandSummar
     busiestTenants: queue?.busiestTenants,
     failing: queue && isActive(queue) ? queue.failing : undefined,
     schedules,
+    otherQueues: queue?.otherQueues,
   };
 }
 

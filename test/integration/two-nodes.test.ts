@@ -48,6 +48,9 @@ test("two nodes refuse keys, and an erasure at one holds at both", async () => {
   expect(await until(400, () => keyed("a"))).toMatch(/the node b .*`store: Postgres`/);
   expect(await until(400, () => keyed("b"))).toMatch(/the node a .*`store: Postgres`/);
   for (const name of ["a", "b"]) await until(202, () => post(nodes, name, "jobs", ofAnn));
+  expect((await nodes.cli("status a.yaml")).output).toContain("without the jobs at b");
+  const elsewhere = expect.stringContaining("b: it has its own queue of the Demand charges");
+  expect(await nodes.cli("jobs a.yaml")).toEqual({ code: 1, output: elsewhere });
 
   const tenant = { body: { tenant: "ann" } };
   expect(await post(nodes, "a", "tenants/erase", tenant)).toMatchObject({ text: '{"changed":2}' });

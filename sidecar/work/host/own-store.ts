@@ -66,7 +66,11 @@ export class OwnStore extends MemoryStore implements Store {
   }
 
   report(): Partial<DemandReport> {
-    return { notServed: this.#queues?.notServed?.detail };
+    const { all = [], notServed } = this.#queues ?? {};
+    const otherQueues = all
+      .map((it) => it.nodeId)
+      .filter((it) => it !== this.components.self.nodeId);
+    return otherQueues.length === 0 ? {} : { otherQueues, notServed: notServed?.detail };
   }
 
   override async batch(call: BatchCall, contractTag: number): Promise<Result<Batch>> {

@@ -79,6 +79,11 @@ const demandSchema = {
       ...text,
       description: "How many jobs were refused in the last 5 minutes because the queue was full.",
     },
+    otherQueues: {
+      type: "array",
+      description: "The other nodes with an own queue. The numbers leave their jobs out.",
+      items: text,
+    },
     notServed: {
       ...text,
       description: "Why this node takes no jobs: an older one has its own queue of the Demand.",
