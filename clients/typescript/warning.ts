@@ -53,7 +53,9 @@ export type WarningListener = (warning: SdkWarning) => void;
 
 /** The default listener. It prints through `process.emitWarning`. */
 export const emitNodeWarning: WarningListener = (warning) => {
-  const { cause } = warning;
+  // The cause of a node's log entry is its fields, which would print as "[object Object]".
+  const isLogEntry = warning.code === "NODE" && !(warning.cause instanceof Error);
+  const cause = isLogEntry ? undefined : warning.cause;
   process.emitWarning(warning.message, {
     type: "SpillwayWarning",
     code: warning.code,

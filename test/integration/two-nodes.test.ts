@@ -81,6 +81,7 @@ test("a program without a sidecar reaches the queue of another", async () => {
     config.setListen("127.0.0.1:0");
     config.setMulticast("239.255.77.80", ${multicast});
     const charges = new Demand("charges");
+    const limited = new Demand("limited", { maxRunning: { demand: 1 } });
     ${body}`;
   const web = program(`
     await charges.add({}, { tenant: "ann", idempotencyKey: "order-7" });
@@ -90,9 +91,12 @@ test("a program without a sidecar reaches the queue of another", async () => {
     while ((await charges.counts()).ready === 0) await new Promise((it) => setTimeout(it, 50));
     await charges.add({}, { idempotencyKey: "order-7" }).catch((it) => console.log(it.message));
     console.log("erased", (await charges.tenant("ann").erase()).changed);
-    await charges.close();`);
+    await limited.add({}).catch((it) => console.log(it.code));
+    await Promise.all([charges.close(), limited.close()]);`);
   await waitForOutput(nodes.spawn("--input-type=module", "--eval", web), "added");
   const { exited, output } = nodes.spawn("--input-type=module", "--eval", script);
   expect(await exited).toBe(0);
   expect(output()).toMatch(/An idempotency key would hold .*`store: Postgres`.*erased 1/s);
+  expect(output()).toMatch(/SpillwayWarning: a Demand is not served: .*INVALID_ARGUMENT/s);
+  expect(output()).not.toContain("[object Object]");
 });
