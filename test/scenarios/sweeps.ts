@@ -5,7 +5,7 @@ import { addsForm, plainAddsForm, plainAddsOf } from "../../sidecar/work/postgre
 import type { AddOptions } from "../../sidecar/work/core/add-options.ts";
 import { BareDemand } from "./rig/bare-demand.ts";
 import type { Queue } from "./rig/queue.ts";
-import { hourMs, refusalOf, Subject } from "./rig/scenario.ts";
+import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
 
 export const sweeps = new Subject("sweeps", ["sql", "clock", "restart"]);
 
@@ -206,5 +206,36 @@ sweeps.scenario(
     const batchId = "1.parent.0.send";
     expect(await refusalOf(queue.list({ batchId }))).toBe("OUTCOME_DROPPED");
     expect(await queue.ids({ batchId, state: "dead" })).toEqual([]);
+  },
+);
+
+rule("the children of an erased tenant count as cancelled, late ones too", async (bare) => {
+  const adds = (...tenants: string[]) =>
+    JSON.stringify(tenants.map((it) => ({ at: 0, start: 1, length: 2, options: { tenant: it } })));
+  await bare.call("call_batch", "send", false, null, 0, request, adds(tenant), request);
+  await bare.call("set_tombstone", tenant, hourMs);
+  await bare.call("finish_tombstone", tenant);
+  const last = [1, null, adds(tenant, "other"), request];
+  expect(await bare.call("call_batch", "send", false, null, ...last)).toMatchObject({
+    added: 3,
+    cancelled: 2,
+    open: 1,
+  });
+  expect(await bare.column("jobs", "tenant")).toEqual(["other"]);
+});
+
+sweeps.scenario(
+  "a window leaves keys and dead jobs to their rows",
+  { spec: { retention: { maxAge: "1s" }, queue: { maxBytes: "64Ki" } } },
+  async (queue) => {
+    const dead = [];
+    for (let n = 0; n < 8; n++)
+      dead.push(await queue.addEnded({ reject, result: "x".repeat(17_000) }));
+    const id = await queue.addEnded({}, { idempotencyKey: "k" });
+    await queue.until(async () => (await queue.lookup(id)) === undefined);
+    expect(await countOf(queue, "records")).toBe(0);
+    await queue.restart(23 * hourMs);
+    expect(await queue.ids({ state: "dead" })).toEqual(dead);
+    expect(await queue.add({}, { idempotencyKey: "k" })).toBe(id);
   },
 );

@@ -269,3 +269,32 @@ window.scenario(
     expect([idsStarted(queue), queue.events("cancelled")]).toEqual([ids, []]);
   },
 );
+
+for (const add of ["add", "addInSql"] as const) {
+  window.scenario(
+    `${add}: a row moves to the lane of the priority that a later add gives`,
+    async (queue) => {
+      await queue.pause();
+      const priorities = {
+        raised: [0, 9, undefined],
+        reset: [9, 4],
+        kept: [6, undefined],
+        five: [5],
+      };
+      for (const [name, given] of Object.entries(priorities)) {
+        for (const priority of given) {
+          await queue[add](
+            { name },
+            { uniqueKey: name, ...(priority !== undefined && { priority }) },
+          );
+          await queue.wait(300);
+        }
+      }
+      const text = `select priority from spillway.jobs where state = 'ready'
+      and demand = (select id from spillway.demands where name = $1) order by row_id`;
+      expect((await queue.sql(text, queue.name)).map((it) => it.priority)).toEqual([9, 4, 6, 5]);
+      await queue.resume();
+      expect(await queue.firstStarted(4)).toEqual(["raised", "kept", "five", "reset"]);
+    },
+  );
+}

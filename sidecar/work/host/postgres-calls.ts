@@ -6,7 +6,7 @@
 import type { ReadTenants, TenantPage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
-import { type JobInfo, jobStates } from "../core/job.ts";
+import { isFinal, type JobInfo, jobStates } from "../core/job.ts";
 import { droppedChildren, invalidCursor, refused } from "../core/refusal.ts";
 import { noJobs, totalOf } from "../jobs/kinds.ts";
 import type { RowCounts, RowFilter, Upkeep } from "../postgres/index.ts";
@@ -42,9 +42,6 @@ const allSequences = "0.999999999999999";
 /** No statement tests as many rows. */
 const maxCountedRows = 2 ** 30;
 
-/** A list of a batch with one of these states needs the outcomes that go with its record. */
-const droppableStates = new Set<JobFilter["state"]>([undefined, "done", "cancelled", "expired"]);
-
 interface PageRange {
   readonly limit: number;
   readonly after: number;
@@ -59,8 +56,8 @@ export async function listRows(
   page: PageRange,
 ): Promise<Result<JobPage>> {
   const listed = await pageOfRows(host, store, filter, page);
-  const { batch, state } = filter;
-  if (!listed.ok || batch === undefined || !droppableStates.has(state)) return listed;
+  const { batch, state = "done" } = filter;
+  if (!listed.ok || batch === undefined || !isFinal(state)) return listed;
   // The sweep marks a record before it deletes a child, so this must follow the page.
   const isWhole = await store.find((upkeep) => upkeep.hasAllChildren(batch));
   if (!isWhole.ok) return isWhole;
@@ -164,7 +161,6 @@ async function sliceOfRows(host: StoreHost, store: Rows, bulk: Bulk): Promise<Re
     if (!result.ok) return result;
     for (const state of jobStates) slice.counts[state] += result.value.counts[state];
     slice.skipped += result.value.skipped;
-    slice.isFull ||= result.value.isFull;
     return { ok: true, value: slice };
   });
 }
