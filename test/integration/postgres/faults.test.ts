@@ -8,7 +8,7 @@ import { Connection } from "../../../sidecar/work/postgres/connection.ts";
 import { Database } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Json } from "../../support/manifests.ts";
-import { hasPostgres, needsPostgres, PostgresServer } from "../../support/postgres-server.ts";
+import { hasPostgres, needsPostgres, type PostgresServer } from "../../support/postgres-server.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { TorturedDatabase } from "../../torture/postgres-database.ts";
 

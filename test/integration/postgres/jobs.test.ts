@@ -265,7 +265,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     expect(await a.bulk("count", { batch: id })).toBe(3);
   });
 
-  test("an idle batch is reported while it has open rows, and else is deleted in time", async () => {
+  test("an idle batch is reported while it has open rows, and a saved one is deleted in time", async () => {
     const { page, call } = producer("idle");
     const ages = { open: "8 days", saved: "2 hours", unsaved: "2 hours", old: "8 days" };
     for (const [name, age] of Object.entries(ages)) {
@@ -279,7 +279,10 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
       );
     }
     const left = () => sql("select id from spillway.batches where id like '1.idle.%' order by id");
-    await expectSoon(left, [{ id: "1.idle.0.open" }, { id: "1.idle.0.unsaved" }]);
+    await expectSoon(
+      left,
+      ["old", "open", "unsaved"].map((it) => ({ id: `1.idle.0.${it}` })),
+    );
     const stalledBatches = [{ id: "1.idle.0.open", open: 1 }];
     await expectSoon(() => reportOf("idle"), { stalledBatches });
   });

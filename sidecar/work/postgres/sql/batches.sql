@@ -154,7 +154,7 @@ create or replace function spillway.release_batches(demand_id int, outcomes_ms f
   max_rows int) returns int language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  -- Without the record, a frozen attempt of the parent could add the first page again.
+  -- A record stays for at least an hour, or a frozen attempt of its parent could add the first page again.
   rest interval := interval '1 h' - spillway.ms(outcomes_ms);
   b record;
   children bigint[];
@@ -162,7 +162,7 @@ declare
   free bigint[];
   visited int := 0;
 begin
-  for b in select id, released_row_id from spillway.batches
+  for b in select id, released_row_id, moved_at from spillway.batches
     where demand = demand_id and is_saved and moved_at <= t - spillway.ms(outcomes_ms + 1000)
       and not spillway.has_open_rows(demand_id, id)
     order by moved_at limit max_rows for update skip locked
@@ -177,8 +177,8 @@ begin
     perform spillway.expire_rows(free, keys_ms);
     if cardinality(children) = max_rows then
       update spillway.batches set released_row_id = children[max_rows] where demand = demand_id and id = b.id;
-    elsif rest > '0' and b.released_row_id is distinct from :max_bigint then
-      update spillway.batches set released_row_id = :max_bigint, moved_at = t + rest
+    elsif b.moved_at > t - interval '1 h' and b.released_row_id is distinct from :max_bigint then
+      update spillway.batches set released_row_id = :max_bigint, moved_at = moved_at + rest
       where demand = demand_id and id = b.id;
     else
       delete from spillway.batches where demand = demand_id and id = b.id;

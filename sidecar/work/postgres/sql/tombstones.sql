@@ -106,7 +106,9 @@ begin
     if deleted >= max_rows then return deleted; end if;
   end loop;
   foreach own in array due loop
-    delete from spillway.tombstones where demand = demand_id and digest = own and ends_at <= t;
+    -- A load may have read a row that this pass has deleted, and must still find its tombstone.
+    delete from spillway.tombstones
+    where demand = demand_id and digest = own and ends_at <= t and deleted = 0;
     -- The checks meet at whole minutes, so many erasures need no more passes than one.
     update spillway.tombstones
     set checks_at = date_trunc('minute', least(t + (t - set_at), ends_at)) + '1 min'
