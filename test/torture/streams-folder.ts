@@ -32,8 +32,12 @@ export interface StreamsPlan {
   readonly program?: string;
   /** The main file of the sidecars. @default that of this checkout */
   readonly sidecarMain?: string;
+  /** With `sidecarMain`: the built folder whose `spillway up` runs. @default this checkout */
+  readonly upOf?: string;
   /** The database of the queues with `store: Postgres`. */
   readonly postgresUri?: string;
+  /** The specs of further Demands of the producers, by their names. They get no load. */
+  readonly idleDemands?: Readonly<Record<string, object>>;
 }
 
 type Queue = readonly [socketPath: string, demand: string];
@@ -158,6 +162,9 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
     }),
     manifest("Capability", name, "worker", { concurrency: 16 }),
   ]);
+  for (const [name, spec] of Object.entries(plan.idleDemands ?? {})) {
+    manifests.push(manifest("Demand", name, "producer", spec));
+  }
   const apps = ["producer", "worker"].map((name) => ({
     name,
     labels: { app: name },
@@ -169,10 +176,11 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
   const postgres = plan.postgresUri && { uriFile: "db.uri" };
   writeFileSync(join(project, "apps.yaml"), stringify({ postgres, apps }));
   const output = openSync(join(folder, "up.log"), "a");
+  const runUp = join(plan.upOf ?? repository, "test/support/run-up.ts");
   const args =
     sidecarMain === undefined
       ? [join(repository, "dist/cli/main.js"), "up", project]
-      : [join(repository, "test/support/run-up.ts"), project, "--", process.execPath, sidecarMain];
+      : [runUp, project, "--", process.execPath, sidecarMain];
   return spawn(process.execPath, args, {
     env: {
       ...process.env,

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { get, StreamsFolder } from "../../torture/streams-folder.ts";
+import { KeptKeys, keyedDemand } from "./kept-keys.ts";
 import { ShopDatabase } from "./shop-database.ts";
 import { addSleeper, checkSleeper } from "./sleeping-jobs.ts";
 
@@ -29,11 +30,12 @@ const expected = [
 ];
 
 /**
- * The operator is that of this checkout, because it is always upgraded first. Each release's SQL
- * runs before its sidecars start, while an application adds jobs in its transactions.
+ * The operator is that of this checkout, because it is always upgraded first. With a database it is
+ * that of the first release, because a newer `spillway up` would migrate the schema at once. Each
+ * release's SQL runs before its sidecars start, while an application adds jobs in its transactions.
  * @param releases built folders. Everything starts with the first, whose SDK the programs keep.
- * @returns a sentence for each broken rule of streams-check.ts and of sleeping-jobs.ts, and for
- *   each error in the log.
+ * @returns a sentence for each broken rule of streams-check.ts, sleeping-jobs.ts and kept-keys.ts,
+ *   and for each error in the log.
  */
 export async function rollQueues(
   [first, ...later]: readonly [string, ...string[]],
@@ -48,18 +50,21 @@ export async function rollQueues(
   const database = demands.includes("postgres") ? await ShopDatabase.start(first) : undefined;
   const running = new StreamsFolder({
     stores: Object.fromEntries(demands.map((name) => [name, stores[name]])),
-    ...(database && { postgresUri: database.sidecarsUri }),
+    ...(database && { postgresUri: database.sidecarsUri, upOf: first }),
     program,
     sidecarMain,
     pauseMs: 100,
     maxAttempts: 5,
+    idleDemands: keyedDemand,
   });
   try {
     await running.awaitLoad();
     await awaitHealth(running, demands);
     const sleepers = await Promise.all(demands.map((name) => addSleeper(running, name)));
     const refused: string[] = [];
-    for (const release of later) {
+    const keys = new KeptKeys(running);
+    for (const [index, release] of later.entries()) {
+      await keys.add(index);
       refused.push(...((await database?.migrateUnderLoad(release)) ?? []));
       symlinkSync(release, `${current}.new`);
       renameSync(`${current}.new`, current);
@@ -67,6 +72,7 @@ export async function rollQueues(
         await restartSidecar(running, nodeId);
         await awaitHealth(running, demands);
       }
+      refused.push(...(await keys.forgotten(index + 1)));
     }
     const { wrong } = await running.check([]);
     for (const sleeper of sleepers) wrong.push(...(await checkSleeper(running, sleeper)));
@@ -104,7 +110,7 @@ async function restartSidecar(running: StreamsFolder, nodeId: string): Promise<v
  */
 async function awaitHealth(running: StreamsFolder, demands: readonly DemandName[]): Promise<void> {
   const sockets = running.producerSockets();
-  for (const demand of demands.filter((it) => it === "replicated")) {
+  for (const demand of ["keyed", ...demands.filter((it) => it === "replicated")]) {
     const isRedundant = async (): Promise<boolean> => {
       const views = await Promise.all(sockets.map((it) => get(it, `/v1/demands/${demand}`)));
       return views.every(({ replication }) => replication?.isRedundant === true);

@@ -20,10 +20,12 @@ beforeAll(() => void buildRevision(baseRevision, base));
 afterAll(() => rmSync(base, { recursive: true }));
 
 describe("an upgrade and a rollback under load", () => {
-  test("lose and double no job, and repeat no step of a sleeping job", async () => {
-    const demands = ["replicated", "postgres"] as const;
-    expect(await rollQueues([base, head, base], { demands })).toEqual([]);
-  });
+  test.each(["replicated", "postgres"] as const)(
+    "lose and double no job, forget no key, and repeat no step of a sleeping job: %s",
+    async (demand) => {
+      expect(await rollQueues([base, head, base], { demands: [demand] })).toEqual([]);
+    },
+  );
 
   test("fail no add and lose no job if the schema gets a column, an index and an argument", async () => {
     const next = build(copyWithNextSchema(temporaryFolder()));
