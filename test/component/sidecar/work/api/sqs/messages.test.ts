@@ -62,8 +62,7 @@ describe("a message", () => {
 
   test("of a small group does not wait behind a large group", async () => {
     const rig = await SqsRig.start();
-    for (const it of "aaaaab")
-      await rig.send(it, { MessageGroupId: it, MessageDeduplicationId: it });
+    for (const it of "aaaaab") await rig.send(it, { MessageGroupId: it });
     const messages = await rig.receive({ MaxNumberOfMessages: 3 });
     expect(messages.map(({ Body }) => Body).sort()).toEqual(["a", "a", "b"]);
   });
@@ -173,7 +172,7 @@ describe("a FIFO queue", () => {
 
   test("reports its counts, and asks clients for deduplication ids", async () => {
     const rig = await SqsRig.start("a.fifo");
-    for (const it of "abc") await rig.send(it, { MessageGroupId: it });
+    for (const it of "abc") await rig.send(it, { MessageGroupId: it, MessageDeduplicationId: it });
     await rig.receiveOne();
     const response = await rig.sqs.getQueueAttributes({ ...rig.url, AttributeNames: ["All"] });
     expect(response.Attributes).toMatchObject({
