@@ -59,7 +59,7 @@ const tables = "jobs batches records tombstones terms demands uptime"
   .join();
 const analyze = `analyze ${tables}`;
 const vacuum = `vacuum analyze ${tables}`;
-/** The saved records have no open rows. That with children is due only for a sweep without an age. */
+/** A saved record with held children, which is due only for a sweep without an age. */
 const ended = `insert into spillway.batches (demand, id, is_saved, moved_at)
     values (1, 'ended', true, now() - interval '1 min');
   update spillway.jobs set batch = 'ended', state_at = 'infinity' where row_id between 4101 and 4108`;
