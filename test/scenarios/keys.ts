@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { hourMs, refusalOf, Subject } from "./rig/scenario.ts";
 
-export const keys = new Subject("keys", ["merged adds"]);
+export const keys = new Subject("keys");
 
 keys.scenario("an idempotency key gives the same id, and the job runs once", async (queue) => {
   const again = () => queue.add({ result: 1 }, { idempotencyKey: "same" });

@@ -25,6 +25,8 @@ lifetimes.scenario(
     await queue.until(async () => Object.keys(await queue.counts()).length === 0);
     expect(await refusalOf(queue.list({ batchId }))).toBe("OUTCOME_DROPPED");
     expect(await queue.ids({ batchId, state: "dead" })).toEqual([]);
+    await queue.cancelMany({ batchId });
+    expect(await refusalOf(queue.list({ batchId }))).toBe("OUTCOME_DROPPED");
   },
 );
 

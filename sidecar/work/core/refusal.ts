@@ -53,24 +53,6 @@ export function removedDemand(name: string): WorkRefusal {
   return { code: "UNKNOWN_DEMAND", detail };
 }
 
-/** The refusal of an add whose tenant has a tombstone. ../host/erasure.ts explains those. */
-export const erasedTenant: WorkRefusal = {
-  code: "TENANT_ERASED",
-  detail:
-    "The job's tenant was erased in the last 24 hours, so nothing was added. Drop the job, or " +
-    "resume the tenant if it has come back.",
-};
-
-/** The refusal of a list by a batch's id that would lack some of its jobs. */
-export const droppedChildren: WorkRefusal = {
-  code: "OUTCOME_DROPPED",
-  detail:
-    "The queue no longer has all outcomes of this batch, or has never had the batch. Outcomes " +
-    "stay until `retention.maxAge` after the parent has the batch's result, if they fit " +
-    "`retention.maxBytes` and the memory. Raise these, or let the children store their results. " +
-    "A list of its dead or open jobs still works.",
-};
-
 /** Expected refusals are returned, not thrown. */
 export type WorkResult<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly refusal: WorkRefusal };

@@ -1,6 +1,7 @@
 /**
  * Decides whose outcome is evicted when a limit is exceeded, and whose dead job or idempotency key
- * if the manifest limits their number. The tenant that has most loses its oldest, so a flood evicts only its own.
+ * if the manifest limits their number. The tenant that has most loses its oldest, so a flood
+ * evicts only its own.
  *
  * That holds only while the tenant has over a tenth of the limit. Otherwise the oldest of all is
  * evicted. Without this exception, many small tenants that have long been idle would fill the
@@ -11,7 +12,7 @@ import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 
 /**
  * Outcomes and keys are evicted together, once they exceed their limit by this share of it, or no
- * outcome has come for this long. Otherwise each would cause a tick, and a round trip to the backup.
+ * outcome has come for this long. Otherwise each would cost a tick and a trip to the backup.
  */
 export const evictionBatch = { share: 0.01, delayMs: 1_000 } as const;
 

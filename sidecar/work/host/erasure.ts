@@ -8,10 +8,10 @@
  *    the tenant "". There is no third, or a program that goes on adding those would never be done.
  * 4. The tombstone is renewed, and the tenant's record is removed.
  *
- * **The tombstone** has a hash of the name, and lasts 24 hours or until the tenant is resumed. A job
- * that still runs, a worker that was cut off, or a late webhook would otherwise bring the tenant
- * back. Meanwhile its adds are refused, and its jobs in a page count as cancelled. The tenant ""
- * gets none, because it stands for all jobs without a tenant.
+ * **The tombstone** has a hash of the name, and lasts 24 hours or until the tenant is resumed. A
+ * job that still runs, a worker that was cut off, or a late webhook would otherwise bring the
+ * tenant back. Meanwhile its adds are refused, and its jobs in a page count as cancelled. The
+ * tenant "" gets none, because it stands for all jobs without a tenant.
  *
  * The receipts of its adds stay for their time, so that a repeat brings nothing back. They have
  * neither its name nor its data.

@@ -1,12 +1,7 @@
 /** The charges of all Demands of a node, and their limit. core/memory-charge.ts explains them. */
 import { type MemoryLimits, thresholds } from "../../../runtime/process/memory-alarm.ts";
-import {
-  addCharges,
-  type Charge,
-  mayNeedEviction,
-  noCharge,
-  type PodMemory,
-} from "../core/memory-charge.ts";
+import { addCharges, type Charge, noCharge, type PodMemory } from "../core/memory-charge.ts";
+import { mayNeedEviction } from "../jobs/memory-pressure.ts";
 import { FillBudget } from "../replication/index.ts";
 import type { HostComponents } from "./host-components.ts";
 

@@ -6,8 +6,9 @@
 import type { ReadTenants, TenantPage } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { apiLimits } from "../../http/limits.ts";
 import type { Result } from "../../refusals/refusal.ts";
-import { isFinal, type JobInfo, jobStates } from "../core/job.ts";
-import { droppedChildren, invalidCursor, refused } from "../core/refusal.ts";
+import { type JobInfo, jobStates } from "../core/job.ts";
+import { invalidCursor, refused } from "../core/refusal.ts";
+import { droppedChildren, listedBatch } from "../jobs/batch-lists.ts";
 import { noJobs, totalOf } from "../jobs/kinds.ts";
 import type { RowCounts, RowFilter, Upkeep } from "../postgres/index.ts";
 import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
@@ -56,8 +57,8 @@ export async function listRows(
   page: PageRange,
 ): Promise<Result<JobPage>> {
   const listed = await pageOfRows(host, store, filter, page);
-  const { batch, state = "done" } = filter;
-  if (!listed.ok || batch === undefined || !isFinal(state)) return listed;
+  const batch = listedBatch(filter);
+  if (!listed.ok || batch === undefined) return listed;
   // The sweep marks a record before it deletes a child, so this must follow the page.
   const isWhole = await store.find((upkeep) => upkeep.hasAllChildren(batch));
   if (!isWhole.ok) return isWhole;

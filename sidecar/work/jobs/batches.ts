@@ -264,7 +264,9 @@ export class Batches {
 
   /** Whether the queue has the outcome of each job of the batch that was not discarded. */
   hasAllOutcomes(id: string): boolean {
-    return this.#recorded(id)?.hasDropped === false;
+    const batch = this.#recorded(id);
+    // A record without pages may have been made by the cancellation of a forgotten batch.
+    return batch?.hasDropped === false && batch.state.pages > 0;
   }
 
   /** Lets the record of a job's batch hold its outcome. @returns false if there is none. */

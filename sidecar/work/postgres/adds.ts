@@ -4,7 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { type JobState, jobStates } from "../core/job.ts";
-import { erasedTenant, refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import { refused, type WorkRefusal, type WorkResult } from "../core/refusal.ts";
+import { erasedTenant } from "../core/tombstone.ts";
 import { StatementSize } from "../window/index.ts";
 import { type Inserted, plainAddsOf, type RowAdd } from "./add-statement.ts";
 import type { Time } from "./connection.ts";

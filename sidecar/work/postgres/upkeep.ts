@@ -6,7 +6,7 @@ import type { Timers } from "../../../runtime/index.ts";
 import type { Clock, Random } from "../../../runtime/pure/ports.ts";
 import type { DatabaseAudit } from "../../reports/demand-report.ts";
 import { type JobState, jobStates } from "../core/job.ts";
-import { tombstoneLifetimeMs } from "../core/limits.ts";
+import { tombstoneLifetimeMs } from "../core/tombstone.ts";
 import { stalledLimits } from "../jobs/batches.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";

@@ -9,7 +9,8 @@
  */
 import { TenantUsage, usedShareOf } from "../../../runtime/pure/tenant-room.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
-import { exemptLimits, type Growth, leastOutcomeShare } from "../core/memory-charge.ts";
+import { exemptLimits, type Growth } from "../core/memory-charge.ts";
+import { leastOutcomeShare } from "../jobs/memory-pressure.ts";
 import { fullRetryMs, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandState } from "./demand-state.ts";
 

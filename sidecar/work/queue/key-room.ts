@@ -1,9 +1,9 @@
 /**
  * Decides whether a queue has room for another idempotency key (../jobs/keys/retained-keys.ts).
  *
- * The keys of all Demands of a pod may take five twelfths of its memory for queues. The Demands share
- * that as tenants share a queue (runtime/pure/tenant-room.ts), and the tenants of a Demand share
- * its part in the same way. So a lone tenant of a default sidecar holds just over a million.
+ * The keys of all Demands of a pod may take five twelfths of its memory for queues. The Demands
+ * share that as tenants share a queue (runtime/pure/tenant-room.ts), and the tenants of a Demand
+ * share its part in the same way. So a lone tenant of a default sidecar holds just over a million.
  */
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
 import {

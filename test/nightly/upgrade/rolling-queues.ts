@@ -20,6 +20,8 @@ interface RollOptions {
 }
 
 const expected = [
+  // The release before cannot read hashed keys, so it knows only those of retained jobs.
+  /^release 2 has forgotten ended-/,
   /\.sidecar ended \(exit code 0\)/,
   // These programs outlive their sidecar, which acknowledges no add while it stops.
   / was refused: DRAINING$/,

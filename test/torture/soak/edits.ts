@@ -55,7 +55,7 @@ const loweredLimits = [
   lowered("sidecar/sessions/store/record-file.ts", "maxAbsentKeys = 4_096", 256),
   lowered("sidecar/work/host/capability-host.ts", "maxEndedLeases = 1_000", 20),
   {
-    file: "sidecar/work/core/limits.ts",
+    file: "sidecar/work/core/tombstone.ts",
     from: "tombstoneLifetimeMs = 24 * 3_600_000",
     to: "tombstoneLifetimeMs = 20_000",
   },

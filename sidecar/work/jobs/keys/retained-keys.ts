@@ -13,7 +13,8 @@
  * **Tombstones** are a third set, with one entry for each erased tenant (../../host/erasure.ts).
  */
 import type { AddOptions } from "../../core/add-options.ts";
-import { keyWindowMs, tombstoneLifetimeMs } from "../../core/limits.ts";
+import { keyWindowMs } from "../../core/add-options.ts";
+import { tombstoneLifetimeMs } from "../../core/tombstone.ts";
 import { addCharges, type Charge } from "../../core/memory-charge.ts";
 import type { DemandComponents } from "../../core/ports.ts";
 import { evictionBatch, hasUnprotectedShare } from "../../core/retention-shares.ts";

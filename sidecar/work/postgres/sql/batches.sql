@@ -46,7 +46,9 @@ create or replace function spillway.has_all_children(demand_id int, batch_id tex
 language plpgsql stable as $$
 begin
   return exists (select from spillway.batches
-    where demand = demand_id and id = batch_id and released_row_id is null);
+    where demand = demand_id and id = batch_id and released_row_id is null
+      -- A record without pages may have been made by the cancellation of a forgotten batch.
+      and pages > 0);
 end $$;
 
 -- The parent's row. The job of another Demand may be in another database, so its whole id must match.

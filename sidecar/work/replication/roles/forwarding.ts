@@ -1,7 +1,8 @@
 /** The two roles outside the term. */
 import type { Changes } from "../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import type { Term } from "../../../terms/queue-term.ts";
-import { exceedsReserve, noCharge } from "../../core/memory-charge.ts";
+import { noCharge } from "../../core/memory-charge.ts";
+import { exceedsReserve } from "../../jobs/memory-pressure.ts";
 import { chargeToMessage } from "../pod-messages.ts";
 import { probeAfterMs } from "../pod-state.ts";
 import { Replica } from "../replica.ts";

@@ -1,6 +1,7 @@
 /** A queue accepts only what it can hand over. */
 import { describe, expect, test } from "vitest";
-import { exceedsReserve, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { exceedsReserve } from "../../../../../sidecar/work/jobs/memory-pressure.ts";
 import { chargeLimit } from "../../../../../sidecar/work/host/memory-ledger.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { NodeCluster } from "../../../../support/node-cluster.ts";

@@ -1,11 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  addCharges,
-  chargeOf,
-  mayNeedEviction,
-  noCharge,
-} from "../../../../../sidecar/work/core/memory-charge.ts";
+import { addCharges, chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
+import { mayNeedEviction } from "../../../../../sidecar/work/jobs/memory-pressure.ts";
 import { addPage, callBatch } from "../batch-pages.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { FailingOver, recordsOf, restoreAtOnce } from "../queue-steps.ts";
