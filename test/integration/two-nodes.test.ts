@@ -61,7 +61,7 @@ test("two nodes refuse keys, and an erasure at one holds at both", async () => {
 
 test("the younger node leaves a Demand with limits to the older one, until that stops", async () => {
   const nodes = await startTwo({ maxRunning: { demand: 1 } });
-  const reason = "The node b does not serve the Demand charges, because the older node a";
+  const reason = "The node b does not serve the Demand charges, because the node a has an older";
   await waitForOutput(nodes.node("b"), reason);
   expect((await post(nodes, "b", "jobs")).text).toContain(reason);
   expect((await nodes.cli("status b.yaml")).output).toContain("does not serve the Demand");
@@ -85,6 +85,7 @@ test("a program without a sidecar reaches the queue of another", async () => {
     ${body}`;
   const web = program(`
     await charges.add({}, { tenant: "ann", idempotencyKey: "order-7" });
+    await limited.add({});
     console.log("added");
     setInterval(() => {}, 1000);`);
   const script = program(`

@@ -17,6 +17,7 @@ import type { Store, StoreHost } from "./store.ts";
 export class OwnStore extends MemoryStore implements Store {
   readonly pod: OwnPod;
   readonly isShared = false;
+  readonly sinceEpochMs = Math.round(this.components.wallClock.nowEpochMs());
   protected readonly hasSuccessor = false;
   readonly #idIssuer: JobIdIssuer;
   #queues: OwnQueues | undefined;
@@ -45,7 +46,9 @@ export class OwnStore extends MemoryStore implements Store {
     const { self, logger } = this.components;
     const { name: demand, options, contract } = this.host.prepared();
     const [wasServed, before] = [this.#isServed, this.#queues?.notServed];
-    this.#queues = new OwnQueues(demand, { ...self, isExclusive: isExclusive(options) }, others);
+    const { sinceEpochMs } = this;
+    const own = { nodeId: self.nodeId, sinceEpochMs, isExclusive: isExclusive(options) };
+    this.#queues = new OwnQueues(demand, own, others);
     const reason = this.#queues.notServed?.detail;
     if (reason !== undefined && before === undefined) {
       logger.error({ demand, reason }, "a Demand is not served");

@@ -17,11 +17,16 @@ import { replicationService } from "../host/pod-channels.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { type OtherQueue, QueueClient, queuesService } from "./queue-client.ts";
 
+/** Another pod of a Demand. */
+export interface OtherPod extends AnnouncedQueue {
+  readonly incarnation?: number | undefined;
+}
+
 export interface QueuePeersComponents
   extends Pick<HostComponents, "self" | "clock" | "wallClock" | "timers" | "logger"> {
   readonly neighbourhood: Pick<Neighbourhood, "channels" | "want">;
   /** The other pods that have a queue of each Demand, by its name. */
-  readonly queues: () => ReadonlyMap<string, readonly AnnouncedQueue[]>;
+  readonly queues: () => ReadonlyMap<string, readonly OtherPod[]>;
   /** How long discovery needs after the start to find the other own queues. @default no time */
   readonly discoveryMs?: number | undefined;
 }
@@ -54,7 +59,7 @@ export class QueuePeers {
    */
   readonly #leaving = new Map<OtherQueue, () => void>();
   /** The other pods of each Demand, as of the last `refresh`. */
-  readonly #pods = new Map<string, readonly AnnouncedQueue[]>();
+  readonly #pods = new Map<string, readonly OtherPod[]>();
   #cancelSweep: (() => void) | undefined;
   /** Resolves, and is removed, when `discoveryMs` has passed. */
   #discovery: PromiseWithResolvers<void> | undefined;
@@ -127,7 +132,7 @@ export class QueuePeers {
     this.#discovery = undefined;
   }
 
-  #followOwnQueues(demand: string, others: readonly AnnouncedQueue[]): void {
+  #followOwnQueues(demand: string, others: readonly OtherPod[]): void {
     const { self, wallClock, logger } = this.#components;
     const host = this.#demands.hosts.get(demand);
     const store = host?.ownStore;
@@ -144,7 +149,7 @@ export class QueuePeers {
     }
   }
 
-  #noteLeaving(demand: string, staying: readonly AnnouncedQueue[]): void {
+  #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
     const connected = new Set<NodeId>();
     const term = this.#demands.hosts.get(demand)?.term;
     for (const member of [term?.primary, term?.backup]) if (member) connected.add(member.nodeId);
@@ -229,10 +234,7 @@ export class QueuePeers {
   }
 }
 
-function isSamePods(
-  before: readonly AnnouncedQueue[] | undefined,
-  now: readonly AnnouncedQueue[],
-): boolean {
+function isSamePods(before: readonly OtherPod[] | undefined, now: readonly OtherPod[]): boolean {
   const incarnations = new Map(before?.map(({ nodeId, incarnation }) => [nodeId, incarnation]));
   return (
     before !== undefined &&

@@ -12,8 +12,9 @@
  *   Only the oldest node *serves* it. The others refuse all adds, and run no schedules. They finish
  *   the jobs that they took before they knew, and the oldest of them takes over when it is left.
  *
- * **Age** is the incarnation and then the node id. All nodes compare the same numbers, so they
- * agree even if their clocks do not.
+ * **Age** is that of the queue, because an old process may open a Demand late, and must not
+ * displace a queue that has keys. All nodes compare the same announced times, so they agree even if
+ * their clocks do not.
  *
  * **Failures.** A node learns of the others from discovery, and waits for that after its start. It
  * forgets a node that says goodbye, or that has been silent for 25 s: the queue of a crashed node
@@ -28,7 +29,8 @@ import type { DemandOptions } from "../jobs/demand-options.ts";
 /** A queue, as its node announces it. */
 export interface AnnouncedQueue {
   readonly nodeId: NodeId;
-  readonly incarnation?: number | undefined;
+  /** When it began, by its node's clock. */
+  readonly sinceEpochMs: number;
   readonly isExclusive: boolean;
 }
 
@@ -39,9 +41,9 @@ export function isExclusive({ maxRunning, rateLimit, schedules = [] }: DemandOpt
   return schedules.length > 0 || limits.some((it) => it !== undefined);
 }
 
-/** Identifies a queue. That of an older node sorts first. */
-export function queueKey({ nodeId, incarnation = 0 }: AnnouncedQueue): string {
-  return `${incarnation.toString(36).padStart(11, "0")}.${nodeId}`;
+/** Identifies a queue. An older one sorts first. */
+export function queueKey({ nodeId, sinceEpochMs }: AnnouncedQueue): string {
+  return `${sinceEpochMs.toString(36).padStart(11, "0")}.${nodeId}`;
 }
 
 /** The queues of a Demand that one node knows at one moment. */
@@ -64,8 +66,8 @@ export class OwnQueues {
     this.notServed =
       serving &&
       invalid(
-        `The node ${own.nodeId} does not serve the Demand ${demand}, because the older node ` +
-          `${serving.nodeId} has a queue of it, and its limits or schedules need a single one. ` +
+        `The node ${own.nodeId} does not serve the Demand ${demand}, because the node ` +
+          `${serving.nodeId} has an older queue of it, and its limits or schedules need a single one. ` +
           `Add jobs there, or stop that node. ${remedy}`,
       );
   }

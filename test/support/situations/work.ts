@@ -296,16 +296,6 @@ const attempts: readonly Situation[] = [
     reproducedBy: "folder",
   },
   {
-    name: "second-node",
-    what: "Two nodes of `spillway run` have a Demand in `Memory` with limits or schedules. The younger one refuses its adds.",
-    says: { status: ["DEMAND_UNSERVED", "does not serve the Demand"] },
-    next: "Give the Demand to [one node](../jobs/queues.md#several-processes-with-one-demand), or use `store: Postgres`.",
-    reproducedBy: {
-      file: "test/integration/two-nodes.test.ts",
-      test: "the younger node leaves a Demand with limits to the older one, until that stops",
-    },
-  },
-  {
     name: "walled",
     what: "Sidecars cannot connect to the pod that has the queue, although it runs.",
     says: {

@@ -213,7 +213,8 @@ export type DemandSummary = Message<"spillway.discovery.v1.DemandSummary"> & {
   isReplicated: boolean;
 
   /**
-   * Only at that primary: see spillway.queues.v1.Term.queue_id.
+   * At that primary: see spillway.queues.v1.Term.queue_id. For an own queue: when it began, in ms
+   * since 1970.
    *
    * @generated from field: double queue_id = 7;
    */

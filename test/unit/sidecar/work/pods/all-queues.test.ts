@@ -264,7 +264,7 @@ describe("a manifest with limits or schedules", () => {
     const younger = await nodes.start("web-1", limit, { logger: { ...silentLogger, error } });
     await nodes.gossip(older, younger);
     await nodes.gossip(older, younger);
-    const reason = expect.stringContaining("the older node web-0");
+    const reason = expect.stringContaining("the node web-0 has an older queue");
     expect(error.mock.calls).toEqual([[{ demand, reason }, "a Demand is not served"]]);
     expect([older, younger].map((it) => reportOf(it).notServed)).toEqual([undefined, reason]);
   });
@@ -274,6 +274,17 @@ describe("a manifest with limits or schedules", () => {
     const [older, younger] = [await nodes.start("web-0", limit), await nodes.start("web-1")];
     await nodes.gossip(older, younger);
     expect(await nodes.add(younger)).toMatchObject(refusedFor(older.nodeId));
+  });
+
+  test("an older process that opens the Demand later displaces nobody", async () => {
+    const nodes = new Nodes();
+    const late = await nodes.start("web-0", limit, { demands: [] });
+    const serving = await nodes.start("web-1", limit);
+    late.configure({ demands: [{ name: demand, more: limit }] });
+    await nodes.cluster.time.elapse(50);
+    await nodes.gossip(late, serving);
+    expect(await nodes.add(late)).toMatchObject(refusedFor(serving.nodeId));
+    expect(await nodes.add(serving, { idempotencyKey: "a" })).toMatchObject({ ok: true });
   });
 
   test("a schedule runs at one node, and then at its successor", async () => {
