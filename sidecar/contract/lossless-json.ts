@@ -10,8 +10,10 @@ import { errorAt, PayloadError } from "./payload-rules.ts";
 export class JsonLossError extends Error {}
 
 /** JSON has none of the content of these built-in types. They are matched by tag, in any realm. */
-const opaqueTag =
-  /^((Weak)?(Map|Set)|.*(Iterator|Generator|ArrayBuffer)|DataView|Blob|File|Promise|RegExp|Error|Headers|FormData|URLSearchParams)$/;
+const opaqueTag = new RegExp(
+  "^((Weak)?(Map|Set)|.*(Iterator|Generator|ArrayBuffer)|DataView|Blob|File|" +
+    "Promise|RegExp|Error|Headers|FormData|URLSearchParams)$",
+);
 
 /** Every integer with fewer digits is a safe one. */
 const unsafeDigits = 16;
@@ -52,7 +54,8 @@ export function parseLosslessJson(json: Uint8Array): unknown {
   const loss = findLoss(parsed);
   if (loss === undefined) return parsed;
   throw new JsonLossError(
-    `${subjectOf(loss)} is an integer beyond 2^53, which JavaScript would round. Send it as a string`,
+    `${subjectOf(loss)} is an integer beyond 2^53, which JavaScript would round. ` +
+      "Send it as a string",
   );
 }
 

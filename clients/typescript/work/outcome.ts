@@ -13,7 +13,7 @@ export interface ApplicationError {
   readonly message: string;
   /** True if all attempts failed, false if the worker rejected the job. */
   readonly retryable: boolean;
-  /** The `details` of the worker's error, if any. It is their JSON text if an integer is too long. */
+  /** The `details` of the worker's error, if any. They stay text if an integer would change. */
   readonly details: unknown;
 }
 
