@@ -16,6 +16,10 @@ import {
   type TenantPage,
   type TenantStatus,
 } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import {
+  type KeyBlockRecord,
+  TombstonesSchema,
+} from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { WallClock } from "../../../runtime/index.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
@@ -30,6 +34,9 @@ import { sliceMessage } from "../wire/call-messages.ts";
 export type CallAt = <C extends Call>(nodeId: NodeId, call: C) => Promise<CallResult<C["case"]>>;
 
 const separator = "~";
+
+/** They take at most 256 KiB. */
+const blocksPerCall = 64;
 
 /** @returns undefined if the call concerns only one queue. */
 export function callAll(
@@ -63,14 +70,21 @@ export function callAll(
 }
 
 /**
- * Gives a new queue the pauses and the tenants' settings that calls have left in an older one.
+ * Gives a new queue the tombstones, pauses and settings that calls have left in an older one.
+ * @param tombstones those of the older one.
  * @returns whether it has got all.
  */
 export async function passOn(
   { from, to }: { readonly from: NodeId; readonly to: NodeId },
+  tombstones: readonly KeyBlockRecord[],
   at: CallAt,
   wallClock: WallClock,
 ): Promise<boolean> {
+  for (let first = 0; first < tombstones.length; first += blocksPerCall) {
+    const blocks = tombstones.slice(first, first + blocksPerCall);
+    const value = create(TombstonesSchema, { blocks });
+    if (!(await at(to, { case: "adoptTombstones", value })).ok) return false;
+  }
   const report = await at(from, { case: "describe", value: true });
   const isPaused = report.ok && report.value.pauses?.some(({ by }) => by === "call");
   if (isPaused && !(await at(to, { case: "setPaused", value: true })).ok) return false;

@@ -133,7 +133,7 @@ export class QueuePeers {
   }
 
   #followOwnQueues(demand: string, others: readonly OtherPod[]): void {
-    const { self, wallClock, logger } = this.#components;
+    const { self, clock, wallClock, logger } = this.#components;
     const host = this.#demands.hosts.get(demand);
     const store = host?.ownStore;
     if (host === undefined || store === undefined || this.#discovery !== undefined) return;
@@ -141,11 +141,14 @@ export class QueuePeers {
     store.setOthers(others);
     if (store.queues?.all[0]?.nodeId !== self.nodeId) return;
     for (const { nodeId: to } of others.filter((it) => !known.has(queueKey(it)))) {
-      void passOn({ from: self.nodeId, to }, this.calls.at(host), wallClock).then((isDone) => {
-        if (isDone) return;
-        const message = "another node has not got this queue's pauses and settings of tenants";
-        logger.warn({ demand, peer: to }, message);
-      });
+      const tombstones = host.queue.tombstones(clock.nowMs());
+      void passOn({ from: self.nodeId, to }, tombstones, this.calls.at(host), wallClock).then(
+        (isDone) => {
+          if (isDone) return;
+          const message = "another node has not got this queue's tombstones, pauses and settings";
+          logger.warn({ demand, peer: to }, message);
+        },
+      );
     }
   }
 

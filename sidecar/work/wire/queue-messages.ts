@@ -24,7 +24,7 @@ import { reasonCodes } from "../service/reason-code.ts";
 import type { Call, CallResult, ExplanationView } from "../service/calls.ts";
 import { jobMessageOf, jobOfMessage } from "../queue/job-record.ts";
 import { tryDecode } from "./try-decode.ts";
-import { isValidInfo } from "./record-codec.ts";
+import { isValidInfo, isValidKeyBlock } from "./record-codec.ts";
 
 const payloads = new SlabAllocator();
 
@@ -51,7 +51,10 @@ export function encodeResponse(call: bigint, kind: QueueResponse): Uint8Array {
 
 /** @returns undefined if the request is malformed or has values out of range. */
 export function decodeRequest(bytes: Uint8Array): ToQueue | undefined {
-  return toQueueCodec.tryDecode(bytes, payloads);
+  const message = toQueueCodec.tryDecode(bytes, payloads);
+  const { kind } = message ?? {};
+  const isValid = kind?.case !== "adoptTombstones" || kind.value.blocks.every(isValidKeyBlock);
+  return isValid ? message : undefined;
 }
 
 /** @returns undefined if the response is malformed or has values out of range. */

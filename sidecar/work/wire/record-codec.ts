@@ -82,7 +82,12 @@ function isValidKind({ case: kind, value }: QueueRecord["kind"]): boolean {
   }
 }
 
-function isValidKeyBlock({ set, entries, idPrefixes, startedMsAgo }: KeyBlockRecord): boolean {
+export function isValidKeyBlock({
+  set,
+  entries,
+  idPrefixes,
+  startedMsAgo,
+}: KeyBlockRecord): boolean {
   const size = entries.length / blockLayout.entryBytes;
   return (
     Number.isInteger(size) &&

@@ -155,7 +155,7 @@ export class KeyBlock implements Recorded, Linked<KeyBlock> {
     this.#view = new DataView(kept.buffer);
   }
 
-  record(nowMs: number): QueueRecord {
+  record(nowMs: number): QueueRecord & { readonly case: "keyBlock" } {
     const value: RecordOf<"keyBlock"> = {
       $typeName: "spillway.queues.v1.KeyBlockRecord",
       set: this.#set,

@@ -7,7 +7,7 @@
 import { ChurnMap } from "../../../../runtime/pure/collections/churn-map.ts";
 import { LinkedList } from "../../../../runtime/pure/collections/linked-list.ts";
 import { type Charge, chargeOf, recordBytes } from "../../core/memory-charge.ts";
-import type { RecordOf, RestoredRecord, StateRecords } from "../state-records.ts";
+import type { RecordOf, StateRecords } from "../state-records.ts";
 import { blockLayout, type Hash, KeyBlock, type KeyEntry, wordOf } from "./key-block.ts";
 
 /** Expired blocks are deleted this much later, so that they need few ticks of their own. */
@@ -25,7 +25,7 @@ export interface TenantKeys {
 }
 
 export class KeySet {
-  readonly #name: string;
+  readonly name: string;
   readonly #records: StateRecords;
   readonly #byAge = new LinkedList<KeyBlock>();
   readonly #byNumber: (KeyBlock | undefined)[] = [];
@@ -41,7 +41,7 @@ export class KeySet {
 
   /** @param name tells its records from those of the queue's other sets. */
   constructor(name: string, records: StateRecords) {
-    this.#name = name;
+    this.name = name;
     this.#records = records;
   }
 
@@ -90,7 +90,7 @@ export class KeySet {
     const block =
       this.#newest?.hasRoom === true
         ? this.#newest
-        : this.#link(new KeyBlock(this.#name, entry.addedAtMs));
+        : this.#link(new KeyBlock(this.name, entry.addedAtMs));
     this.#blockBytes -= block.sizeBytes;
     block.append(hash, entry);
     this.#blockBytes += block.sizeBytes;
@@ -100,20 +100,30 @@ export class KeySet {
     this.#resize();
   }
 
-  restore({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"keyBlock">>): void {
-    const block = new KeyBlock(this.#name, recordedAtMs - record.startedMsAgo, record);
+  /** The records of its blocks, the oldest first. */
+  *records(nowMs: number): Generator<RecordOf<"keyBlock">> {
+    for (let block = this.#byAge.peek(); block !== undefined; block = block.newer) {
+      yield block.record(nowMs).value;
+    }
+  }
+
+  /** @param sequence is absent if the record is that of another queue. */
+  restore(record: RecordOf<"keyBlock">, recordedAtMs: number, sequence?: number): void {
+    const block = new KeyBlock(this.name, recordedAtMs - record.startedMsAgo, record);
     for (let index = 0; index < block.size; index++) this.#count(block.tenantTag(index), 1);
     this.#resize();
     this.#link(block).sequence = this.#records.put(block, sequence);
     for (let index = 0; index < block.size; index++) this.#index(block, index);
   }
 
-  /** @returns whether it had the key from an add after `sinceMs`. */
-  delete(hash: Hash, sinceMs: number): boolean {
-    const address = this.#addressOf(hash, sinceMs);
-    const block = this.#blockAt(address);
-    if (block !== undefined) this.#remove(block, [indexAt(address)]);
-    return block !== undefined;
+  /** Deletes every entry of a key, also those that have expired. */
+  delete(hash: Hash): void {
+    for (;;) {
+      const address = this.#addressOf(hash, -Infinity);
+      const block = this.#blockAt(address);
+      if (block === undefined) return;
+      this.#remove(block, [indexAt(address)]);
+    }
   }
 
   /** Deletes the `most` oldest keys of a tenant, or without a tag those of all. */

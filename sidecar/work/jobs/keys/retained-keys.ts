@@ -106,8 +106,7 @@ export class RetainedKeys {
 
   /** Frees the key of a job that is discarded. */
   delete(keyed: Keyed): void {
-    // An expired entry of an earlier add may still be there too.
-    while (this.size > 0 && this.#keys.delete(this.#keyHash(keyed), -Infinity));
+    if (this.size > 0) this.#keys.delete(this.#keyHash(keyed));
   }
 
   /** Deletes up to `most` keys of a tenant. @returns whether none is left. */
@@ -127,16 +126,24 @@ export class RetainedKeys {
   /** @returns whether the tenant had one. */
   setTombstone(tenant: string, isSet: boolean, nowMs: number): boolean {
     const hash = this.#tenantHash(tenant);
-    const hadOne = this.#tombstones.delete(hash, nowMs - tombstoneLifetimeMs);
+    const hadOne = this.hasTombstone(tenant, nowMs);
+    this.#tombstones.delete(hash);
     if (isSet) this.#tombstones.add(hash, { tenantTag: 0, digestTag: 0, id: "", addedAtMs: nowMs });
     return hadOne;
   }
 
-  restore(restored: RestoredRecord<RecordOf<"keyBlock">>): void {
-    const { set } = restored.record;
-    if (set === "keys") this.#keys.restore(restored);
-    else if (set === "window") this.#windowKeys.restore(restored);
-    else if (set === "tombstones") this.#tombstones.restore(restored);
+  tombstones(nowMs: number): RecordOf<"keyBlock">[] {
+    return [...this.#tombstones.records(nowMs)];
+  }
+
+  /** Adds the tombstones of another queue. */
+  adoptTombstones(blocks: readonly RecordOf<"keyBlock">[], nowMs: number): void {
+    for (const block of blocks) this.#tombstones.restore(block, nowMs);
+  }
+
+  restore({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"keyBlock">>): void {
+    const sets = [this.#keys, this.#windowKeys, this.#tombstones];
+    sets.find(({ name }) => name === record.set)?.restore(record, recordedAtMs, sequence);
   }
 
   /** Takes over a key that a primary without blocks has stored as a record of its own. */

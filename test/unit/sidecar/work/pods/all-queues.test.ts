@@ -227,6 +227,18 @@ describe("calls", () => {
     expect(await nodes.bulk(older, erase)).toBe(0);
   });
 
+  test("a node that starts later refuses a tenant that was erased before", async () => {
+    const nodes = new Nodes();
+    const older = await nodes.start("web-0");
+    await nodes.value(older.work.bulk(demand, { action: "erase", filter: { tenant: "ann" } }));
+    const younger = await nodes.start("web-1");
+    await nodes.gossip(older, younger);
+    await nodes.leave(older, younger);
+    const refusal = { code: "TENANT_ERASED" };
+    expect(await nodes.add(younger, { tenant: "ann" })).toMatchObject({ refusal });
+    expect(await nodes.add(younger, { tenant: "bob" })).toMatchObject({ ok: true });
+  });
+
   test("a node that starts later gets the pauses and the settings", async () => {
     const nodes = new Nodes();
     const older = await nodes.start("web-0");

@@ -36,7 +36,7 @@ function restored({ records }: ReturnType<typeof newSet>, nowMs: number) {
   for (const sequence of records.sequences()) {
     const record = records.record(sequence, nowMs);
     if (record?.case !== "keyBlock") throw new Error("no block");
-    next.set.restore({ record: record.value, recordedAtMs: nowMs, sequence: -sequence - 1e6 });
+    next.set.restore(record.value, nowMs);
   }
   return next;
 }
@@ -61,8 +61,7 @@ test.for([
       if (step.is === "failover") own = restored(own, nowMs);
       if (step.is === "pass") own.set.expire(maxAgeMs, (nowMs += step.run));
       if (step.is === "delete") {
-        const hadIt = live(step.key) !== undefined;
-        expect(own.set.delete(hashes[step.key] ?? "", nowMs - maxAgeMs)).toBe(hadIt);
+        own.set.delete(hashes[step.key] ?? "");
         model.delete(step.key);
       }
       if (step.is === "erase") {
