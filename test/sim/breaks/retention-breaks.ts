@@ -100,11 +100,11 @@ export const retentionBreaks: readonly SourceBreak[] = [
     to: "true",
   },
   {
-    name: "renewed-tombstone-outlasts-resume",
+    name: "resume-leaves-the-tombstone",
     checker: "resume",
     file: keys,
-    from: "const hadOne = this.#tombstones.delete(",
-    to: "const hadOne = !isSet && this.#tombstones.delete(",
+    from: "this.#tombstones.delete(hash);",
+    to: "if (isSet) this.#tombstones.delete(hash);",
   },
 ];
 
@@ -128,8 +128,8 @@ export const replicatedRetentionBreaks: readonly SourceBreak[] = [
     name: "tombstones-are-not-restored",
     checker: "tombstone",
     file: keys,
-    from: 'else if (set === "tombstones") this.#tombstones.restore(restored);',
-    to: "",
+    from: "const sets = [this.#keys, this.#windowKeys, this.#tombstones];",
+    to: "const sets = [this.#keys, this.#windowKeys];",
   },
   {
     name: "dropped-children-are-not-replicated",
