@@ -6,9 +6,9 @@
  */
 import { schemas } from "./check.ts";
 import { type PrintedColumn, printedColumns } from "./printed-columns.ts";
-import { dependentDefaultKeyword, unstoredDefaultsKeyword } from "./schema/rule.ts";
+import { dependentDefaultKeyword } from "./schema/rule.ts";
 import { apiGroup } from "./schema/resource.ts";
-import type { SchemaDocument } from "./schema/schema-document.ts";
+import { type SchemaDocument, unstoredDefaultsKeyword } from "./schema/schema-document.ts";
 import { orderKeyword } from "./schema/order.ts";
 import { exampleKeyword, formatKeyword, rangeKeyword } from "./schema/string-format.ts";
 

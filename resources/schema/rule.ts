@@ -76,9 +76,3 @@ export function hasUniqueNames(all: readonly { readonly name: string }[]): boole
  * therefore cannot fill in. Its member `otherwise` is the usual value.
  */
 export const dependentDefaultKeyword = "x-dependent-default";
-
-/**
- * The schema keyword for a field whose defaults the API server must not store. A stored default
- * looks like the user's choice, so no later release can change it. Readers fill them in instead.
- */
-export const unstoredDefaultsKeyword = "x-unstored-defaults";

@@ -36,3 +36,9 @@ function fieldOf(part: SchemaDocument | undefined, key: string): SchemaDocument 
   const field = Object.hasOwn(properties, key) ? properties[key] : part?.additionalProperties;
   return typeof field === "object" ? field : undefined;
 }
+
+/**
+ * The schema keyword for a field whose defaults the API server must not store. A stored default
+ * looks like the user's choice, so no later release can change it. Readers fill them in instead.
+ */
+export const unstoredDefaultsKeyword = "x-unstored-defaults";

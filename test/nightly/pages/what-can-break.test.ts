@@ -106,6 +106,10 @@ async function brokenFolder(): Promise<FolderContent> {
       it.spec.selector.matchLabels.app = "web";
     };
   };
+  const narrowed: Change = (it) => {
+    atWeb("filling-with-dead-jobs")(it);
+    it.spec.queue = { maxJobs: 1 };
+  };
   const stalled = (name: string) =>
     demandManifest((it) => {
       atWeb("narrow")(it);
@@ -149,6 +153,8 @@ async function brokenFolder(): Promise<FolderContent> {
       "headless.yaml": stringify(demandManifest(headless)),
       "forgetful.yaml": stringify(demandManifest(forgetful)),
       "dropping.yaml": stringify(demandManifest(dropping)),
+      "dead-jobs.yaml": stringify(demandManifest(narrowed)),
+      "rejecting.yaml": stringify(capabilityManifest(atWeb("filling-with-dead-jobs"))),
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
       "unknown-kind.yaml": stringify(demandManifest(atWeb("unknown-kind"))),
       "lacking.yaml": stringify(capabilityManifest(atWeb("unknown-kind"))),
@@ -297,6 +303,13 @@ async function addInvalidSchedule(): Promise<void> {
   await database.run("postgres", add);
 }
 
+/** A dead job takes the only place of its queue. */
+async function fillWithDeadJob(): Promise<void> {
+  await post("/v1/demands/filling-with-dead-jobs/jobs", {});
+  const pulled = await post("/v1/capabilities/filling-with-dead-jobs/pull", { wait: "10s" });
+  await post(`/v1/leases/${JSON.parse(pulled.text).jobs[0].lease}/reject`, {});
+}
+
 /** The only sidecar of a queue is killed while a job waits in its memory. */
 async function forget(): Promise<void> {
   await addTo("forgetful-0", "forgetful");
@@ -344,6 +357,7 @@ beforeAll(async () => {
   await post("/v1/demands/called-off/pause", {});
   await vanish();
   await mistype();
+  await fillWithDeadJob();
   const mistaken = "apiVersion: spillway.dev/v1alpha1\nkind: Demandd\n";
   writeFileSync(join(places.folder, "mistaken.yaml"), mistaken);
   await crowd();

@@ -15,10 +15,10 @@ function linesOf(spec: object, metadata: object = {}, kubeconfig = {}): string[]
 }
 
 test("check prints the patch that removes the stored counts, for the cluster that it has read", () => {
-  const kubeconfig = { path: "/home/ann/my config", context: "ann's" };
+  const kubeconfig = { path: "my config", context: "ann's" };
   expect(linesOf({ retention: stored }, {}, kubeconfig)).toEqual([
     expect.stringContaining("drop outcomes and idempotency keys before their age"),
-    `kubectl --kubeconfig '/home/ann/my config' --context 'ann'\\''s' -n shop patch ` +
+    `kubectl --kubeconfig 'my config' --context 'ann'\\''s' -n shop patch ` +
       "demand.spillway.dev mails --type merge " +
       `-p '{"spec":{"retention":{"maxJobs":null,"keys":{"maxJobs":null}}}}'`,
   ]);
