@@ -1,4 +1,4 @@
-/** Idempotency keys that each release adds to a queue in memory, and that all later ones must know. */
+/** Keys that each release adds to a queue in memory, and that all later ones must know. */
 import { eventually } from "../../support/eventually.ts";
 import { socketCall } from "../../support/socket-client.ts";
 import { get, type StreamsFolder } from "../../torture/streams-folder.ts";

@@ -340,7 +340,7 @@ const attempts: readonly Situation[] = [
       alert: "SpillwayQueueNearlyFull",
     },
     next: "Run `spillway redrive -n NAMESPACE DEMAND --all`, or `spillway discard` with the same arguments.",
-    reproducedBy: roomWarnings,
+    reproducedBy: "folder",
   },
 ];
 
