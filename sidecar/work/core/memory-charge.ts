@@ -85,7 +85,7 @@ export function chargeOf(
   payloadBytes: number,
   endedBytes = 0,
   expendableBytes = 0,
-): Charge {
+): { -readonly [Part in keyof Charge]: Charge[Part] } {
   const totalBytes = heapBytes + payloadBytes;
   return { heapBytes, totalBytes, endedBytes, expendableBytes, batchWeight: 0, keyBytes: 0 };
 }

@@ -4,7 +4,7 @@
  */
 import { TenantUsage } from "../../../runtime/pure/tenant-room.ts";
 import type { Job, KnownJob } from "../core/job.ts";
-import { addCharges, type Charge, noCharge } from "../core/memory-charge.ts";
+import { type Charge, chargeOf } from "../core/memory-charge.ts";
 import type { Batches } from "./batches.ts";
 import type { DemandOptions } from "./demand-options.ts";
 import { OutcomeLog } from "./outcome-log.ts";
@@ -26,8 +26,12 @@ export class DeadJobs {
     this.#drop = drop;
   }
 
-  get charge(): Charge {
-    return this.#log.charge;
+  get heapBytes(): number {
+    return this.#log.heapBytes;
+  }
+
+  get payloadBytes(): number {
+    return this.#log.payloadBytes;
   }
 
   /** The tenant that has most of them, and the one that has most bytes. */
@@ -38,8 +42,7 @@ export class DeadJobs {
   /** An estimate, in which all jobs take as much heap. */
   chargeOf(tenant: string): Charge {
     const { jobs = 0, bytes = 0 } = this.usage.partOf(tenant) ?? {};
-    const own = addCharges(noCharge, this.charge, jobs / Math.max(1, this.usage.jobs));
-    return { ...own, totalBytes: own.heapBytes + bytes };
+    return chargeOf((this.heapBytes * jobs) / Math.max(1, this.usage.jobs), bytes);
   }
 
   countOf(tenant: string | undefined): number {

@@ -5,13 +5,16 @@
  * `retention.maxAge`. The two kinds share `retention.maxBytes` and the pod's memory as tenants
  * share a queue: the children may have eight times as much as the others.
  *
+ * A busy queue always has as many of the others as fit, and every major collection marks them. So
+ * each counts for at least the charge of a job, unless the manifest has chosen their number.
+ *
  * An outcome that a limit forces out before its age must not look like a job that is long gone.
  * Remembering its id would take the memory that is lacking. So one record says until when any
  * missing job may be such a one, and the record of a batch says whether it has lost a child.
  */
 import { exceedsRoom } from "../../../runtime/pure/tenant-room.ts";
 import { EndedJob, type KnownJob } from "../core/job.ts";
-import { addCharges, type Charge } from "../core/memory-charge.ts";
+import { recordBytes } from "../core/memory-charge.ts";
 import { evictionBatch, type Measure } from "../core/retention-shares.ts";
 import type { Batches } from "./batches.ts";
 import type { DemandOptions } from "./demand-options.ts";
@@ -66,8 +69,12 @@ export class Outcomes {
     return this.#plain.excerptBytes + this.#children.excerptBytes;
   }
 
-  get charge(): Charge {
-    return addCharges(this.#plain.charge, this.#children.charge);
+  get heapBytes(): number {
+    return this.#plain.heapBytes + this.#children.heapBytes;
+  }
+
+  get payloadBytes(): number {
+    return this.#plain.payloadBytes + this.#children.payloadBytes;
   }
 
   hasRoomForExcerpts(nowMs: number): boolean {
@@ -103,6 +110,9 @@ export class Outcomes {
     if (nowMs < this.#evictionAtMs(retention)) return;
     this.evict("bytes", maxBytes, retention, nowMs);
     this.evict("count", maxJobs, retention, nowMs);
+    const maxPlain = maxPlainOf(retention);
+    if (this.#plain.size > maxPlain) this.noteEarlyDrop(maxAgeMs, nowMs);
+    while (this.#plain.size > maxPlain) this.#evictOne(false, "count", maxPlain);
   }
 
   /** Forces outcomes out until they are within a limit. */
@@ -113,11 +123,7 @@ export class Outcomes {
     this.noteEarlyDrop(maxAgeMs, nowMs);
     while (plain.amount(measure) + children.amount(measure) > limit) {
       const isChild = exceedsRoom(children.amount(measure), plain.amount(measure));
-      const job = (isChild ? children : plain).evict(measure, limit);
-      if (job === undefined) return;
-      if (isChild && job instanceof EndedJob) this.#batches.releaseChild(job);
-      if (isChild) this.#batches.markDropped(job.batch);
-      this.#drop(job);
+      if (!this.#evictOne(isChild, measure, limit)) return;
     }
   }
 
@@ -145,13 +151,27 @@ export class Outcomes {
     );
   }
 
+  /** @returns false if there is none. */
+  #evictOne(isChild: boolean, measure: Measure, limit: number): boolean {
+    const job = (isChild ? this.#children : this.#plain).evict(measure, limit);
+    if (job === undefined) return false;
+    if (isChild && job instanceof EndedJob) this.#batches.releaseChild(job);
+    if (isChild) this.#batches.markDropped(job.batch);
+    this.#drop(job);
+    return true;
+  }
+
   /** A slight excess may wait. */
-  #evictionAtMs({ maxJobs = Infinity, maxBytes }: Retention): number {
+  #evictionAtMs(retention: Retention): number {
+    const { maxJobs = Infinity, maxBytes } = retention;
     const count = this.#plain.size + this.#children.size;
-    if (count <= maxJobs && this.sizeBytes <= maxBytes) return Infinity;
-    const slack = 1 + evictionBatch.share;
-    const isSlight = count < maxJobs * slack && this.sizeBytes < maxBytes * slack;
-    return isSlight ? this.#batchDueAtMs : 0;
+    const usedShare = Math.max(
+      count === 0 ? 0 : count / maxJobs,
+      this.sizeBytes / maxBytes,
+      this.#plain.size / maxPlainOf(retention),
+    );
+    if (usedShare <= 1) return Infinity;
+    return usedShare < 1 + evictionBatch.share ? this.#batchDueAtMs : 0;
   }
 
   #setEarlyDrop(untilMs: number, sequence: number | undefined): void {
@@ -161,4 +181,9 @@ export class Outcomes {
     });
     this.#earlyDrop = { untilMs, sequence: this.#records.put({ record }, sequence) };
   }
+}
+
+/** The most outcomes that are of no batch. */
+function maxPlainOf({ maxJobs, maxBytes }: Retention): number {
+  return maxJobs === undefined ? Math.ceil(maxBytes / recordBytes.job) : Infinity;
 }

@@ -9,7 +9,7 @@
  */
 import { TenantUsage, usedShareOf } from "../../../runtime/pure/tenant-room.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
-import { exemptLimits, type Growth } from "../core/memory-charge.ts";
+import { chargeOf, exemptLimits, type Growth } from "../core/memory-charge.ts";
 import { leastOutcomeShare } from "../jobs/memory-pressure.ts";
 import { fullRetryMs, type WorkRefusal } from "../core/refusal.ts";
 import type { DemandState } from "./demand-state.ts";
@@ -71,10 +71,11 @@ function shareAfter(state: DemandState, tenant: string | undefined, growth: Grow
 }
 
 function memoryShareOf({ store, memories }: DemandState, tenant: string | undefined): number {
-  const { usage, charge } = store.dead;
+  const { usage, heapBytes, payloadBytes } = store.dead;
   if (usage.jobs < exemptLimits.maxJobs && usage.bytes < exemptLimits.maxBytes) return 0;
   const own = tenant === undefined ? undefined : store.dead.chargeOf(tenant);
-  const keys = store.retainedKeys.charge;
+  const charge = chargeOf(heapBytes, payloadBytes);
+  const keys = chargeOf(store.retainedKeys.heapBytes, store.retainedKeys.payloadBytes);
   const shares = memories.flatMap(({ limit }) =>
     (["heapBytes", "totalBytes"] as const).map((part) => {
       const roomBytes = (1 - leastOutcomeShare) * limit[part] - keys[part];

@@ -6,7 +6,7 @@
  */
 import { ChurnMap } from "../../../../runtime/pure/collections/churn-map.ts";
 import { LinkedList } from "../../../../runtime/pure/collections/linked-list.ts";
-import { type Charge, chargeOf, recordBytes } from "../../core/memory-charge.ts";
+import { recordBytes } from "../../core/memory-charge.ts";
 import type { RecordOf, StateRecords } from "../state-records.ts";
 import { blockLayout, type Hash, KeyBlock, type KeyEntry, wordOf } from "./key-block.ts";
 
@@ -54,13 +54,13 @@ export class KeySet {
     return this.#byNumber.length - this.#freeNumbers.length;
   }
 
-  get charge(): Charge {
-    const heapBytes = this.recordCount * recordBytes.other;
-    const slotBytes = this.#size === 0 ? 0 : this.#slots.byteLength;
-    return chargeOf(
-      heapBytes + this.#counts.size * tenantOverheadBytes,
-      this.#blockBytes + slotBytes,
-    );
+  /** This and the next are the parts of its charge. */
+  get heapBytes(): number {
+    return this.recordCount * recordBytes.other + this.#counts.size * tenantOverheadBytes;
+  }
+
+  get payloadBytes(): number {
+    return this.#size === 0 ? 0 : this.#blockBytes + this.#slots.byteLength;
   }
 
   countOf(tenantTag: number): number {

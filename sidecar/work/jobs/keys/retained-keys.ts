@@ -15,7 +15,6 @@
 import type { AddOptions } from "../../core/add-options.ts";
 import { keyWindowMs } from "../../core/add-options.ts";
 import { tombstoneLifetimeMs } from "../../core/tombstone.ts";
-import { addCharges, type Charge } from "../../core/memory-charge.ts";
 import type { DemandComponents } from "../../core/ports.ts";
 import { evictionBatch, hasUnprotectedShare } from "../../core/retention-shares.ts";
 import type { DemandOptions } from "../demand-options.ts";
@@ -50,7 +49,7 @@ export class RetainedKeys {
   /** See `adopt`. */
   #unstored: { readonly keyed: Keyed; readonly add: KeyedAdd; readonly sequence?: number }[] = [];
   /** An add needs each of these hashes several times. */
-  #lastKey = { text: "", hash: "" };
+  #lastKey: { readonly keyed?: Keyed; readonly hash: Hash } = { hash: "" };
   #lastTenant = { name: "", hash: "" };
 
   constructor(records: StateRecords, hashOf: DemandComponents["hashOf"]) {
@@ -70,9 +69,12 @@ export class RetainedKeys {
     return this.#keys.recordCount + this.#windowKeys.recordCount + this.#tombstones.recordCount;
   }
 
-  get charge(): Charge {
-    const others = addCharges(this.#windowKeys.charge, this.#tombstones.charge);
-    return { ...addCharges(this.#keys.charge, others), keyBytes: this.size * bytesPerKey };
+  get heapBytes(): number {
+    return this.#keys.heapBytes + this.#windowKeys.heapBytes + this.#tombstones.heapBytes;
+  }
+
+  get payloadBytes(): number {
+    return this.#keys.payloadBytes + this.#windowKeys.payloadBytes + this.#tombstones.payloadBytes;
   }
 
   /** The most keys that a named tenant has, unless the jobs without a tenant have more. */
@@ -90,7 +92,7 @@ export class RetainedKeys {
     const lifetimeMs = keyed.keyLifetime === "window" ? keyWindowMs : maxAgeMs;
     const entry = this.#setOf(keyed)?.find(this.#keyHash(keyed), nowMs - lifetimeMs);
     if (entry === undefined) return undefined;
-    const hasDigest = (digest: string): boolean => entry.digestTag === tagOf(this.#hashOf(digest));
+    const hasDigest = (digest: string): boolean => entry.digestTag === digestTagOf(digest);
     return { id: entry.id, hasDigest };
   }
 
@@ -98,7 +100,7 @@ export class RetainedKeys {
   add(keyed: Keyed, { digest, id, addedAtMs }: KeyedAdd): void {
     this.#setOf(keyed)?.add(this.#keyHash(keyed), {
       tenantTag: this.#tenantTag(keyed.tenant),
-      digestTag: tagOf(this.#hashOf(digest)),
+      digestTag: digestTagOf(digest),
       id,
       addedAtMs,
     });
@@ -107,6 +109,8 @@ export class RetainedKeys {
   /** Frees the key of a job that is discarded. */
   delete(keyed: Keyed): void {
     if (this.size > 0) this.#keys.delete(this.#keyHash(keyed));
+    // The cache must not keep an erased job.
+    this.#lastKey = { hash: "" };
   }
 
   /** Deletes up to `most` keys of a tenant. @returns whether none is left. */
@@ -212,10 +216,12 @@ export class RetainedKeys {
   }
 
   /** No part has a control character. */
-  #keyHash({ tenant = "", kind = "", idempotencyKey = "" }: Keyed): Hash {
-    const text = `${tenant}\n${kind}\n${idempotencyKey}`;
-    if (text !== this.#lastKey.text) this.#lastKey = { text, hash: this.#hashOf(text) };
-    return this.#lastKey.hash;
+  #keyHash(keyed: Keyed): Hash {
+    if (keyed === this.#lastKey.keyed) return this.#lastKey.hash;
+    const { tenant = "", kind = "", idempotencyKey = "" } = keyed;
+    const hash = this.#hashOf(`${tenant}\n${kind}\n${idempotencyKey}`);
+    this.#lastKey = { keyed, hash };
+    return hash;
   }
 
   #tenantHash(name: string): Hash {
@@ -226,4 +232,15 @@ export class RetainedKeys {
   #tenantTag(tenant: string | undefined): number {
     return tenant ? tagOf(this.#tenantHash(tenant)) : 0;
   }
+}
+
+/** Folds a digest into 53 bits. It is a hash already, so this need not mix well. */
+function digestTagOf(digest: string): number {
+  let high = 0;
+  let low = 0;
+  for (let at = 0; at < digest.length; at++) {
+    high = Math.imul(high ^ digest.charCodeAt(at), 0x0100_0193);
+    low = Math.imul(low ^ digest.charCodeAt(at), 0x5bd1_e995);
+  }
+  return (high >>> 0) * 2 ** 21 + (low >>> 11);
 }

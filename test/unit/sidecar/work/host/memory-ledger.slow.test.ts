@@ -29,7 +29,7 @@ describe("with the default limits", () => {
   });
 
   test("it still does when outcomes have filled its memory", () => {
-    const rig = new DemandRig();
+    const rig = new DemandRig({ retention: { maxBytes: 1_024 * mib } });
     rig.queue.setMemories([{ nodeId: "web-1", limit, others: noCharge }]);
     while (!rig.queue.hasDroppedEarly) {
       rig.effects.length = 0;

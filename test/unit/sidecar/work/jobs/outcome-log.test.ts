@@ -32,7 +32,7 @@ test("a finished job retains its keys and a copy of its request's first KiB, als
 });
 
 test("excerpts displace no outcome: the oldest go first, from the replicas too", () => {
-  const rig = new DemandRig({ retention: { maxBytes: 8_000 } });
+  const rig = new DemandRig({ retention: { maxJobs: 100, maxBytes: 8_000 } });
   const sequences = finish(rig, 9);
   rig.queue.trackChanges(true);
   sequences.push(...finish(rig, 1));

@@ -70,7 +70,7 @@ test("a batch that has lost a child says so for as long as its record lasts", ()
 });
 
 test("a queue knows that it has dropped outcomes early until they would have expired", () => {
-  const queue = new FailingOver({ retention: { maxBytes: 2_000 } });
+  const queue = new FailingOver({ retention: { maxBytes: 3 * 2_048 } });
   for (let count = 0; count < 3; count++) queue.rig.cancel(queue.rig.add());
   queue.rig.elapse(1_000);
   expect(queue.rig.queue.hasDroppedEarly).toBe(false);

@@ -129,7 +129,7 @@ describe("dead letters and outcomes", () => {
   });
 
   test("outcomes are limited by bytes", () => {
-    const rig = new DemandRig({ retention: { maxBytes: 2_000 } });
+    const rig = new DemandRig({ retention: { maxJobs: 100, maxBytes: 2_000 } });
     endAll(rig, 5, "complete");
     expect(rig.queue.snapshot(rig.nowMs).counts.done).toBe(3);
   });

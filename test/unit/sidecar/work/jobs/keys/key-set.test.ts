@@ -84,7 +84,9 @@ test.for([
     expect(found).toEqual(hashes.map((_, key) => live(key)));
     expect(own.set.largest().count).toBe(Math.max(...[0, 1, 2].map((it) => own.set.countOf(it))));
     own.set.expire(maxAgeMs, nowMs + maxAgeMs);
-    expect([own.set.size, own.records.size, own.set.charge.totalBytes]).toEqual([0, 0, 0]);
+    expect([own.set.size, own.records.size, own.set.heapBytes + own.set.payloadBytes]).toEqual([
+      0, 0, 0,
+    ]);
   });
   fc.assert(property, { numRuns: 20 });
 });
