@@ -17,12 +17,13 @@
  *
  * **Retention.** The record holds the outcomes of its children (outcomes.ts), so that the parent
  * can read all of them. It ends `retention.maxAge` after the parent has saved its result, and until
- * then it has no limit on its age: the parent's tenant may be paused for weeks.
+ * then it has no limit on its age: the parent's tenant may be paused for weeks. A parent of the
+ * same queue that ends for good without the result counts as having saved it.
  *
  * **Eviction.** A saved record without open jobs or outcomes is *expendable*
- * (../core/memory-charge.ts). A parent that was cancelled or has expired never saves, but it looks
- * like one that waits behind a backlog. So unsaved records are expendable only beyond half of a
- * pod's memory, the oldest first. A parent uses more memory than its record, so the backlog of a
+ * (../core/memory-charge.ts). A parent of another queue that was cancelled never saves, but it
+ * looks like one that waits behind a backlog. So unsaved records are expendable only beyond half of
+ * a pod's memory, the oldest first. A parent uses more memory than its record, so the backlog of a
  * whole pod fits. A record is *abandoned* after an idle hour, and abandoned records may use only an
  * eighth of the memory.
  *
@@ -51,7 +52,8 @@ import { ChurnMap } from "../../../runtime/pure/collections/churn-map.ts";
 import { IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import { TenantUsage } from "../../../runtime/pure/tenant-room.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
-import type { EndedJob, FinalState, Job } from "../core/job.ts";
+import { batchesIn } from "../core/job-batches.ts";
+import type { Checkpoint, EndedJob, FinalState, Job } from "../core/job.ts";
 import { type Charge, chargeOf, type PodMemory, recordBytes } from "../core/memory-charge.ts";
 import type {
   QueueRecord,
@@ -99,8 +101,8 @@ class Batch implements Recorded {
   refusedAtMs = -Infinity;
   /** Its jobs in a final state, while the queue retains them. */
   children: Set<EndedJob> | undefined;
-  /** A limit has forced one of its jobs out. */
-  hasDropped = false;
+  /** A limit has forced one of its jobs out. Undefined until `endRestore`, if no record says. */
+  hasDropped: boolean | undefined = false;
   /** Its `idleSinceMs` when it joined its list. */
   listedSinceMs = Infinity;
   timerIndex = -1;
@@ -121,7 +123,7 @@ class Batch implements Recorded {
     const $typeName = "spillway.queues.v1.BatchRecord";
     const state = { ...this.state, open: 0 };
     const movedMsAgo = nowMs - this.movedAtMs;
-    const hasDropped = this.hasDropped || undefined;
+    const { hasDropped } = this;
     return { case: "batch", value: { $typeName, id: this.id, state, movedMsAgo, hasDropped } };
   }
 }
@@ -384,6 +386,17 @@ export class Batches {
     this.#moved(batch, nowMs);
   }
 
+  /** The job with this checkpoint will never ask for the results of its batches. */
+  orphan(checkpoint: Checkpoint | undefined, nowMs: number): void {
+    if (checkpoint === undefined || this.size === 0) return;
+    for (const { id } of batchesIn(checkpoint.data)) {
+      const batch = this.#recorded(id);
+      if (batch === undefined || batch.state.isSaved) continue;
+      batch.state.isSaved = true;
+      this.#moved(batch, nowMs);
+    }
+  }
+
   restore({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"batch">>): void {
     if (record.state === undefined) return;
     const batch = this.#batch(record.id);
@@ -396,8 +409,17 @@ export class Batches {
     const ageMs = Math.min(Math.max(0, record.movedMsAgo), maxRestoredAgeMs);
     this.#records.remove(batch.sequence);
     batch.sequence = sequence;
-    this.#setDropped(batch, record.hasDropped === true);
+    this.#setDropped(batch, record.hasDropped);
     this.#moved(batch, recordedAtMs - ageMs);
+  }
+
+  /** Counts the outcomes of the batches whose primary has not recorded whether it dropped any. */
+  endRestore(): void {
+    for (const batch of this.#byId.values()) {
+      if (batch.hasDropped !== undefined) continue;
+      const { done, cancelled, expired } = batch.state;
+      this.#setDropped(batch, done + cancelled + expired > (batch.children?.size ?? 0));
+    }
   }
 
   /** Ends the saved records that are past their retention, and notes which are abandoned. */
@@ -424,7 +446,7 @@ export class Batches {
     let hadOutcomes = false;
     for (const list of [this.#saved, this.#abandoned, this.#awaited]) {
       for (let it = list.oldest; it && this.expendableBytes > maxBytes; it = list.oldest) {
-        hadOutcomes ||= it.hasDropped || (it.children?.size ?? 0) > 0;
+        hadOutcomes ||= it.hasDropped === true || (it.children?.size ?? 0) > 0;
         this.#forget(it);
       }
     }
@@ -448,8 +470,8 @@ export class Batches {
     return batch?.sequence === undefined ? undefined : batch;
   }
 
-  #setDropped(batch: Batch, hasDropped: boolean): void {
-    this.#withDropped += Number(hasDropped) - Number(batch.hasDropped);
+  #setDropped(batch: Batch, hasDropped: boolean | undefined): void {
+    this.#withDropped += Number(hasDropped === true) - Number(batch.hasDropped === true);
     batch.hasDropped = hasDropped;
   }
 

@@ -76,13 +76,13 @@ export class DeadJobs {
   }
 
   trim({ maxJobs = Infinity, maxAgeMs }: DemandOptions["deadLetter"], nowMs: number): void {
-    for (const job of this.#log.expire(maxAgeMs, nowMs, this.#isHeld)) this.#left(job);
+    for (const job of this.#log.expire(maxAgeMs, nowMs, this.#isHeld)) this.#left(job, nowMs);
     while (this.#log.size > maxJobs) {
       const job = this.#log.evict("count", maxJobs);
       if (job === undefined) return;
       this.overflowAtMs = nowMs;
       this.#batches.markDropped(job.batch);
-      this.#left(job);
+      this.#left(job, nowMs);
     }
   }
 
@@ -92,7 +92,8 @@ export class DeadJobs {
 
   readonly #isHeld = ({ batch }: KnownJob): boolean => this.#batches.hasRecord(batch);
 
-  #left(job: KnownJob): void {
+  #left(job: KnownJob, nowMs: number): void {
+    this.#batches.orphan(job.checkpoint, nowMs);
     this.usage.count(job.tenant, job.request?.length ?? 0, -1);
     this.dropped += 1;
     this.#drop(job);

@@ -135,7 +135,7 @@ export const replicatedRetentionBreaks: readonly SourceBreak[] = [
     name: "dropped-children-are-not-replicated",
     checker: "whole-list",
     file: batches,
-    from: "this.#setDropped(batch, record.hasDropped === true);",
+    from: "this.#setDropped(batch, record.hasDropped);",
     to: "",
   },
 ];

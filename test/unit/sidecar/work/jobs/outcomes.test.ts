@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { DemandRig } from "../../../../support/demand-rig.ts";
+import { DemandRig } from "../../../../support/demand-rig.ts";
 import { addPage, callBatch } from "../batch-pages.ts";
-import { FailingOver } from "../queue-steps.ts";
+import { FailingOver, recordsOf, restoreAtOnce } from "../queue-steps.ts";
 
 const id = "1.parent.0.prices";
 const hourMs = 3_600_000;
@@ -81,3 +81,46 @@ test("a queue knows that it has dropped outcomes early until they would have exp
   queue.rig.elapse(60_000);
   expect([queue.rig.queue.hasDroppedEarly, queue.rig.queue.sequences()]).toEqual([false, []]);
 });
+
+test("a dead child that deadLetter.maxJobs has evicted makes the list of its batch refuse", () => {
+  const queue = new FailingOver({ deadLetter: { maxJobs: 1 } });
+  addPage(queue.rig, id, 2);
+  finish(queue, 2, "reject");
+  queue.rig.elapse(0);
+  expect(lacksChildren(queue.rig)).toBe(true);
+});
+
+test.for([
+  { lost: 0, lacks: false },
+  { lost: 1, lacks: true },
+])("a batch whose primary did not record drops lacks children if $lost are gone", (given) => {
+  const old = new FailingOver();
+  addPage(old.rig, id, 3);
+  finish(old, 3);
+  const records = recordsOf(old.rig.queue, old.rig.nowMs);
+  for (const { record } of records) if (record.case === "batch") delete record.value.hasDropped;
+  const rig = new DemandRig();
+  restoreAtOnce(rig, records.slice(0, records.length - given.lost), old.rig.queue.numbers);
+  expect(lacksChildren(rig)).toBe(given.lacks);
+});
+
+test.for(["cancel", "discard", "age", "restart"])(
+  "the children of a parent that never returns after its %s end in their time",
+  (end) => {
+    const queue = new FailingOver();
+    const { rig } = queue;
+    const parent = rig.add();
+    queue.take();
+    queue.worker.save(JSON.stringify({ steps: [{ name: "a", batch: { demand: "thumbs", id } }] }));
+    if (end === "cancel") queue.worker.sleep(hourMs);
+    else queue.worker.reject();
+    addPage(rig, id, 2);
+    finish(queue, 1);
+    finish(queue, 1, "reject");
+    if (end === "cancel") rig.cancel(parent);
+    if (end === "discard") rig.bulk("discard", { ids: [rig.job(parent).id] });
+    if (end === "restart") rig.redrive(parent, true);
+    rig.elapse(7 * dayMs + hourMs);
+    expect([rig.list({ batch: id }), callBatch(rig, { id }).isKnown]).toEqual([[], false]);
+  },
+);

@@ -11,7 +11,12 @@ import { wireLimits } from "../../../../../sidecar/peers/transport/frames/wire-l
 import { largestPayloadBytes } from "../../../../../sidecar/work/core/limits.ts";
 import { JobIdIssuer } from "../../../../../sidecar/work/core/job-id.ts";
 import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/wire/pod-codec.ts";
-import { decodeResponse, encodeResponse } from "../../../../../sidecar/work/wire/queue-messages.ts";
+import {
+  decodeResponse,
+  encodeResponse,
+  responseOf,
+  resultOf,
+} from "../../../../../sidecar/work/wire/queue-messages.ts";
 import { jobIn } from "../../../../../sidecar/work/jobs/state-records.ts";
 
 const id = new JobIdIssuer({ nodeId: "web-0", incarnation: 1 }, new Uint8Array(16)).write(1);
@@ -128,4 +133,14 @@ test("a small job does not pin the large message that carried it", () => {
   const payloads = [job?.request, job?.outcome?.kind.value] as Uint8Array[];
   expect(payloads.map((it) => [...it])).toEqual([[1], [2]]);
   for (const { buffer } of payloads) expect(buffer.byteLength).toBeLessThan(65_536);
+});
+
+test("another pod learns that an outcome may have been dropped early", () => {
+  const refused = {
+    ok: false,
+    refusal: { code: "OUTCOME_DROPPED", detail: "", isEarly: true },
+  } as const;
+  const { kind = { case: undefined } } =
+    decodeResponse(encodeResponse(1n, responseOf(refused, 0))) ?? {};
+  expect(resultOf(kind, { demand: "echo", nodeId: "web-0" }, 0)).toEqual(refused);
 });
