@@ -67,6 +67,25 @@ for (const [more, options] of [
   });
 }
 
+sweeps.scenario(
+  "a sweep visits few tenants, and the next one goes on from there",
+  async (queue) => {
+    await queue.counts();
+    for (const it of "abcde") await queue.addEnded({ name: it }, { tenant: it });
+    const commit = await beginAdd(queue, "delay => '30 days'");
+    await queue.tenant(tenant).erase();
+    const id = `(select id from spillway.demands where name = '${queue.name}')`;
+    await commit();
+    await queue.sql(`update spillway.tombstones set checks_at = 'epoch' where demand = ${id}`);
+    const seen: number[][] = [];
+    for (let call = 0; call < 4; call++) {
+      const [{ most }] = await queue.sql(`select spillway.sweep_tombstones(${id}, 2) as most`);
+      seen.push([most, await lateRowsOf(queue)]);
+    }
+    expect(seen.join(" ")).toBe("2,1 2,1 1,0 0,0");
+  },
+);
+
 function rule(title: string, body: (bare: BareDemand, queue: Queue) => Promise<void>): void {
   sweeps.scenario(title, async (queue) => body(await BareDemand.register(queue), queue));
 }

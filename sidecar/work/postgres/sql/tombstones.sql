@@ -45,7 +45,8 @@ begin
     values (demand_id, own, :max_bigint, t, t + spillway.ms(lifetime_ms),
       date_trunc('minute', t) + '1 min')
     on conflict (demand, digest) do update set last_row_id = excluded.last_row_id, set_at = t,
-      ends_at = excluded.ends_at, checks_at = excluded.checks_at, is_final = old.is_final and was_set;
+      ends_at = excluded.ends_at, checks_at = excluded.checks_at, swept_to = '',
+      is_final = old.is_final and was_set;
   elsif was_set then
     -- The jobs that an unfinished erasure has left go on.
     delete from spillway.tombstones where demand = demand_id and digest = own and not is_final;
@@ -86,33 +87,42 @@ begin
   perform spillway.purge_tenant(demand_id, name);
 end $$;
 
--- Returns the number of rows that it has deleted.
+-- Continues the pass that is under way, or begins one for all tombstones that are due. It visits at most
+-- `max_rows` tenants. Returns `max_rows` if the pass must go on, and else the rows that it has deleted.
 create or replace function spillway.sweep_tombstones(demand_id int, max_rows int) returns int
 language plpgsql as $$
 declare
   t timestamptz := clock_timestamp();
-  due bytea[] := array(select digest from spillway.tombstones
+  due spillway.tombstones[] := array(select it from spillway.tombstones it
     where demand = demand_id and checks_at <= t order by checks_at);
-  name text := '';
+  start text := (select max(swept_to) from unnest(due));
+  visited text := start;
+  name text;
   deleted int := 0;
-  own bytea;
+  stone spillway.tombstones;
 begin
   if cardinality(due) = 0 then return 0; end if;
-  loop
+  for step in 0 .. max_rows loop
     select tenant into name from spillway.jobs
-    where demand = demand_id and tenant > name and octet_length(tenant) > 0 order by tenant, state limit 1;
-    exit when not found;
+    where demand = demand_id and tenant > visited and octet_length(tenant) > 0 order by tenant, state limit 1;
+    exit when name is null or step = max_rows;
     deleted := deleted + spillway.purge_tenant(demand_id, name, max_rows - deleted);
-    if deleted >= max_rows then return deleted; end if;
+    exit when deleted >= max_rows;
+    visited := name;
   end loop;
-  foreach own in array due loop
-    -- A load may have read a row that this pass has deleted, and must still find its tombstone.
+  foreach stone in array due loop
+    continue when stone.swept_to <> start;
+    -- During a pass, `checks_at` is when it began. Only one that began after the tombstone's end is the
+    -- last. But a load may have read a row that it has deleted, and must still find the tombstone.
+    if start = '' then stone.checks_at := t; end if;
+    if deleted > 0 then stone.checks_at := least(t, stone.ends_at - interval '1 ms'); end if;
     delete from spillway.tombstones
-    where demand = demand_id and digest = own and ends_at <= t and deleted = 0;
+    where demand = demand_id and digest = stone.digest and ends_at <= stone.checks_at and name is null;
     -- The checks meet at whole minutes, so many erasures need no more passes than one.
-    update spillway.tombstones
-    set checks_at = date_trunc('minute', least(t + (t - set_at), ends_at)) + '1 min'
-    where demand = demand_id and digest = own;
+    update spillway.tombstones set swept_to = case when name is null then '' else visited end,
+      checks_at = case when name is null then date_trunc('minute', least(t + (t - set_at), ends_at)) + '1 min'
+        else stone.checks_at end
+    where demand = demand_id and digest = stone.digest and set_at = stone.set_at;
   end loop;
-  return deleted;
+  return case when name is null then deleted else max_rows end;
 end $$;
