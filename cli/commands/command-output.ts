@@ -1,4 +1,5 @@
 /** Prints the result of a command on standard output. */
+import { formatExactJson } from "../../sidecar/contract/exact-json.ts";
 import { type ExitCode, exitCode } from "../exit-code.ts";
 import { printable } from "../printable.ts";
 
@@ -12,5 +13,5 @@ export function printResult(text: string, good: boolean): ExitCode {
 }
 
 export function formatJson(value: unknown): string {
-  return `${JSON.stringify(value, undefined, 2)}\n`;
+  return `${formatExactJson(value, 2)}\n`;
 }

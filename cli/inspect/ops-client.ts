@@ -11,6 +11,7 @@ import type { Duplex } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { opsHeader } from "../../runtime/web-pages.ts";
+import { parseExactJson } from "../../sidecar/contract/exact-json.ts";
 import type { OpsRequest, OpsResult } from "./sidecar-endpoint.ts";
 
 export interface OpsTransport {
@@ -166,11 +167,11 @@ async function awaitConnection(opening: Promise<Duplex>, timeout: AbortSignal): 
   }
 }
 
-/** Parses a body as JSON, or returns it as a string if it is not JSON. */
+/** Parses a body as JSON, or returns it as a string if it is not JSON. No integer is rounded. */
 export function parseBody(text: string): unknown {
   if (text === "") return undefined;
   try {
-    return JSON.parse(text);
+    return parseExactJson(text);
   } catch {
     return text;
   }

@@ -16,5 +16,6 @@ export function readJson<Desc extends DescMessage>(
 
 /** A queue may cut a text within a character. Protobuf would refuse the whole response for that. */
 function wellFormed(_name: string, value: unknown): unknown {
+  if (typeof value === "bigint") return String(value);
   return typeof value === "string" ? value.toWellFormed() : value;
 }

@@ -29,8 +29,10 @@ export function parseExactJson(text: string): unknown {
 }
 
 /** The inverse of `parseExactJson`. */
-export function formatExactJson(value: unknown): string {
-  return JSON.stringify(value, (_key, part: unknown) =>
-    typeof part === "bigint" ? sourceJson.rawJSON(String(part)) : part,
+export function formatExactJson(value: unknown, indent?: number): string {
+  return JSON.stringify(
+    value,
+    (_key, part: unknown) => (typeof part === "bigint" ? sourceJson.rawJSON(String(part)) : part),
+    indent,
   );
 }

@@ -1,7 +1,9 @@
 import { describe, expect, test } from "vitest";
+import { formatJson } from "../../../../cli/commands/command-output.ts";
 import {
   type OpsResult,
   type OpsRequest,
+  parseBody,
   type SidecarEndpoint,
   sendJob,
 } from "../../../../cli/inspect/index.ts";
@@ -37,6 +39,12 @@ const accepted: OpsResult = { ok: true, status: 202, body: { id: "t-1", state: "
 const silent: OpsResult = { ok: false, reason: "nobody there" };
 
 describe("send", () => {
+  test("prints all digits of a result's integers", async () => {
+    const body = parseBody('{"outcome":{"result":{"id":9007199254740993}}}');
+    const host = place("a", demands("thumbs"), { ok: true, status: 200, body });
+    expect(formatJson((await sendJob([host], request)).body)).toContain('"id": 9007199254740993\n');
+  });
+
   test("adds the job at a sidecar that has the Demand", async () => {
     const calls: OpsRequest[] = [];
     const of = [
