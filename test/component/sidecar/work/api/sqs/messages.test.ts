@@ -1,5 +1,6 @@
 import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
+import { bulkCall } from "../../../../../../sidecar/work/wire/call-messages.ts";
 import { SqsRig } from "./sqs-rig.ts";
 
 const uuid = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
@@ -65,6 +66,18 @@ describe("a message", () => {
     for (const it of "aaaaab") await rig.send(it, { MessageGroupId: it });
     const messages = await rig.receive({ MaxNumberOfMessages: 3 });
     expect(messages.map(({ Body }) => Body).sort()).toEqual(["a", "a", "b"]);
+  });
+
+  test("of an erased tenant gets the status 400, which no SDK repeats", async () => {
+    const rig = await SqsRig.start();
+    const erase = bulkCall("jobs", { action: "erase", filter: { tenant: "gone" } });
+    expect(await rig.work.call(erase)).toMatchObject({ ok: true });
+    await expect(rig.send("a", { MessageGroupId: "gone" })).rejects.toMatchObject({
+      $metadata: { httpStatusCode: 400 },
+      message: expect.stringContaining("erased"),
+    });
+    await rig.send("b", { MessageGroupId: "other" });
+    expect(rig.counts).toEqual({ ready: 1 });
   });
 
   test("of another producer has its tenant as its group", async () => {
