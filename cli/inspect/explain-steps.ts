@@ -104,8 +104,7 @@ function lookOf(batch: Omit<BatchCounts, "pages">): BatchLook {
 }
 
 /**
- * Says what a sleeping job waits for. The queue knows only the time of its next delivery, which is
- * at most 7 days ahead.
+ * Says what a sleeping job waits for. The queue knows only the time of its next delivery.
  * @returns undefined if the checkpoint has nothing to wait for, as after a snooze.
  */
 export function describeWaits(

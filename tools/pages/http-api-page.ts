@@ -271,7 +271,7 @@ const pushAnswers = [
   [
     "any status with a header such as `Spillway-Sleep: 1h`",
     "As `release` with `sleep`: the job comes back after that time, and no attempt is counted. " +
-      "If the value is no duration, or above 168h, the job is dead",
+      "If the value is no duration, or above 366 days, the job is dead",
   ],
   [
     "any status with the header `Spillway-Unknown-Kind: true`",
