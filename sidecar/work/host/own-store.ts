@@ -65,7 +65,8 @@ export class OwnStore extends MemoryStore implements Store {
     caller: LocalCaller,
     closed?: WorkRefusal,
   ) {
-    return super.add(request, options, caller, closed ?? this.#queues?.addRefusal(options));
+    const reason = closed ?? this.#queues?.addRefusal(options, this.pod.queue);
+    return super.add(request, options, caller, reason);
   }
 
   report(): Partial<DemandReport> {

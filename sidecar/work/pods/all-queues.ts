@@ -71,19 +71,23 @@ export function callAll(
 
 /**
  * Gives a new queue the tombstones, pauses and settings that calls have left in an older one.
- * @param tombstones those of the older one.
+ * @param tombstones reads those of the older one.
  * @returns whether it has got all.
  */
 export async function passOn(
   { from, to }: { readonly from: NodeId; readonly to: NodeId },
-  tombstones: readonly KeyBlockRecord[],
+  tombstones: () => readonly KeyBlockRecord[],
   at: CallAt,
   wallClock: WallClock,
 ): Promise<boolean> {
-  for (let first = 0; first < tombstones.length; first += blocksPerCall) {
-    const blocks = tombstones.slice(first, first + blocksPerCall);
-    const value = create(TombstonesSchema, { blocks });
-    if (!(await at(to, { case: "adoptTombstones", value })).ok) return false;
+  const send = (blocks: KeyBlockRecord[], isLast = false) =>
+    at(to, { case: "adoptTombstones", value: create(TombstonesSchema, { blocks, isLast }) });
+  const isWanted = await send([]);
+  if (!isWanted.ok || !isWanted.value) return isWanted.ok;
+  const blocks = tombstones();
+  for (let first = 0; first < blocks.length; first += blocksPerCall) {
+    const taken = await send(blocks.slice(first, first + blocksPerCall));
+    if (!taken.ok || !taken.value) return taken.ok;
   }
   const report = await at(from, { case: "describe", value: true });
   const isPaused = report.ok && report.value.pauses?.some(({ by }) => by === "call");
@@ -97,7 +101,7 @@ export async function passOn(
     if (sent.some(({ ok }) => !ok)) return false;
     query.cursor = page.value.next;
   } while (query.cursor !== undefined);
-  return true;
+  return (await send([], true)).ok;
 }
 
 function changesOf({ name, settings, pause }: TenantStatus, nowEpochMs: number): ChangeTenant[] {

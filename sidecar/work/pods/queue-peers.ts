@@ -5,13 +5,9 @@ import type { Demands } from "../host/demands.ts";
 import type { HostComponents } from "../host/host-components.ts";
 import type { DemandHost } from "../host/demand-host.ts";
 import type { AddOptions } from "../core/add-options.ts";
-import {
-  type AnnouncedQueue,
-  isExclusive,
-  needsSingleQueue,
-  queueKey,
-} from "../replication/index.ts";
+import { type AnnouncedQueue, isExclusive, needsSingleQueue } from "../replication/index.ts";
 import { passOn } from "./all-queues.ts";
+import { PassedState } from "./passed-state.ts";
 import { QueueResponder } from "./queue-responder.ts";
 import { replicationService } from "../host/pod-channels.ts";
 import { QueueCalls } from "./queue-calls.ts";
@@ -59,13 +55,15 @@ export class QueuePeers {
    */
   readonly #leaving = new Map<OtherQueue, () => void>();
   /** The other pods of each Demand, as of the last `refresh`. */
+  #queues: ReadonlyMap<string, readonly OtherPod[]> = new Map();
+  /** The pods whose channels are served. */
   readonly #pods = new Map<string, readonly OtherPod[]>();
   #cancelSweep: (() => void) | undefined;
   /** Resolves, and is removed, when `discoveryMs` has passed. */
   #discovery: PromiseWithResolvers<void> | undefined;
   #cancelDiscovery: (() => void) | undefined;
-  /** The Demands with an add that waits for discovery. */
-  readonly #held = new Set<string>();
+  /** One for each own queue. */
+  readonly #states = new Map<DemandHost, PassedState>();
 
   constructor(demands: Demands, components: QueuePeersComponents) {
     this.#demands = demands;
@@ -85,22 +83,27 @@ export class QueuePeers {
 
   /**
    * A program that has just started would otherwise get what it is refused a moment later, or erase
-   * a tenant only in its own empty queue. Plain adds do not wait, unless they would overtake one.
+   * a tenant only in its own empty queue. Adds also wait for the state of the older queues. Plain
+   * ones without a tenant do not wait, unless they would overtake one.
    * @param add its options. Absent for any other call.
    * @returns undefined if the call need not wait for discovery.
    */
   discoveryFor(host: DemandHost, add?: AddOptions): Promise<void> | undefined {
-    if (this.#discovery === undefined || host.store.isShared) return undefined;
-    if (add !== undefined) {
-      if (isExclusive(host.options) || needsSingleQueue(add)) this.#held.add(host.name);
-      if (!this.#held.has(host.name)) return undefined;
-    }
-    return this.#discovery.promise;
+    if (this.#components.discoveryMs === undefined || host.store.isShared) return undefined;
+    if (add === undefined) return this.#discovery?.promise;
+    const needsOthers = this.#discovery && (isExclusive(host.options) || needsSingleQueue(add));
+    return this.#stateOf(host)?.hold(Boolean(add.tenant || needsOthers));
   }
 
   /** Call it when a queue of this pod or of another pod has appeared or disappeared. */
   refresh(): void {
     const queues = this.#components.queues();
+    this.#queues = queues;
+    for (const [host, state] of this.#states) {
+      if (this.#demands.hosts.get(host.name) === host) continue;
+      state.close();
+      this.#states.delete(host);
+    }
     for (const name of this.#pods.keys()) {
       if (queues.has(name) || this.#isRetained(name)) continue;
       this.#pods.delete(name);
@@ -133,23 +136,36 @@ export class QueuePeers {
   }
 
   #followOwnQueues(demand: string, others: readonly OtherPod[]): void {
-    const { self, clock, wallClock, logger } = this.#components;
     const host = this.#demands.hosts.get(demand);
-    const store = host?.ownStore;
-    if (host === undefined || store === undefined || this.#discovery !== undefined) return;
-    const known = new Set(store.queues?.all.map(queueKey));
-    store.setOthers(others);
-    if (store.queues?.all[0]?.nodeId !== self.nodeId) return;
-    for (const { nodeId: to } of others.filter((it) => !known.has(queueKey(it)))) {
-      const tombstones = host.queue.tombstones(clock.nowMs());
-      void passOn({ from: self.nodeId, to }, tombstones, this.calls.at(host), wallClock).then(
-        (isDone) => {
-          if (isDone) return;
-          const message = "another node has not got this queue's tombstones, pauses and settings";
-          logger.warn({ demand, peer: to }, message);
-        },
-      );
+    if (host === undefined || this.#discovery !== undefined) return;
+    host.ownStore?.setOthers(others);
+    this.#stateOf(host)?.refresh();
+  }
+
+  #stateOf(host: DemandHost): PassedState | undefined {
+    const known = this.#states.get(host);
+    if (known !== undefined || host.ownStore === undefined) return known;
+    const { self, timers } = this.#components;
+    const state = new PassedState({
+      own: { nodeId: self.nodeId, sinceEpochMs: host.ownStore.sinceEpochMs },
+      timers,
+      others: () => this.#queues.get(host.name) ?? [],
+      passOn: (to) => this.#passOn(host, to),
+    });
+    this.#states.set(host, state);
+    return state;
+  }
+
+  async #passOn(host: DemandHost, to: NodeId): Promise<boolean> {
+    const { self, clock, wallClock, logger } = this.#components;
+    const tombstones = () => host.queue.tombstones(clock.nowMs());
+    const at = this.calls.at(host);
+    const isDone = await passOn({ from: self.nodeId, to }, tombstones, at, wallClock);
+    if (!isDone && host.ownStore?.queues?.has(to) === true) {
+      const message = "another node has not got this queue's tombstones, pauses and settings";
+      logger.warn({ demand: host.name, peer: to }, message);
     }
+    return isDone;
   }
 
   #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
@@ -185,6 +201,11 @@ export class QueuePeers {
         new QueueResponder(name, this.#demands, {
           ...this.#components,
           channels: this.#components.neighbourhood.channels,
+          takes: (host, message) => {
+            const isTaken = this.#stateOf(host)?.receive(message) === true;
+            if (isTaken && message.isLast) this.refresh();
+            return isTaken;
+          },
         }),
     });
     if (this.#demands.hosts.get(name)?.store.isShared !== true) return;
@@ -199,6 +220,7 @@ export class QueuePeers {
 
   close(): void {
     this.#endDiscovery();
+    for (const state of this.#states.values()) state.close();
     this.#cancelSweep?.();
     for (const cancel of this.#leaving.values()) cancel();
     for (const { client } of this.#clients.values()) client.close();

@@ -1,4 +1,4 @@
-import type { ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import type { Tombstones, ToQueue } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { ChannelId, ChannelHandler, Channels } from "../../peers/channels.ts";
@@ -19,6 +19,8 @@ export interface QueueResponderComponents {
   readonly channels: Pick<Channels, "refuse" | "sendLazily">;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** See `PassedState.receive`. */
+  readonly takes: (host: DemandHost, message: Tombstones) => boolean;
 }
 
 const notHere: QueueResponse = { case: "refused", value: {} };
@@ -72,6 +74,10 @@ export class QueueResponder implements ChannelHandler {
     if (!host.ok) return notHere;
     // A report says itself whether it is of a primary, and is needed most while that is stalled.
     if (call.case === "describe") return this.#execute(host.value, call);
+    if (call.case === "adoptTombstones" && !this.#components.takes(host.value, call.value)) {
+      const declined = { ok: true, case: "hasChanged", value: false } as const;
+      return responseOf(declined, this.#components.clock.nowMs());
+    }
     return this.#respondAsPrimary(host.value, call);
   }
 

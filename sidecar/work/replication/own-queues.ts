@@ -7,7 +7,10 @@
  * **The rule.** Once a node has heard of another queue of its Demand, no call succeeds for only a
  * part of the Demand.
  * - Adds with a program's keys or a schedule are refused, and so are limits for a tenant.
+ * - A tenant that got a limit before can add only at the oldest queue.
  * - Every other call reaches each queue, or fails. ../pods/all-queues.ts sends it.
+ * - A new queue gets the tombstones, pauses and settings of the older ones, and the adds of tenants
+ *   wait for that (../pods/passed-state.ts).
  * - A Demand whose manifest has limits or schedules is *exclusive*, and its node announces that.
  *   Only the oldest node *serves* it. The others refuse all adds, and run no schedules. They finish
  *   the jobs that they took before they knew, and the oldest of them takes over when it is left.
@@ -32,6 +35,8 @@ export interface AnnouncedQueue {
   /** When it began, by its node's clock. */
   readonly sinceEpochMs: number;
   readonly isExclusive: boolean;
+  /** False for a shared queue, and for an earlier version. They neither give nor take state. */
+  readonly passesState?: boolean;
 }
 
 const remedy = "Give the Demand to one node, or use `store: Postgres` under `spillway run`.";
@@ -42,7 +47,7 @@ export function isExclusive({ maxRunning, rateLimit, schedules = [] }: DemandOpt
 }
 
 /** Identifies a queue. An older one sorts first. */
-export function queueKey({ nodeId, sinceEpochMs }: AnnouncedQueue): string {
+export function queueKey({ nodeId, sinceEpochMs }: Omit<AnnouncedQueue, "isExclusive">): string {
   return `${sinceEpochMs.toString(36).padStart(11, "0")}.${nodeId}`;
 }
 
@@ -55,11 +60,14 @@ export class OwnQueues {
   readonly #demand: string;
   /** Another node that takes adds. */
   readonly #rival: NodeId | undefined;
+  /** The node with the oldest queue, unless it is this one. */
+  readonly #oldest: NodeId | undefined;
 
   constructor(demand: string, own: AnnouncedQueue, others: readonly AnnouncedQueue[]) {
     this.#demand = demand;
     this.all = [own, ...others].sort((one, other) => (queueKey(one) < queueKey(other) ? -1 : 1));
     const older = this.all.slice(0, this.all.indexOf(own));
+    this.#oldest = older[0]?.nodeId;
     const serving = older.find((it) => own.isExclusive || it.isExclusive);
     // A younger node whose Demand is exclusive yields to this one.
     this.#rival = others.find((it) => older.includes(it) || !it.isExclusive)?.nodeId;
@@ -76,10 +84,18 @@ export class OwnQueues {
     return this.all.some((it) => it.nodeId === nodeId);
   }
 
-  addRefusal(options: AddOptions): WorkRefusal | undefined {
-    if (this.#rival === undefined) return undefined;
+  addRefusal(
+    options: AddOptions,
+    queue: { hasLimit(tenant: string): boolean },
+  ): WorkRefusal | undefined {
+    if (this.#rival === undefined || this.notServed !== undefined) return this.notServed;
     const subject = needsSingleQueue(options);
-    return this.notServed ?? (subject === undefined ? undefined : this.#refuse(subject));
+    if (subject !== undefined) return this.#refuse(subject);
+    if (this.#oldest === undefined || !queue.hasLimit(options.tenant ?? "")) return undefined;
+    return invalid(
+      `The tenant has a limit, which needs a single queue, and the node ${this.#oldest} has an ` +
+        `older queue of the Demand ${this.#demand}. Add its jobs there. ${remedy}`,
+    );
   }
 
   tenantRefusal({ kind }: ChangeTenant): WorkRefusal | undefined {

@@ -90,6 +90,11 @@ export class KeyBlock implements Recorded, Linked<KeyBlock> {
     return this.#view.getInt32(index * entryBytes, true);
   }
 
+  /** The fingerprint, which is enough to find the key. */
+  hashAt(index: number): Hash {
+    return String.fromCharCode(...this.#bytes(index * entryBytes, 4 * fingerprintWords));
+  }
+
   matches(index: number, hash: Hash): boolean {
     for (let word = 0; word < fingerprintWords; word++) {
       const own = this.#view.getInt32(index * entryBytes + 4 * word, true);

@@ -107,9 +107,25 @@ export class KeySet {
     }
   }
 
-  /** @param sequence is absent if the record is that of another queue. */
+  /** Adds a block of another queue. Of two entries for one key, the later one stays. */
+  merge(record: RecordOf<"keyBlock">, nowMs: number): void {
+    const block = new KeyBlock(this.name, nowMs - record.startedMsAgo, record);
+    const known: number[] = [];
+    for (let index = 0; index < block.size; index++) {
+      const hash = block.hashAt(index);
+      if (this.#addressOf(hash, block.addedAtMs(index)) === 0) this.delete(hash);
+      else known.push(index);
+    }
+    if (known.length === block.size) return;
+    if (known.length > 0) block.remove(known);
+    this.#insert(block);
+  }
+
   restore(record: RecordOf<"keyBlock">, recordedAtMs: number, sequence?: number): void {
-    const block = new KeyBlock(this.name, recordedAtMs - record.startedMsAgo, record);
+    this.#insert(new KeyBlock(this.name, recordedAtMs - record.startedMsAgo, record), sequence);
+  }
+
+  #insert(block: KeyBlock, sequence?: number): void {
     for (let index = 0; index < block.size; index++) this.#count(block.tenantTag(index), 1);
     this.#resize();
     this.#link(block).sequence = this.#records.put(block, sequence);

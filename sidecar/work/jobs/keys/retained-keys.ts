@@ -142,7 +142,7 @@ export class RetainedKeys {
 
   /** Adds the tombstones of another queue. */
   adoptTombstones(blocks: readonly RecordOf<"keyBlock">[], nowMs: number): void {
-    for (const block of blocks) this.#tombstones.restore(block, nowMs);
+    for (const block of blocks) this.#tombstones.merge(block, nowMs);
   }
 
   restore({ record, recordedAtMs, sequence }: RestoredRecord<RecordOf<"keyBlock">>): void {

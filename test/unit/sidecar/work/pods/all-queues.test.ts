@@ -257,6 +257,99 @@ describe("calls", () => {
   });
 });
 
+describe("the state of older queues", () => {
+  const erase = { action: "erase", filter: { tenant: "ann" } } as const;
+  const erased = { refusal: { code: "TENANT_ERASED" } };
+
+  test("reaches a node that starts after the oldest has crashed", async () => {
+    const [nodes, crashed, second] = await Nodes.of();
+    await nodes.bulk(crashed, erase);
+    await nodes.value(crashed.work.setPaused(demand, true));
+    await crashed.kill();
+    const late = await nodes.start("web-3");
+    await nodes.gossip(crashed, second, late);
+    expect(reportOf(late).paused).toBe(true);
+    expect(await nodes.add(late, { tenant: "ann" })).toMatchObject(erased);
+  });
+
+  test("is sent again after a failure, and the tombstones do not pile up", async () => {
+    const nodes = new Nodes();
+    const older = await nodes.start("web-0");
+    await nodes.bulk(older, erase);
+    await nodes.value(older.work.setPaused(demand, true));
+    const late = await nodes.start("web-1");
+    const { demands } = late.node;
+    const execute = demands.execute.bind(demands);
+    const failing = vi.spyOn(demands, "execute").mockImplementation(async (host, call) => {
+      if (call.case !== "setPaused") return execute(host, call);
+      return { ok: false, refusal: { code: "INTERNAL", detail: "It has failed." } };
+    });
+    await nodes.gossip(older, late);
+    expect(reportOf(late).paused).toBe(false);
+    failing.mockRestore();
+    await nodes.cluster.time.elapse(6_000);
+    expect(reportOf(late).paused).toBe(true);
+    expect(queueOf(late).tombstones(0)).toHaveLength(1);
+  });
+
+  test("is not sent by a successor to a queue that has it", async () => {
+    const [nodes, first, second] = await Nodes.of();
+    const [third, fourth] = [await nodes.start("web-3"), await nodes.start("web-4")];
+    await nodes.gossip(first, second, third, fourth);
+    await third.node.demands.hosts.get(demand)?.administer({ case: "setPaused", value: true });
+    await nodes.leave(first, second, third, fourth);
+    expect([third, fourth].map((it) => reportOf(it).paused)).toEqual([true, false]);
+  });
+
+  test("decides a new node's adds of tenants even if it is late, in their order", async () => {
+    const nodes = new Nodes();
+    const older = await nodes.start("web-0");
+    await nodes.bulk(older, erase);
+    const late = await nodes.start("web-1", {}, { discoveryMs: 1_000 });
+    const add = (options: AddOptions) => late.work.add(demand, new Uint8Array(), options);
+    const refused = add({ tenant: "ann" });
+    const adds = Promise.all([add({ tenant: "bob" }), add({})]);
+    // The older node does not hear of the new one yet.
+    const { nodeId, incarnation, announced } = older;
+    const endpoints = [{ host: nodeId, port }];
+    const sighting = { nodeId, incarnation, endpoints, demands: announced(), ttlMs: rumorTtlMs };
+    late.node.notify({ type: "sighted", source: "gossip", sighting });
+    await nodes.cluster.time.elapse(2_000);
+    await nodes.gossip(older, late);
+    expect(await nodes.result(refused)).toMatchObject(erased);
+    const ids = (await nodes.result(adds)).map((it) => it.ok && it.value.id);
+    const { jobs } = await nodes.value(late.work.jobs(demand, { filter: {}, limit: 3 }));
+    expect(jobs.map(({ id }) => id)).toEqual(ids);
+  });
+
+  test("is not awaited from a node of an earlier version", async () => {
+    const nodes = new Nodes();
+    const older = await nodes.start("web-0");
+    const late = await nodes.start("web-1", {}, { discoveryMs: 1_000 });
+    const demands = older.announced().map((it) => ({ ...it, queueId: 0 }));
+    const { nodeId, incarnation } = older;
+    const sighting = { nodeId, incarnation, endpoints: [], demands, ttlMs: rumorTtlMs };
+    late.node.notify({ type: "sighted", source: "gossip", sighting });
+    expect(await nodes.add(late, { tenant: "ann" })).toMatchObject({ ok: true });
+  });
+
+  test.each([{ maxRunning: 1 }, { rateLimit: { perSecond: 1 } }])(
+    "with a tenant's %j leaves its adds to the oldest queue",
+    async (value) => {
+      const nodes = new Nodes();
+      const older = await nodes.start("web-0");
+      await nodes.change(older, "ann", { case: "configure", value });
+      const late = await nodes.start("web-1", {}, { discoveryMs: 1_000 });
+      await nodes.gossip(older, late);
+      expect(await nodes.add(late, { tenant: "ann" })).toMatchObject(refusedFor(older.nodeId));
+      expect(await nodes.add(late, { tenant: "bob" })).toMatchObject({ ok: true });
+      expect(await nodes.add(older, { tenant: "ann" })).toMatchObject({ ok: true });
+      await nodes.leave(older, late);
+      expect(await nodes.add(late, { tenant: "ann" })).toMatchObject({ ok: true });
+    },
+  );
+});
+
 describe("a manifest with limits or schedules", () => {
   test.each([limit, { rateLimit: { perTenant: { perSecond: 1, burst: 1 } } }, schedule])(
     "%j is served only by the older node, with keys, until that has left",
