@@ -20,6 +20,18 @@ function retryWaits(options: ConstructorParameters<typeof DemandRig>[0] = {}) {
   return { rig, good, broken, retry };
 }
 
+test("a retry that a new request replaces is a first attempt, also for a failing worker", () => {
+  const rig = new DemandRig({ lease: { durationMs: 3_600_000 } });
+  rig.worker("good", 1);
+  rig.add();
+  const broken = rig.worker("broken", 100);
+  rig.add({ uniqueKey: "k" });
+  broken.fail(undefined, atOnce);
+  expect(sequencesOf(broken)).toHaveLength(1);
+  rig.add({ uniqueKey: "k" });
+  expect(sequencesOf(broken)).toHaveLength(2);
+});
+
 interface Worker {
   readonly runMs: number;
   /** Whether its n-th attempt fails. */
