@@ -1,7 +1,9 @@
 /** The scripts and the connection of a tier's Valkey, against real servers. */
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { createServer } from "node:tls";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { realClock, realTimers, realWallClock, silentLogger } from "../../runtime/index.ts";
 import { storeContract } from "../../cli/relief.ts";
@@ -9,7 +11,7 @@ import { ExternalStore } from "../../sidecar/sessions/relief/external-store.ts";
 import type { Entry, SessionRecord } from "../../sidecar/sessions/store/records/index.ts";
 import { valkeyOpener, type ValkeySettings } from "../../sidecar/sessions/relief/valkey-server.ts";
 import type { StoreStatus } from "../../sidecar/sessions/store/relief-store.ts";
-import type { ValkeyAddress } from "../../sidecar/sessions/store/valkey-connection.ts";
+import type { ValkeyAddress } from "../../sidecar/sessions/store/valkey-clients.ts";
 import { ValkeyStore } from "../../sidecar/sessions/store/valkey-store.ts";
 import { eventually } from "../support/eventually.ts";
 import { reservePort } from "../support/ports.ts";
@@ -275,11 +277,11 @@ withRedis("the eviction policy of Valkey", () => {
 });
 
 /** @returns the arguments for a further port with TLS, and a Secret that has the certificate. */
-function tlsSetup() {
+function tlsSetup(names = "IP:127.0.0.1") {
   const secrets = temporaryFolder();
   const certificate = join(secrets, "ca.crt");
   const key = join(secrets, "key");
-  const subject = ["-subj", "/CN=valkey", "-addext", "subjectAltName=IP:127.0.0.1"];
+  const subject = ["-subj", "/CN=valkey", "-addext", `subjectAltName=${names}`];
   const files = ["-nodes", "-keyout", key, "-out", certificate];
   execFileSync("openssl", ["req", "-x509", "-newkey", "rsa:2048", ...subject, ...files], {
     stdio: "ignore",
@@ -315,6 +317,57 @@ withRedis("Valkey with TLS", () => {
     await eventually(() => withPassword.at(-1)?.runId);
   });
 
+  /** A cluster of one node. @returns its settings, and the Secret with its certificate. */
+  async function startTlsCluster(names: string, announced: "hostname" | "ip") {
+    const { secrets, argsFor } = tlsSetup(names);
+    const [port, busPort] = [await reservePort(), await reservePort()];
+    const more =
+      `--cluster-enabled yes --tls-cluster yes --cluster-port ${busPort} --cluster-announce-ip ` +
+      `127.0.0.1 --cluster-announce-hostname localhost --cluster-preferred-endpoint-type ${announced}`;
+    const { client } = await startValkey([...argsFor(port), ...more.split(" ")]);
+    await client.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
+    return { settings: { address: `valkeys://localhost:${port}`, cluster: true }, secrets };
+  }
+
+  test.each([
+    ["DNS:localhost", "hostname"],
+    ["DNS:localhost", "ip"],
+    ["IP:127.0.0.1", "ip"],
+  ] as const)(
+    "a cluster works with a certificate for %s, if it announces its %s",
+    async (names, announced) => {
+      const { settings, secrets } = await startTlsCluster(names, announced);
+      const statuses = statusesOf(settings, secrets);
+      await eventually(() => statuses.at(-1)?.runId);
+    },
+  );
+
+  test("a cluster's certificate is named if it is untrusted or for another host", async () => {
+    const { settings, secrets } = await startTlsCluster("DNS:other.example", "hostname");
+    for (const [folder, says] of [
+      [temporaryFolder(), "self-signed certificate"],
+      [secrets, "does not match certificate"],
+    ] as const) {
+      const statuses = statusesOf(settings, folder);
+      await eventually(() => statuses.filter((it) => it.problem?.includes(says)).length > 3);
+      expect(statuses.filter(({ runId }) => runId !== undefined)).toEqual([]);
+    }
+  });
+
+  test.each([false, true])("the server name is sent, with cluster: %s", async (cluster) => {
+    const { secrets } = tlsSetup("DNS:localhost");
+    const [cert, key] = ["ca.crt", "key"].map((it) => readFileSync(join(secrets, it)));
+    const port = await reservePort();
+    const server = createServer({ cert, key }, (socket) => socket.destroy()).listen(
+      port,
+      "127.0.0.1",
+    );
+    onTestFinished(() => void server.close());
+    statusesOf({ address: `valkeys://localhost:${port}`, cluster }, secrets);
+    const [socket] = await once(server, "secureConnection");
+    expect(socket.servername).toBe("localhost");
+  });
+
   test("connections to a sentinel and to its master are both encrypted", async () => {
     const { secrets, argsFor } = tlsSetup();
     const masterPort = await reservePort();
@@ -325,5 +378,24 @@ withRedis("Valkey with TLS", () => {
     const settings = { address: `valkeys://127.0.0.1:${port}`, cluster: false, sentinel: "shop" };
     const statuses = statusesOf(settings, secrets);
     await eventually(() => statuses.at(-1)?.runId);
+  });
+});
+
+withRedis("a sentinel", () => {
+  const acl = ["ACL", "SETUSER", "shop", "on", ">sesame", "~*", "&*", "+@all"] as const;
+
+  test.each([
+    ["has the server's password", undefined, "requirepass sesame"],
+    ["has the server's user", "shop", "user default off\nuser shop on >sesame &* +@all"],
+    ["is open, although the server has a user", "shop", ""],
+  ])("that %s is used", async (_name, username, lines) => {
+    const master = await startValkey();
+    await master.client.call(...acl);
+    await master.client.config("SET", "requirepass", "sesame");
+    const sentinel = `sentinel monitor shop 127.0.0.1 ${master.port} 1\n${lines}\n`;
+    const credentials = lines === "" ? {} : { username, password: "sesame" };
+    const { port } = await startValkey([], { sentinel, credentials });
+    const { store } = await openStore({ port, masterName: "shop", username, password: "sesame" });
+    expect(await store.store(["ann", recordOf(1)], undefined)).toBe("stored");
   });
 });

@@ -32,6 +32,8 @@ interface ServerOptions {
   readonly port?: number;
   /** It is a sentinel with this configuration. */
   readonly sentinel?: string;
+  /** For the client of the test. @default none */
+  readonly credentials?: { readonly username?: string | undefined; readonly password?: string };
   /** @default it ends with the test */
   readonly onEnd?: OnEnd | undefined;
 }
@@ -39,7 +41,7 @@ interface ServerOptions {
 /** Starts a server. @param more its further arguments. */
 export async function startValkey(
   more: readonly string[] = [],
-  { port, sentinel, onEnd = onTestFinished }: ServerOptions = {},
+  { port, sentinel, credentials, onEnd = onTestFinished }: ServerOptions = {},
 ): Promise<ValkeyServer> {
   const own = port ?? (await reservePort());
   const folder = mkdtempSync(join(tmpdir(), "spillway-valkey-"));
@@ -56,7 +58,12 @@ export async function startValkey(
   let log = "";
   child.stdout?.on("data", (data) => (log += String(data)));
   const ended = once(child, "exit");
-  const client = new Redis({ port: own, retryStrategy: () => 50, maxRetriesPerRequest: null });
+  const client = new Redis({
+    ...credentials,
+    port: own,
+    retryStrategy: () => 50,
+    maxRetriesPerRequest: null,
+  });
   client.on("error", () => undefined);
   const kill = async (): Promise<void> => {
     client.disconnect();

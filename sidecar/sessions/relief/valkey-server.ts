@@ -1,7 +1,8 @@
 /** Opens the Valkey or Redis that a SessionTier names. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ValkeyAddress, ValkeyComponents } from "../store/valkey-connection.ts";
+import type { ValkeyAddress } from "../store/valkey-clients.ts";
+import type { ValkeyComponents } from "../store/valkey-connection.ts";
 import { ValkeyStore } from "../store/valkey-store.ts";
 import type { SharedTierResource } from "../service/tier-resource.ts";
 

@@ -7,26 +7,13 @@
  * written, and the front would then repeat a write that has taken effect.
  */
 import { lookup } from "node:dns/promises";
-import { Cluster, Redis, type RedisOptions } from "iovalkey";
+import { Cluster, type Redis } from "iovalkey";
 import type { Timers, WallClock } from "../../../runtime/index.ts";
 import type { Clock } from "../../../runtime/pure/ports.ts";
 import { AgreedClock } from "./agreed-clock.ts";
 import type { StoreStatus } from "./relief-store.ts";
+import { openClients, type ValkeyAddress } from "./valkey-clients.ts";
 import { probeScript } from "./valkey-scripts.ts";
-
-/** The address of a server, and the credentials for it. */
-export interface ValkeyAddress {
-  readonly host: string;
-  readonly port: number;
-  /** Undefined: the connection is not encrypted. */
-  readonly tls: { readonly ca?: string } | undefined;
-  readonly username?: string | undefined;
-  readonly password?: string | undefined;
-  /** The address is that of a cluster's node. */
-  readonly isCluster: boolean;
-  /** The master that the sentinel at this address watches. Undefined: it is the server itself. */
-  readonly masterName: string | undefined;
-}
 
 /** The dependencies of a connection. */
 export interface ValkeyComponents {
@@ -48,9 +35,6 @@ export interface ValkeyConnectionOptions {
 }
 
 const checkPeriodMs = 500;
-const commandTimeoutMs = 2_000;
-/** A connection is replaced when a command has waited this long and nothing has arrived. */
-const socketTimeoutMs = 3_000;
 /** A write waits this long for a replica, if the server has any. */
 const replicaTimeoutMs = 500;
 /**
@@ -80,6 +64,8 @@ export class ValkeyConnection {
   #replicas = { seenAtMs: -Infinity, areThere: false };
   /** Why the client has no connection. Commands then fail with a message that says less. */
   #connectionError: unknown;
+  /** Why the last socket has failed since a check succeeded. It names a bad certificate. */
+  #socketError: Error | undefined;
   /** A cluster's client does not notice by itself that a master has been replaced. */
   #mayHaveOldSlots = false;
   /** The WAIT that is in flight, and the one that will follow it. */
@@ -93,11 +79,12 @@ export class ValkeyConnection {
     this.clock = new AgreedClock(components.wallClock, components.clock);
     this.#options = options;
     this.#components = components;
-    this.#client = clientOf(address);
+    const { client, sentinel } = openClients(address, (error) => (this.#socketError = error));
+    this.#client = client;
+    this.#sentinel = sentinel;
     this.#client.on("error", (error: Error) => (this.#connectionError = error));
     this.#client.on("ready", () => (this.#connectionError = undefined));
     this.#client.on("close", () => this.#reportLoss("the connection was closed"));
-    this.#sentinel = address.masterName === undefined ? undefined : sentinelOf(address);
     this.#checkLater(0);
   }
 
@@ -185,6 +172,7 @@ export class ValkeyConnection {
     await this.run(probeScript, this.#options.probeKey, []).catch((error: unknown) => {
       if (!isOutOfMemory(error)) throw error;
     });
+    this.#socketError = undefined;
     this.clock.retainOnly(new Set(runIds));
     if (runIds.join() !== this.#runId) {
       this.#runId = runIds.join();
@@ -226,7 +214,7 @@ export class ValkeyConnection {
 
   #reportLoss(error: unknown): void {
     this.#mayHaveOldSlots = true;
-    this.#report(undefined, messageOf(this.#connectionError ?? error));
+    this.#report(undefined, messageOf(this.#socketError ?? this.#connectionError ?? error));
   }
 
   #report(runId: string | undefined, reason: string | undefined): void {
@@ -252,46 +240,4 @@ function messageOf(error: unknown): string {
 
 function nameOf({ options: { host = "", port = 0 } }: Redis): string {
   return `${host}:${String(port)}`;
-}
-
-/** A command fails at once if there is no connection, or when its connection breaks. */
-const commandOptions: RedisOptions = {
-  commandTimeout: commandTimeoutMs,
-  socketTimeout: socketTimeoutMs,
-  maxRetriesPerRequest: 0,
-  enableOfflineQueue: false,
-  autoResendUnfulfilledCommands: false,
-};
-
-const retryStrategy = (): number => checkPeriodMs;
-
-function clientOf(address: ValkeyAddress): Redis | Cluster {
-  const { host, port, tls, username, password, isCluster, masterName } = address;
-  const options: RedisOptions = { ...commandOptions, tls, username, password };
-  if (isCluster) {
-    return new Cluster([{ host, port }], {
-      redisOptions: options,
-      enableOfflineQueue: false,
-      // 0: a command whose connection has broken is not sent again.
-      retryDelayOnFailover: 0,
-      clusterRetryStrategy: retryStrategy,
-    });
-  }
-  if (masterName === undefined) return new Redis({ ...options, retryStrategy, host, port });
-  return new Redis({
-    ...options,
-    retryStrategy,
-    name: masterName,
-    sentinels: [{ host, port }],
-    sentinelCommandTimeout: commandTimeoutMs,
-    sentinelTLS: tls,
-    // Without it the client ignores `tls`, and sends the password unencrypted.
-    enableTLSForSentinelMode: true,
-  });
-}
-
-function sentinelOf({ host, port, tls }: ValkeyAddress): Redis {
-  const sentinel = new Redis({ ...commandOptions, retryStrategy, host, port, tls });
-  // The server can be used while its sentinel is unavailable.
-  return sentinel.on("error", () => undefined);
 }

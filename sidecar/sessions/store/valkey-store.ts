@@ -7,13 +7,9 @@
  * Nothing shows that it is gone. So each search also reads the policy, which may just have changed.
  */
 import type { WallClock } from "../../../runtime/index.ts";
+import type { ValkeyAddress } from "./valkey-clients.ts";
 import type { ReliefStore, StoreResult, StoreStatus, StoreWrite } from "./relief-store.ts";
-import {
-  isOutOfMemory,
-  type ValkeyAddress,
-  type ValkeyComponents,
-  ValkeyConnection,
-} from "./valkey-connection.ts";
+import { isOutOfMemory, type ValkeyComponents, ValkeyConnection } from "./valkey-connection.ts";
 import { indexScript, searchScript, writeScript } from "./valkey-scripts.ts";
 
 const prefix = "spillway:";
