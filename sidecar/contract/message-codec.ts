@@ -15,6 +15,7 @@ import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { FeatureSet_FieldPresence, FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { ownBytes } from "../../runtime/own-bytes.ts";
 import { propertyOf } from "../../runtime/pure/unknown-value.ts";
 import { countValues } from "../../runtime/pure/value-count.ts";
 import { WireLayouts } from "../../runtime/pure/wire-layout.ts";
@@ -35,7 +36,10 @@ export interface MessageCodec<M> {
    * @throws {Error} naming the field whose value its type cannot hold, or another type.
    */
   toBinary(message: M): Uint8Array;
-  /** @throws {Error} if the bytes are not a valid message of this type. */
+  /**
+   * @returns a message whose fields share no buffer with the bytes, or with each other.
+   * @throws {Error} if the bytes are not a valid message of this type.
+   */
   fromBinary(bytes: Uint8Array): M;
   /** The JSON text of what `toBinary` has returned. */
   toJson(bytes: Uint8Array): string;
@@ -77,11 +81,22 @@ export function messageCodec<M>(
       // protobuf-es reads a field of another wire type as garbage.
       const { excess } = countValues(layout, bytes, payloadLimits);
       if (excess !== undefined) throw new Error(`the message ${excess}`);
-      return shapeOf(fromBinary(schema, bytes, { recursionLimit }));
+      return shapeOf(withOwnBytes(fromBinary(schema, bytes, { recursionLimit })));
     },
     toJson: (bytes) =>
       toJsonString(schema, fromBinary(schema, bytes, { recursionLimit }), { registry }),
   };
+}
+
+/** protobuf-es returns `bytes` fields and unknown fields as views. This replaces them in place. */
+function withOwnBytes(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (value instanceof Uint8Array) return Buffer.isBuffer(value) ? ownBytes(value) : value.slice();
+  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
+    const member: unknown = Reflect.get(value, key);
+    if (typeof member === "object") Reflect.set(value, key, withOwnBytes(member));
+  }
+  return value;
 }
 
 /**

@@ -27,6 +27,16 @@ describe("messageCodec", () => {
     expect(Buffer.compare(any.toBinary(message), toBinary(AnySchema, message))).toBe(0);
   });
 
+  test("decodes bytes fields and unknown fields into memory that they share with nothing", () => {
+    const any = messageCodec(AnySchema);
+    const unknown = Uint8Array.of(0x1a, 2, 7, 7);
+    const encoded = any.toBinary(any.create({ typeUrl: "a", value: Buffer.from("mine") }));
+    const frame = Buffer.concat([encoded, unknown, Buffer.from("the next job")]);
+    const { value, $unknown } = any.fromBinary(frame.subarray(0, encoded.length + unknown.length));
+    expect(Buffer.from(value.buffer).toString()).toBe("mine");
+    expect($unknown?.map(({ data }) => data.buffer.byteLength)).toEqual([3]);
+  });
+
   test("returns an existing message unchanged", () => {
     const message = codec.create({ nodeId: "a" });
     expect(codec.create(message)).toBe(message);
