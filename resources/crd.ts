@@ -11,6 +11,7 @@ import { apiGroup } from "./schema/resource.ts";
 import { type SchemaDocument, unstoredDefaultsKeyword } from "./schema/schema-document.ts";
 import { orderKeyword } from "./schema/order.ts";
 import { exampleKeyword, formatKeyword, rangeKeyword } from "./schema/string-format.ts";
+import { sharingRules } from "./tier/per-pod.ts";
 
 interface KindNames {
   readonly plural: string;
@@ -149,6 +150,7 @@ export function resourceSchema(kind: DefinedKind): SchemaDocument {
     type: "object",
     description: kinds[kind].description,
     required: ["spec"],
+    ...(kind === "SessionTier" && { "x-kubernetes-validations": sharingRules }),
     properties: {
       apiVersion: { type: "string", description: apiVersionDescription },
       kind: { type: "string", description: kindDescription },

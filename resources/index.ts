@@ -71,3 +71,4 @@ export type {
   StoredMetadata,
   StoredSessionTier,
 } from "./stored.ts";
+export { impliedSharing } from "./tier/per-pod.ts";

@@ -20,6 +20,7 @@ const leftOut = {
   Capability: ["contract", "selector", "scale"],
   SessionTier: [
     "front",
+    "perPod",
     "relief.expansion",
     "relief.aging",
     "relief.pods",

@@ -130,7 +130,7 @@ function unusedRole(role: NodeFile["roles"][number], { manifests }: NodeFile) {
     };
   }
   return {
-    problem: `is ${role}, but "${manifests}" has no SessionTier with \`relief\``,
+    problem: `is ${role}, but "${manifests}" has no shared SessionTier`,
     remedy: "Add one, or correct `manifests`.",
   };
 }

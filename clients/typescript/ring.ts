@@ -121,7 +121,7 @@ function nodeOf(options: Omit<RingOptions, "bootstrap" | "logger">): StandaloneN
   const spec = {
     front: { selector: { matchLabels: { app: tier } } },
     table: { entryCount, entrySizeBytes },
-    ttl: { idle: "8760h" },
+    ttl: { idle: "8760h", absolute: "8760h" },
     relief: {},
   };
   const manifest = { apiVersion, kind: "SessionTier", metadata: { name: tier }, spec };

@@ -7,7 +7,6 @@ spec:
   front:
     selector:
       matchLabels: { app: shop }
-  relief: {}
   redis:
     # Where a session names its user, for "sign out everywhere".
     tags: [$.user]

@@ -39,4 +39,4 @@ annotations:
       version: v1alpha1
       name: sessiontiers.spillway.dev
       displayName: SessionTier
-      description: Sessions in the memory of the selected pods, shared by every process of a pod.
+      description: Sessions that the selected pods share, and read from their own memory.

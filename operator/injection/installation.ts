@@ -7,6 +7,7 @@ import {
   type AccessOptions,
   type OperatorIdentity,
   operatorPodPolicy,
+  operatorTierPolicy,
   operatorReplicaSetPolicy,
   operatorScalePolicy,
   operatorSecretPolicy,
@@ -29,6 +30,7 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
   return [
     ...deputyPolicy(),
     ...operatorPodPolicy(operator),
+    ...operatorTierPolicy(operator),
     ...operatorConfigMapPolicy(operator),
     ...operatorSecretPolicy(operator),
     ...operatorScalePolicy(operator),

@@ -24,7 +24,7 @@ export {
   unscaledNamespaces,
 } from "./operator-restrictions.ts";
 export { enforcedPolicy, isOperator } from "./validating-policy.ts";
-export { deputyPolicy, operatorPodPolicy } from "./policies.ts";
+export { deputyPolicy, operatorPodPolicy, operatorTierPolicy } from "./policies.ts";
 export { type InjectionMode, injectionModes, ownObjects, replicaFailure } from "./own-objects.ts";
 export { operatorAccess, type AccessOptions } from "./roles.ts";
 export { replaceCommand, restartCommand } from "./restart-command.ts";

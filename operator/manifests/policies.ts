@@ -109,6 +109,34 @@ export function operatorPodPolicy(operator: OperatorIdentity): Manifest[] {
   });
 }
 
+/** The operator may add the default `relief` to a SessionTier, and change nothing else of it. */
+export function operatorTierPolicy(operator: OperatorIdentity): Manifest[] {
+  const [after, before] = ["dyn(object.spec)", "dyn(oldObject.spec)"];
+  return enforcedPolicy({
+    name: `operator-tiers.${apiGroup}`,
+    resourceRules: [
+      {
+        apiGroups: [apiGroup],
+        apiVersions: ["*"],
+        operations: ["UPDATE"],
+        resources: ["sessiontiers"],
+      },
+    ],
+    matchConditions: [isOperator(operator)],
+    validations: [
+      {
+        expression: [
+          ...["labels", "annotations", "ownerReferences", "finalizers"].map(sameOptional),
+          `${before}.all(k, k in ${after} && ${after}[k] == ${before}[k])`,
+          `${after}.all(k, k in ${before} || (k == 'relief' && ${after}[k].all(it, it == 'expansion')))`,
+        ].join(" && "),
+        message: "the operator may only add spec.relief to a SessionTier",
+        reason: "Forbidden",
+      },
+    ],
+  });
+}
+
 function mapVariable(name: string, object: string, field: string) {
   const path = `${object}.metadata.${field}`;
   return { name, expression: `has(${path}) ? ${path} : {}` };

@@ -24,6 +24,8 @@ export const watchedRules: readonly PolicyRule[] = [
     resources: resourcePlurals.map((plural) => `${plural}/status`),
     verbs: ["patch"],
   },
+  // Only to add `relief: {}`, which operatorTierPolicy enforces.
+  { apiGroups: [apiGroup], resources: ["sessiontiers"], verbs: ["patch"] },
   // patch: only the annotation pod-deletion-cost, which operatorPodPolicy enforces. delete: only
   // terminating relief pods, which operatorDeletionPolicy enforces.
   { apiGroups: [""], resources: ["pods"], verbs: ["list", "watch", "patch", "delete"] },

@@ -8,7 +8,7 @@ export interface Order<Low extends string, High extends string, Value extends st
   readonly high: High;
   /** The default of `high`. If `low` is greater, `high` defaults to `low` instead. */
   readonly otherwise?: Value;
-  /** Whether `low` may be absent; the rule then holds. @default false */
+  /** Whether either may be absent; the rule then holds. @default false */
   readonly isOptional?: boolean;
 }
 
@@ -52,7 +52,7 @@ export function notAbove<Low extends string, High extends string, As extends key
     as === "duration" ? `duration(self.${field})` : `self.${field}`;
   const rule = [
     ...(isOptional ? [`!has(self.${low})`] : []),
-    ...(otherwise === undefined ? [] : [`!has(self.${high})`]),
+    ...(otherwise === undefined && !isOptional ? [] : [`!has(self.${high})`]),
     `${expression(low)} <= ${expression(high)}`,
   ].join(" || ");
   type Fields = Readonly<Partial<Record<Low | High, Comparable>>>;

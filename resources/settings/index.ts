@@ -17,4 +17,3 @@ export { isPercentage, percentageForm, percentagePattern } from "./percentage.ts
 export { quantityBytes } from "./quantity-bytes.ts";
 export { readSettings, pickSettings } from "./read-settings.ts";
 export type { ReadSettings, SettingsForm } from "./read-settings.ts";
-export { noAbsoluteTimeoutMs, readTierSettings } from "./tier-settings.ts";

@@ -42,8 +42,8 @@ export const redisField = z
   })
   .meta({
     description:
-      "Lets programs use the sessions through the Redis protocol. It needs `relief` without " +
-      "`valkey` or `gateway`. You cannot add, change or remove it later.",
+      "Lets programs use the sessions through the Redis protocol. It excludes `perPod`, " +
+      "`relief.valkey` and `relief.gateway`. You cannot add, change or remove it later.",
     "x-kubernetes-validations": [immutable],
   });
 
@@ -56,12 +56,6 @@ export interface RedisSpec {
 
 /** The requirements that `redis` and `indexes` place on the rest of the spec. */
 export const redisRules = [
-  {
-    holds: ({ redis, relief }: RedisSpec) => redis === undefined || relief !== undefined,
-    cel: "!has(self.redis) || has(self.relief)",
-    problem: "has redis without relief, but the relief pods carry out the commands",
-    remedy: "Add relief: {}, or remove redis.",
-  },
   {
     holds: ({ redis, indexes }: RedisSpec) => indexes === undefined || redis !== undefined,
     cel: "!has(self.indexes) || has(self.redis)",

@@ -12,12 +12,13 @@ import {
 export const sessionTierStatus = z
   .strictObject({
     observedGeneration: generationField.optional(),
+    shared: z.boolean().optional().meta({ description: "Whether the pods share their sessions." }),
     selectedPods: countField("Pods that the selector in spec.front matches."),
     fronts: countField(
       "Selected pods whose sidecar uses this generation of the spec. Each has a table.",
     ),
     reliefPodsInSync: countField(
-      "Relief pods that have all their sessions, or that reach the Valkey. Absent without spec.relief.",
+      "Relief pods that have all their sessions, or that reach the Valkey. Absent if the sessions are not shared.",
     ),
     relays: countField("Relay pods that are starting or running. Absent without spec.relay."),
     readyRelays: countField("Relay pods that the fronts may use. Absent without spec.relay."),

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { durationField } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
 import { quantityField, quantityFormat } from "../schema/quantity.ts";
+import { perPodField, perPodRules, type PerPodSpec } from "./per-pod.ts";
 import { redisField, redisRules, type RedisSpec, tableDefaults } from "./redis.ts";
 import { reliefPods } from "./relief-pods.ts";
 import { resource } from "../schema/resource.ts";
@@ -57,14 +58,17 @@ const table = z
       "The table of sessions in each pod. If you change it, the sessions move to a new table.",
   });
 
-const ttlOrder = notAbove({ low: "idle", high: "absolute", otherwise: "24h" }, "duration");
+const ttlOrder = notAbove({ low: "idle", high: "absolute", isOptional: true }, "duration");
 const ttlBounds = { min: "1s", max: "8760h" } as const;
 
 const ttl = z
   .strictObject({
-    idle: durationField("A session ends after this time without use.", ttlBounds).default("30m"),
+    idle: durationField(
+      "A session ends after this time without use. Default: 30m, but a key that a Redis client writes without a TTL stays.",
+      ttlBounds,
+    ).optional(),
     absolute: durationField(
-      "A session ends after this time, even if it is in use. With `redis`, there is no default.",
+      "A session ends after this time, even if it is in use. Default: 24h, or `idle` if that is more, but a session with a longer TTL has no such limit. With `redis`, there is no default.",
       ttlBounds,
     ).optional(),
   })
@@ -122,10 +126,16 @@ const aging = z
       "stop together, or when `spillway up` stops. Without it they are in memory only.",
   });
 
-/** The rule that an optional field cannot be added or removed after creation. */
+/** Whether an object has a field, or one of `relief` such as `relief.aging`. */
+const hasField = (object: string, field: string): string =>
+  field.startsWith("relief.")
+    ? `(has(${object}.relief) && has(${object}.${field}))`
+    : `has(${object}.${field})`;
+
+/** The rule that an optional field of the spec cannot be added or removed after creation. */
 const immutablePresence = (field: string) =>
   celRule(
-    `has(self.${field}) == has(oldSelf.${field})`,
+    `${hasField("self", field)} == ${hasField("oldSelf", field)}`,
     {
       problem: "cannot be added or removed later",
       remedy: "Create a SessionTier with another name, and use that name in your programs.",
@@ -223,11 +233,9 @@ const relief = z
   }, refusedWith(limitTooLow))
   .meta({
     description:
-      "Makes the pods share their sessions. Extra pods store them, and every pod caches them. " +
-      "Without it, each pod has its own. You cannot add or remove `relief` later.",
+      "The extra pods that store the sessions, which every selected pod caches. " +
+      "Default: {}, unless `perPod` is set.",
     "x-kubernetes-validations": [
-      immutablePresence("aging"),
-      immutablePresence("valkey"),
       celRule("!has(self.aging) || !has(self.valkey)", oneBackend),
       celRule(limitFits, limitTooLow),
     ],
@@ -270,17 +278,12 @@ const relay = z
   .meta({
     description:
       "Puts relay pods between the fronts and the relief pods, so that a relief pod has few " +
-      "connections however many fronts there are. It needs `relief`. You can add and remove it " +
+      "connections however many fronts there are. You can add and remove it " +
       "at any time. `spillway up` ignores it.",
   });
 
-const relayWithoutRelief = {
-  problem: "has relay without relief, but relays only forward calls to relief pods",
-  remedy: "Remove relay, or create the SessionTier with relief: {}.",
-};
-
 const immutableSeed = celRule(
-  "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
+  "!has(oldSelf.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
     "(!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))",
   {
     problem: "cannot be changed in a tier with relief, because every user would be signed out",
@@ -289,11 +292,16 @@ const immutableSeed = celRule(
   "table.hashSeed",
 );
 
+const specRules = [...perPodRules, ...redisRules];
+
+type RuledSpec = PerPodSpec & RedisSpec;
+
 export const sessionTierSpec = z
   .strictObject({
     table: table.prefault({}),
     front,
     ttl: ttl.prefault({}),
+    perPod: perPodField.optional(),
     relief: relief.optional(),
     relay: relay.optional(),
     redis: redisField.optional(),
@@ -304,28 +312,22 @@ export const sessionTierSpec = z
     ).default("0s"),
     certificates: certificates.optional(),
   })
-  .refine(
-    (it) => it.relay === undefined || it.relief !== undefined,
-    refusedWith(relayWithoutRelief),
-  )
-  .check(...redisRules.map((rule) => z.refine<RedisSpec>(rule.holds, refusedWith(rule))))
+  .check(...specRules.map((rule) => z.refine<RuledSpec>(rule.holds, refusedWith(rule))))
   .transform((it) => {
     const column = it.redis === undefined ? "otherwise" : "withRedis";
     const { entryCount = tableDefaults.entryCount[column] } = it.table;
     const { entrySizeBytes = tableDefaults.entrySizeBytes[column] } = it.table;
-    // Clients of Redis choose their own lifetimes: Django asks for 14 days.
-    const filled = it.redis === undefined ? ttlOrder.fill(it.ttl) : it.ttl;
-    return { ...it, table: { ...it.table, entryCount, entrySizeBytes }, ttl: filled };
+    // The API server cannot fill this in, because it would do so in stored tiers too (per-pod.ts).
+    const shared = it.perPod === true ? {} : { relief: it.relief ?? relief.parse({}) };
+    return { ...it, ...shared, table: { ...it.table, entryCount, entrySizeBytes } };
   })
   .meta({
     description: "Which pods use the sessions, how many there may be, and how long they last.",
     [exampleKeyword]: "`spec: { front: { selector: { matchLabels: { app: web } } } }`",
     "x-kubernetes-validations": [
-      immutablePresence("relief"),
+      ...["relief.aging", "relief.valkey", "redis"].map(immutablePresence),
       immutableSeed,
-      celRule("!has(self.relay) || has(self.relief)", relayWithoutRelief),
-      immutablePresence("redis"),
-      ...redisRules.map((rule) => celRule(rule.cel, rule)),
+      ...specRules.map((rule) => celRule(rule.cel, rule)),
     ],
   });
 

@@ -4,7 +4,11 @@
  */
 import { hash } from "node:crypto";
 import { rmSync } from "node:fs";
-import { type SessionTierSettings, readTierSettings } from "../../resources/settings/index.ts";
+import {
+  readSettings,
+  type SessionTierSettings,
+  sessionTierSettings,
+} from "../../resources/settings/index.ts";
 import type { Health } from "../../runtime/index.ts";
 import { type Result, refusal } from "../refusals/refusal.ts";
 import type { GossipHost } from "../peers/gossip-host.ts";
@@ -204,7 +208,7 @@ function learnedSettings(
   { table: { entryCount } }: SessionTierSettings,
 ): SessionTierSettings | undefined {
   try {
-    const read = readTierSettings(JSON.parse(policy?.spec ?? ""));
+    const read = readSettings(sessionTierSettings, JSON.parse(policy?.spec ?? ""), "manifest");
     return read.ok ? { ...read.value, table: { ...read.value.table, entryCount } } : undefined;
   } catch {
     return undefined;

@@ -249,7 +249,7 @@ async function applyTier(): Promise<void> {
   const { trustBundle: _, operatorVersion: __, ...data } = injectionSettings;
   const settings = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps/spillway-injection`;
   await eventually(() => cluster.admin.api.merge(settings, { data }));
-  const tier = tierManifest((it) => (it.spec.relief = {}));
+  const tier = tierManifest((it) => (it.spec.perPod = false));
   const apply = ["apply", "-n", namespace, "-f", "-"];
   // Relays are added and removed again.
   await cluster.admin.kubectl(apply, { ...tier, spec: { ...tier.spec, relay: {} } });

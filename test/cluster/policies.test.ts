@@ -159,6 +159,23 @@ describe("the operator's patch of a pod", () => {
   });
 });
 
+test("the operator may only add the default relief to a SessionTier", async () => {
+  const { user: operator } = await createOperatorPod(cluster, "spillway-operator-tiers");
+  const tiers = `/apis/spillway.dev/v1alpha1/namespaces/${namespace}/sessiontiers`;
+  const tier = tierManifest((it) => Object.assign(it.spec, { perPod: false, ttl: { idle: "1h" } }));
+  await cluster.admin.api.create(tiers, tier);
+  const patch = (body: object) => said(operator.api.merge(`${tiers}/carts?dryRun=All`, body));
+  const refused = `${deniedBy(refusingPolicies.tiers)}the operator may only add spec.relief`;
+  const forbidden = [
+    { metadata: { finalizers: ["example.com/stay"] } },
+    { spec: { ttl: { idle: null } } },
+    { spec: { relay: {} } },
+    { spec: { relief: { gateway: { url: "http://example.com" } } } },
+  ];
+  for (const body of forbidden) await eventually(async () => (await patch(body)).includes(refused));
+  expect(await patch({ spec: { relief: {} } })).toBe("");
+});
+
 describe("the operator's write to the injection ConfigMap", () => {
   const namespaced = `/api/v1/namespaces/${operatorIdentity.namespace}/configmaps`;
   const path = `${namespaced}/spillway-injection`;

@@ -19,6 +19,7 @@ export const refusalNamespace = "shop";
 export const refusingPolicies = {
   deputy: "capability-scale.spillway.dev",
   pods: "operator-pods.spillway.dev",
+  tiers: "operator-tiers.spillway.dev",
   configMaps: "operator-configmaps.spillway.dev",
   secrets: "operator-secrets.spillway.dev",
   scale: "operator-scale.spillway.dev",

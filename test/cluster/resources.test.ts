@@ -193,18 +193,21 @@ describe("manifests", () => {
   });
 
   test.each([
-    ["get", {}, { relief: {} }],
-    ["lose", { relief: {} }, { relief: null }],
-  ])("of a SessionTier never %s `relief` later", async (what, first, change) => {
+    ["get relief", {}, { perPod: null, relief: {} }, "cannot be made shared"],
+    ["lose perPod", {}, { perPod: null }, "cannot be made shared"],
+    ["get perPod", { relief: {} }, { relief: null, perPod: true }, "cannot give each pod"],
+    ["get disks", { perPod: false }, { relief: { aging: {} } }, "cannot be added or removed"],
+    ["lose disks", { relief: { aging: {} } }, { relief: null }, "cannot be added or removed"],
+  ])("of a SessionTier never %s later", async (what, first, change, says) => {
     const tiers = "/apis/spillway.dev/v1alpha1/namespaces/default/sessiontiers";
+    const name = `never-${what.toLowerCase().replace(" ", "-")}`;
     const tier = tierManifest(({ metadata, spec }) => {
-      metadata.name = `never-${what}`;
+      metadata.name = name;
       Object.assign(spec, first);
     });
     await cluster.admin.api.create(tiers, tier);
-    await expect(
-      cluster.admin.api.merge(`${tiers}/never-${what}`, { spec: change }),
-    ).rejects.toThrow("cannot be added or removed later");
+    const changed = cluster.admin.api.merge(`${tiers}/${name}`, { spec: change });
+    await expect(changed).rejects.toThrow(says);
   });
 
   test("of a SessionTier with `relief` cannot change their hash seed", async () => {

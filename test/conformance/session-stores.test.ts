@@ -20,6 +20,7 @@ import { testRevocationRaces } from "./revocation-races.ts";
 import { shmTable } from "../support/shm-folder.ts";
 
 const minuteMs = 60_000;
+const dayMs = 86_400_000;
 
 function opened(table = shmTable(), create = true): SessionCacheManager {
   const sessions = new SessionCacheManager({ table, create, ttlMs: 5 * minuteMs });
@@ -191,9 +192,50 @@ describe.each([
       "/ended": ({ data }) => void (data.cookie.expires = new Date(0)),
     });
     await get("/longer");
-    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(30, 0);
+    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(33, 0);
     await get("/ended");
     await eventually(async () => (await sessions.get(id)) === undefined);
+  });
+
+  function fakeDate(): (ms: number) => void {
+    vi.useFakeTimers({ toFake: ["Date"] });
+    onTestFinished(() => void vi.useRealTimers());
+    return (ms) => void vi.setSystemTime(Date.now() + ms);
+  }
+
+  test.each([
+    [minuteMs, minuteMs],
+    [undefined, 5 * minuteMs],
+  ])(
+    "with a cookie of %s ms last their time after each request, and few touch",
+    async (maxAge, ms) => {
+      const wait = fakeDate();
+      const { sessions, id, get } = await signedIn({}, { maxAge });
+      const touch = vi.spyOn(sessions, "touch");
+      const set = vi.spyOn(sessions, "replace");
+      for (let request = 0; request < 20; request += 1) {
+        wait(0.03 * ms);
+        expect(await get("/me")).toEqual({ user: "ann" });
+        const { ttlMs = 0 } = (await sessions.getEntry(id)) ?? {};
+        expect(ttlMs).toBeGreaterThanOrEqual(ms);
+        expect(ttlMs).toBeLessThanOrEqual(1.1 * ms);
+      }
+      expect(touch.mock.calls.length + set.mock.calls.length).toBe(5);
+    },
+  );
+
+  test.each([
+    [30 * dayMs, 20 * dayMs, { user: "ann" }],
+    [dayMs, 0.6 * dayMs, {}],
+  ])("end after a day only if their cookie of %i ms is not longer", async (maxAge, gapMs, me) => {
+    const wait = fakeDate();
+    const { sessions, get } = await signedIn({}, { maxAge });
+    wait(gapMs);
+    expect(await get("/me")).toEqual({ user: "ann" });
+    wait(gapMs);
+    // A table notices a jump of the clock at its next write.
+    await sessions.delete("nobody");
+    expect(await get("/me")).toEqual(me);
   });
 
   test("keep the data that the program copies over when their id is regenerated", async () => {
@@ -417,7 +459,7 @@ describe.each([
 
   test("use the manager's TTL if their cookie has no lifetime", async () => {
     const { sessions, id } = await signedIn({}, { maxAge: undefined });
-    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(5, 0);
+    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(5.5, 1);
   });
 
   test("do not expire by a stale cookie date stored in their data", async () => {
@@ -437,7 +479,7 @@ describe.each([
     });
     await get("/remember-me");
     await get("/me");
-    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(30, 0);
+    expect(((await sessions.getEntry(id))?.ttlMs ?? 0) / minuteMs).toBeCloseTo(33, 0);
   });
 
   test("report an error for a save that the table refuses", async () => {
@@ -525,7 +567,7 @@ describe.each([
     await promisify((done: Done) =>
       store[method]("mark", { cookie: { expires } } as never, done),
     )();
-    return Math.round(((await sessions.getEntry("mark"))?.ttlMs ?? 0) / minuteMs);
+    return Math.round(((await sessions.getEntry("mark"))?.ttlMs ?? 0) / (minuteMs / 2)) / 2;
   }
 
   describe.each(["set", "touch"] as const)("in %s", (method) => {
@@ -534,8 +576,8 @@ describe.each([
       ["a number", inAnHourMs, 60],
       ["a text", () => new Date(inAnHourMs()).toUTCString(), 60],
       ["0, which is in the past", () => 0, 0],
-      ["false, which is none", () => false, 5],
-      ["null, which is none", () => null, 5],
+      ["false, which is none", () => false, 5.5],
+      ["null, which is none", () => null, 5.5],
     ])("takes as an expiry %s", async (_, expiry, minutes) => {
       expect(await minutesAfter(method, expiry())).toBe(minutes);
     });

@@ -1,12 +1,14 @@
-/** Runs the programs of docs/sessions/ that need no sidecar, changing only their port and table. */
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+/** Runs the programs of the first guide on sessions, and those that need no sidecar. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { check, schemas } from "../../resources/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { usersFolder } from "../support/packed-package.ts";
 import { reservePort } from "../support/ports.ts";
+import { startFolder } from "../support/running-folder.ts";
 import { Browser } from "../conformance/session-apps.ts";
 import { shmTable } from "../support/shm-folder.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
@@ -30,31 +32,35 @@ test("each SessionTier in the sessions docs is valid", () => {
   }
 });
 
-test("the program that reads without a promise prints the documented output", () => {
-  const text = programs.find((block) => block.text.includes("getLocal"))?.text ?? "";
+test.each([
+  ["getLocal", "ann nobody"],
+  ["prices", "3.20"],
+])("the program with a bare table and %s prints the documented output", (word, printed) => {
+  const text = programs.find((block) => block.text.includes(word))?.text ?? "";
   const program = text.replace("/dev/shm/shop", shmTable());
   const args = ["--input-type=module-typescript", "--eval", program];
-  const output = execFileSync(process.execPath, args, { cwd, encoding: "utf8" });
-  expect(output).toBe("ann nobody\n");
+  expect(execFileSync(process.execPath, args, { cwd, encoding: "utf8" })).toBe(`${printed}\n`);
 });
 
 test.each(["express-session", "@fastify/session"])(
-  "the documented program with %s signs a user in",
+  "the first guide's program with %s signs a user in at both replicas",
   async (name) => {
-    const text = programs.find((block) => block.text.includes(`from "${name}"`))?.text ?? "";
+    const guide = readFiles(/^docs\/sessions\/sessions\.md/).flatMap(({ text }) => blocksOf(text));
+    const blockWith = (word: string) => guide.find(({ text }) => text.includes(word))?.text ?? "";
+    const folder = mkdtempSync(join(cwd, "shop-"));
     const port = await reservePort();
-    const program = text.replace("3000", String(port)).replace("/dev/shm/shop", shmTable());
-    const args = ["--input-type=module-typescript", "--eval", program];
-    const child = spawn(process.execPath, args, { cwd, stdio: "inherit" });
-    const ended = once(child, "exit");
-    onTestFinished(async () => {
-      child.kill();
-      await ended;
-    });
+    const apps = blockWith("apps:").replace("3000", String(port)).replace("node", process.execPath);
+    writeFileSync(join(folder, "tier.yaml"), blockWith("kind: SessionTier"));
+    writeFileSync(join(folder, "apps.yaml"), apps);
+    writeFileSync(join(folder, "shop.ts"), blockWith(`from "${name}"`));
+    const up = await startFolder(folder, port);
+    onTestFinished(() => up.remove());
+    const [one, other] = up.status().programs.filter((it) => it.name === "shop");
     const browser = new Browser();
-    const get = (path: string): Promise<string> => browser.text(`http://localhost:${port}${path}`);
-    expect(await eventually(() => get("/"), { what: "its answer" })).toBe("nobody");
-    await get("/sign-in");
-    expect(await get("/")).toBe("ann");
+    const atOther = () => browser.text(`http://127.0.0.1:${other?.port}/`);
+    expect(await eventually(atOther, { what: "its answer" })).toBe("nobody");
+    expect(await browser.text(`http://127.0.0.1:${one?.port}/sign-in`)).toBe("welcome");
+    expect(await atOther()).toBe("ann");
   },
+  120_000,
 );

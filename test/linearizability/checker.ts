@@ -41,8 +41,8 @@ interface Pending {
 
 const none: State = { value: null, tag: "none", aliveUntilMs: Infinity, goneAfterMs: Infinity };
 
-/** A touch may be skipped if it adds less than a tenth, or takes away less than a second. */
-const touch = { leastShare: 0.9, extraMs: 1_000 } as const;
+/** A touch is skipped if it takes away less than this. */
+const touchExtraMs = 1_000;
 /** Dates are whole milliseconds. */
 const roundingMs = 2;
 
@@ -170,13 +170,10 @@ function withTimeouts(before: State, next: State, call: Operation, lifetime: Lif
   const after = (ms: number) => [call.startMs + ms, (call.endMs ?? Infinity) + ms] as const;
   const { hardExpiryMs = after(lifetime.maxAgeMs) } = before;
   const idleMs = after(next.aliveUntilMs === Infinity ? lifetime.ttlMs : Infinity);
-  // A touch may also be skipped because the absolute timeout lets it add less than a tenth.
-  const share = call.kind === "touch" ? touch.leastShare : 1;
-  const limitMs = call.startMs + share * (hardExpiryMs[0] - call.startMs);
   return {
     ...next,
     hardExpiryMs,
-    aliveUntilMs: Math.min(next.aliveUntilMs, idleMs[0], limitMs),
+    aliveUntilMs: Math.min(next.aliveUntilMs, idleMs[0], hardExpiryMs[0]),
     goneAfterMs: Math.min(next.goneAfterMs, idleMs[1], hardExpiryMs[1]),
   };
 }
@@ -192,7 +189,6 @@ function apply(state: State, operation: Operation): State | undefined {
     case "put": {
       const { value, ttlMs = Infinity, isTagged = false } = operation;
       const tag = isTagged ? "current" : "none";
-      if (operation.isSkipped === true) return { value, tag, ...afterTouch(operation, ttlMs) };
       return { value, tag, aliveUntilMs: startMs + ttlMs, goneAfterMs: endMs + ttlMs };
     }
     case "cas": {
@@ -225,7 +221,7 @@ function apply(state: State, operation: Operation): State | undefined {
 
 function afterTouch({ startMs, endMs }: Operation, ttlMs: number) {
   return {
-    aliveUntilMs: startMs + touch.leastShare * ttlMs,
-    goneAfterMs: (endMs ?? Infinity) + ttlMs + touch.extraMs,
+    aliveUntilMs: startMs + ttlMs,
+    goneAfterMs: (endMs ?? Infinity) + ttlMs + touchExtraMs,
   };
 }

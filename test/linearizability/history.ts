@@ -9,8 +9,6 @@ export type Action =
       /** @default it does not expire */
       readonly ttlMs?: number | undefined;
       readonly isTagged?: boolean;
-      /** A front has answered it from its cache. Its value is not new, and its TTL not exact. */
-      readonly isSkipped?: boolean;
     }
   /** Compare-and-set. */
   | {

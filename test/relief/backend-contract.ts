@@ -42,6 +42,25 @@ const promises: Record<string, (running: Running) => Promise<void>> = {
     await one.delete("ann");
     expect(await textAt(other, "ann")).toBeUndefined();
   },
+  "a session shares its memory with no other, from a relief pod or from the cache": async ({
+    one,
+    other,
+  }) => {
+    await one.set("uma", "token of uma", { tags: ["uma"] });
+    const fetched = await other.get("uma");
+    await cacheAt(other, "uma");
+    const [listed] = await other.list({ tag: "uma", values: true });
+    const all = [fetched, await other.get("uma"), listed?.value];
+    expect(all.map((it) => it?.buffer.byteLength)).toEqual([12, 12, 12]);
+  },
+  "a touch holds, however little it adds": async ({ one, other }) => {
+    await one.set("tom", "1", { ttlMs: 600_000 });
+    await cacheAt(one, "tom");
+    const startMs = Date.now();
+    await one.touch("tom", { ttlMs: 610_000 });
+    const { ttlMs = 0 } = (await other.getEntry("tom")) ?? {};
+    expect(ttlMs + 1.1 * (Date.now() - startMs)).toBeGreaterThanOrEqual(609_990);
+  },
   "a value of 256 KiB replaces a cached one, and a larger write changes nothing": async (
     running,
   ) => {
@@ -137,13 +156,12 @@ async function saveUnchanged({ tier }: Running): Promise<void> {
   const [one, other] = [connect("web-0"), connect("web-1")];
   const session = '{"user":"kim"}';
   const save = () => one.set("kim", session, "EX", 1_800);
-  // A stored save raises the TTL. A new primary may recall the first cache entries.
-  await eventually(async () => {
-    await save();
-    await eventually(async () => (await other.pttl("kim")) < 1_799_500);
-    await save();
-    return (await other.pttl("kim")) < 1_799_500;
-  });
+  await save();
+  await one.get("kim");
+  await eventually(async () => (await other.pttl("kim")) < 1_799_500);
+  const startMs = Date.now();
+  await save();
+  expect((await other.pttl("kim")) + Date.now() - startMs).toBeGreaterThanOrEqual(1_799_990);
   await other.expire("kim", 18_000);
   await save();
   expect(await other.ttl("kim")).toBeLessThanOrEqual(1_800);
@@ -189,7 +207,7 @@ export function testContract(
   });
   test.each(Object.entries(promises))("%s", (_name, check) => check(running));
   if (hasRedis) {
-    test("an unchanged save is skipped, but not after a new expiry or a revocation", () =>
+    test("an unchanged save restarts the TTL, but revives no session that was revoked", () =>
       saveUnchanged(running));
   }
 

@@ -65,10 +65,10 @@ test("renewals and the bars of revocations are linearizable", () => {
   expect(saves.filter((it) => it.endMs !== null && !it.succeeded).length).toBeGreaterThan(20);
 });
 
-test("the writes that a front skips are linearizable, and keys expire only a little early", () => {
+test("no key expires before the TTL of a renewal that was acknowledged", () => {
   const runs = [301, 302, 303].map(runSessionsSimulation);
   expect(runs.flatMap(({ violation }) => violation ?? [])).toEqual([]);
-  expect(runs.reduce((sum, { facts }) => sum + facts.skippedSaves, 0)).toBeGreaterThan(20);
+  expect(runs.reduce((sum, { facts }) => sum + facts.touches, 0)).toBeGreaterThan(20);
 });
 
 test("a power cut loses only the last writes, only with two owners, and is reported then", () => {

@@ -34,7 +34,10 @@ export function capabilityManifest(change: (manifest: Json) => void = () => {}):
   return manifest;
 }
 
-/** A valid SessionTier named `carts` for programs labelled `app: web`. */
+/**
+ * A valid SessionTier named `carts` for programs labelled `app: web`. Most tests need no relief
+ * pods, so it has `perPod` unless the change sets that field or `relief`.
+ */
 export function tierManifest(change: (manifest: Json) => void = () => {}): Json {
   const manifest = {
     apiVersion: "spillway.dev/v1alpha1",
@@ -43,6 +46,9 @@ export function tierManifest(change: (manifest: Json) => void = () => {}): Json 
     spec: { front: { selector: { matchLabels: { app: "web" } } } },
   };
   change(manifest);
+  const { spec }: Json = manifest;
+  if (typeof spec === "object" && spec?.relief === undefined)
+    Object.assign(spec ?? {}, { perPod: true, ...spec });
   return manifest;
 }
 

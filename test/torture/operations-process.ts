@@ -56,7 +56,7 @@ function operate(table: SharedTable): void {
     value.writeUInt32BE(key, 0);
     value.writeUInt32BE(key, 196);
     if (typeof table.set(name, { ...life, value }) === "object") counts.write += 1;
-  } else if (kind < 99) table.touch(name, life.ttlMs + key);
+  } else if (kind < 99) table.touch(name, life.ttlMs + key, life);
   else if (table.delete(name) === true) counts.delete += 1;
 }
 

@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { flushCompileCache } from "node:module";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
+import { defaultLifetime } from "../../sidecar/sessions/protocol/lifetime.ts";
 import { busy } from "../../sidecar/sessions/table/index.ts";
 import { SharedTable } from "../../sidecar/sessions/shm/index.ts";
 import { SeededRandom } from "../support/seeded-random.ts";
@@ -57,7 +58,7 @@ async function write({ file, keys, seed }: TableRole): Promise<never> {
     const length = 64 + Math.floor(random.next() * 900);
     const tags = count % 4 === 0 ? ["some"] : [];
     table.set(key, { ...life, value: checkedValue(key, count, length), tags });
-    if (count % 16 === 0) table.touch(key, 3_000_000 + count);
+    if (count % 16 === 0) table.touch(key, 3_000_000 + count, defaultLifetime);
     // Others come and go beside those that are counted.
     const other = `other-${String(count % 50)}`;
     if (count % 8 === 0) table.set(other, { ...life, value: checkedValue(other, count, length) });

@@ -44,8 +44,8 @@ port, which \`up\` prints.
 
 ## What a replica is
 
-Each replica stands for a pod of a cluster. It has its own sidecar, with its own table of sessions. A
-session that one replica writes is unknown to the others, unless the SessionTier has [\`relief\`](../sessions/sharing.md#share-the-sessions).
+Each replica stands for a pod of a cluster. It has its own sidecar, with its own table of sessions. The
+replicas [share the sessions](../sessions/sharing.md#share-the-sessions) of a SessionTier, unless it has \`perPod\`.
 The \`labels\` are those of the pod: selectors of [Demands, Capabilities and SessionTiers](resources.md) match them.
 
 ## What a program gets

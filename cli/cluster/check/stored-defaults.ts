@@ -3,7 +3,7 @@
  * choice, so they stay in effect until a patch removes them. No I/O.
  */
 import type { KubeconfigOptions } from "../../../operator/kubernetes/index.ts";
-import { apiGroup } from "../../../resources/index.ts";
+import { apiGroup, impliedSharing } from "../../../resources/index.ts";
 import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { shellWord } from "../../printable.ts";
 import type { OwnResource } from "../resources.ts";
@@ -29,6 +29,12 @@ const formerDefaults: readonly FormerDefaults[] = [
       [["spec", "retention", "keys", "maxJobs"], 100_000],
     ],
     harm: "drop outcomes and idempotency keys before their age",
+  },
+  {
+    kind: "SessionTier",
+    isAffected: ({ spec }) => propertyOf(spec, "redis") !== undefined,
+    values: [[["spec", "ttl", "idle"], "30m"]],
+    harm: "end a Redis key without a TTL when it is not used",
   },
 ];
 
@@ -56,6 +62,28 @@ export function checkStoredDefaults(
   });
 }
 
+/** Names the tiers that an earlier default has given each pod's own sessions, and how to share them. */
+export function checkUnsharedTiers(
+  found: readonly FoundResource[],
+  kubeconfig: KubeconfigOptions,
+): CheckLine[] {
+  const commands = found
+    .filter(({ kind, object }) => kind === "SessionTier" && impliedSharing(object) === "perPod")
+    .map(({ object }) => {
+      const read = ["get", `sessiontier.${apiGroup}`, object.metadata.name, "-o", "yaml"];
+      const steps = [read, ["replace", "--force", "-f", "-"]];
+      return steps.map((words) => kubectl(object, words, kubeconfig)).join(" | ");
+    });
+  if (commands.length === 0) return [];
+  const warning =
+    "in each SessionTier below, every pod has its own sessions, so a revocation counts in one pod " +
+    "only. If you want that, add `perPod: true` to its spec. To share the sessions, create the tier " +
+    "again, which signs everybody out once:";
+  return [warning, ...commands].map(
+    (text): CheckLine => ({ status: "warning", subject: "unshared sessions", text }),
+  );
+}
+
 /**
  * Only an apply proves that a manifest has a field. The manager of a create or an update, such as
  * Helm 3, also owns the defaults that the API server has filled in.
@@ -79,18 +107,27 @@ function valueAt(value: unknown, path: Path): unknown {
 }
 
 function patchCommand(
-  { kind, object: { metadata } }: FoundResource,
+  { kind, object }: FoundResource,
   paths: readonly Path[],
+  kubeconfig: KubeconfigOptions,
+): string {
+  const target = [`${kind.toLowerCase()}.${apiGroup}`, object.metadata.name];
+  const patch = JSON.stringify(removalOf(paths));
+  return kubectl(object, ["patch", ...target, "--type", "merge", "-p", patch], kubeconfig);
+}
+
+/** A command for the cluster and the namespace of an object. */
+function kubectl(
+  { metadata }: OwnResource,
+  words: readonly string[],
   { path, context }: KubeconfigOptions,
 ): string {
-  const words = [
-    "kubectl",
+  const target = [
     ...(path === undefined ? [] : ["--kubeconfig", path]),
     ...(context === undefined ? [] : ["--context", context]),
-    ...["-n", metadata.namespace ?? "", "patch", `${kind.toLowerCase()}.${apiGroup}`],
-    ...[metadata.name, "--type", "merge", "-p", JSON.stringify(removalOf(paths))],
+    ...["-n", metadata.namespace ?? ""],
   ];
-  return words.map(shellWord).join(" ");
+  return ["kubectl", ...target, ...words].map(shellWord).join(" ");
 }
 
 /** A merge patch (RFC 7386) that removes these fields, whether or not they still exist. */

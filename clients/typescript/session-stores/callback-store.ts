@@ -7,18 +7,20 @@ import {
   type SessionVersion,
   type SetOptions,
 } from "../index.ts";
-import { keepsBars } from "../sessions/set-options.ts";
+import { keepsBars, readLifetime } from "../sessions/set-options.ts";
 import { Ancestry } from "./ancestry.ts";
 import { markAsRead, type Origin, originOf } from "./origin.ts";
 import {
   type ExpiryAtRead,
   currentExpiry,
   cookieTtl,
+  hasFixedExpiry,
   snapshotCookie,
   snapshotSession,
   type SessionCookie,
   type SessionData,
   parseSession,
+  ttlRange,
 } from "./session-data.ts";
 
 /** Options of a `SpillwayStore`. */
@@ -180,12 +182,14 @@ export class CallbackStore<Data extends SessionData> {
    */
   async #read(id: string): Promise<Data | undefined> {
     await (this.#tickEnd ??= setImmediate().then(() => (this.#tickEnd = undefined)));
+    const startMs = Date.now();
     const entry = await this.#sessions.getEntry(id);
     const session = entry && parseSession<Data>(entry.value);
     if (entry === undefined || session === undefined) return undefined;
     session.cookie.expires = currentExpiry(session.cookie, entry.ttlMs);
     const origin = markAsRead(session, id);
     origin.expiry = { readAtMs: Date.now(), expiresAtMs: session.cookie.expires?.getTime() };
+    origin.endsAtMs = startMs + entry.ttlMs;
     origin.read = entry;
     origin.version = entry.version;
     origin.value = entry.value;
@@ -199,12 +203,7 @@ export class CallbackStore<Data extends SessionData> {
     const value = JSON.stringify(session);
     const snapshot = snapshotSession(session);
     const tags = this.#options.tagsOf?.(session);
-    const options = {
-      ...cookieTtl(session.cookie, origin.expiry ?? this.#newCookieExpiry),
-      tags,
-      renew: generation?.isEnding,
-    };
-    const write = { value, options, generation };
+    const wanted = cookieTtl(session.cookie, origin.expiry ?? this.#newCookieExpiry);
     /** @returns whether the save has taken effect. */
     const perform = async (): Promise<boolean> => {
       if (generation !== undefined) await this.#enter(generation, origin);
@@ -215,6 +214,10 @@ export class CallbackStore<Data extends SessionData> {
         await this.#extend(origin, session.cookie, isSameCookie);
         return true;
       }
+      const lifetime = await this.#sessions[readLifetime]();
+      const { ttlMs } = ttlRange(session.cookie, wanted.ttlMs, lifetime);
+      const write = { value, options: { ttlMs, tags, renew: generation?.isEnding }, generation };
+      origin.endsAtMs = Date.now() + ttlMs;
       if (this.#mayInherit(origin, session, generation)) {
         return (await this.#writeDescendant(origin, session, write)) !== undefined;
       }
@@ -224,10 +227,14 @@ export class CallbackStore<Data extends SessionData> {
     };
     await origin.runInOrder(async () => {
       const isSaved = await perform().catch(async (error: unknown) => {
+        origin.endsAtMs = 0;
         if (propertyOf(error, "code") === "ENOENT") await this.#failSignIn(origin, session, value);
         throw error;
       });
-      if (!isSaved) await this.#failSignIn(origin, session, value);
+      if (!isSaved) {
+        origin.endsAtMs = 0;
+        await this.#failSignIn(origin, session, value);
+      }
       origin.value = value;
       origin.snapshot = snapshot;
     });
@@ -427,16 +434,19 @@ export class CallbackStore<Data extends SessionData> {
   /** Also stores a changed cookie, for which express-session only calls `touch`. */
   async #extend(origin: Origin, cookie: SessionCookie, isSameCookie: boolean): Promise<void> {
     const { id, expiry = this.#newCookieExpiry } = origin;
-    const ttl = cookieTtl(cookie, expiry);
+    const wanted = cookieTtl(cookie, expiry);
+    const { minMs, ttlMs } = ttlRange(cookie, wanted.ttlMs, await this.#sessions[readLifetime]());
     if (isSameCookie) {
-      await this.#sessions.touch(id, ttl);
+      const remainingMs = origin.endsAtMs - Date.now();
+      const isEnough = hasFixedExpiry(cookie) || (remainingMs >= minMs && remainingMs <= ttlMs);
+      if (!isEnough) await this.#sessions.touch(id, { ttlMs });
       return;
     }
     const withCookie = (value: Buffer | undefined): string | undefined => {
       const stored = value && parseSession(value);
       return stored && JSON.stringify({ ...stored, cookie });
     };
-    await this.#sessions.update(id, withCookie, ttl);
+    await this.#sessions.update(id, withCookie, { ttlMs });
   }
 }
 

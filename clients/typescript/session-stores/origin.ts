@@ -33,6 +33,8 @@ export class Origin {
   hasSkippedVersion = false;
   /** The cookie's expiry when this request read the session. */
   expiry: ExpiryAtRead | undefined;
+  /** The session lasts at least until then, as far as this request knows. In ms since 1970. */
+  endsAtMs = 0;
   /** The last operation, while it is in flight. */
   #last: Promise<void> | undefined;
 

@@ -1,6 +1,7 @@
 /** The parts of a framework's session that the store interprets. */
 import { inspect } from "node:util";
 import { isDate } from "node:util/types";
+import type { SessionLifetime } from "../../../sidecar/sessions/table/index.ts";
 import { SdkError } from "../index.ts";
 
 /** The fields of a session's cookie that determine its lifetime. */
@@ -58,6 +59,28 @@ export function cookieTtl(
   if (typeof ttlMs !== "number" || !Number.isFinite(ttlMs)) return {};
   // If the cookie has expired, the session expires in a millisecond.
   return { ttlMs: Math.min(Math.max(ttlMs, 1), maxTtlMs) };
+}
+
+/**
+ * How long a session must last from now on, and the TTL that it gets. That is a tenth longer, so
+ * that most requests need no touch. A fixed expiry needs none anyway.
+ * @param ttlMs from `cookieTtl`.
+ */
+export function ttlRange(
+  cookie: SessionCookie,
+  ttlMs: number | undefined,
+  { ttlMs: defaultTtlMs, maxAgeMs }: SessionLifetime,
+): { readonly minMs: number; readonly ttlMs: number } {
+  const minMs = ttlMs ?? defaultTtlMs;
+  if (hasFixedExpiry(cookie)) return { minMs, ttlMs: minMs };
+  // The default maximum age must not yield to the added tenth.
+  const limitMs = minMs > maxAgeMs ? maxTtlMs : maxAgeMs;
+  return { minMs, ttlMs: Math.min(minMs + Math.floor(minMs / 10), limitMs) };
+}
+
+/** Whether the cookie expires at a time that no request moves. */
+export function hasFixedExpiry({ originalMaxAge, expires }: SessionCookie): boolean {
+  return !isRolling(originalMaxAge) && Boolean(expires);
 }
 
 /** An expiry that was ignored could end the record of a sign-out before the cookie that it bars. */
@@ -122,13 +145,12 @@ export function snapshotSession(session: SessionData): SessionSnapshot {
 /** The `cookie` of a `SessionSnapshot`. */
 export function snapshotCookie(cookie: SessionCookie): string {
   const { originalMaxAge, expires } = cookie;
-  const hasFixedExpiry = !isRolling(originalMaxAge);
   return JSON.stringify({
     ...(typeof cookie.toJSON === "function" ? cookie.toJSON() : cookie),
     // Rounded to seconds, because express-session sometimes loses a millisecond.
-    originalMaxAge: hasFixedExpiry ? originalMaxAge : Math.round(originalMaxAge / 1_000),
+    originalMaxAge: isRolling(originalMaxAge) ? Math.round(originalMaxAge / 1_000) : originalMaxAge,
     // "No expiry" can be false, null or an absent property.
-    expires: hasFixedExpiry && expires ? expires : undefined,
+    expires: hasFixedExpiry(cookie) ? expires : undefined,
     originalExpires: undefined,
   });
 }

@@ -1,4 +1,9 @@
-import type { busy, conflict, Stamp } from "../../../sidecar/sessions/table/index.ts";
+import type {
+  busy,
+  conflict,
+  SessionLifetime,
+  Stamp,
+} from "../../../sidecar/sessions/table/index.ts";
 import type {
   SearchOptions,
   SearchResults,
@@ -43,8 +48,13 @@ export interface WrittenSession {
   readonly isNew: boolean;
 }
 
-/** The interface of a local or shared tier for a SessionCacheManager. Errors are `SdkError`s. */
+/**
+ * The interface of a local or shared tier for a SessionCacheManager. Errors are `SdkError`s. Values
+ * may share their memory with other sessions, so the manager copies them for the program.
+ */
 export interface ManagedSessions {
+  /** The current timeouts. Those of a tier may change. */
+  readonly lifetime: SessionLifetime;
   /** @returns `busy` if the result is not available synchronously. Use `get` then. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy;
   get(id: string): Promise<SessionEntry | undefined>;

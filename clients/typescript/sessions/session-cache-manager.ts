@@ -1,12 +1,14 @@
 /** The session API. All processes of a pod map the same table, and read it without a socket. */
 import { setImmediate } from "node:timers/promises";
 import { types } from "node:util";
+import { ownBytes } from "../../../runtime/own-bytes.ts";
 import {
   anyStamp,
   busy,
   conflict,
   type RemovalReason,
   noStamp,
+  type SessionLifetime,
 } from "../../../sidecar/sessions/table/index.ts";
 import type {
   SearchOptions,
@@ -49,6 +51,7 @@ import {
   checkListOptions,
   checkSetOptions,
   type ListOptions,
+  readLifetime,
   type SetOptions,
   checkRevokeSelector,
 } from "./set-options.ts";
@@ -141,7 +144,9 @@ export class SessionCacheManager {
     id: string,
     { view = false }: { readonly view?: boolean } = {},
   ): Buffer | undefined | typeof busy {
-    return this.#sessions === undefined ? this.#notOpen() : this.#sessions.getLocal(id, view);
+    if (this.#sessions === undefined) return this.#notOpen();
+    const found = this.#sessions.getLocal(id, view);
+    return view || typeof found !== "object" ? found : ownBytes(found);
   }
 
   /**
@@ -157,7 +162,8 @@ export class SessionCacheManager {
 
   /** Reads a session with its version, for `compareAndSet`. */
   async getEntry(id: string): Promise<SessionEntry | undefined> {
-    return this.#call((sessions) => sessions.get(id));
+    const entry = await this.#call((sessions) => sessions.get(id));
+    return entry && { ...entry, value: ownBytes(entry.value) };
   }
 
   /**
@@ -218,10 +224,10 @@ export class SessionCacheManager {
     for (let tries = 0; tries < maxUpdateAttempts; tries += 1) {
       let result: Buffer | undefined;
       const next = (found: Buffer | undefined): Buffer | undefined => {
-        result = found;
-        const value = change(found);
+        result = found && ownBytes(found);
+        const value = change(result);
         if (value === undefined) return undefined;
-        result = Buffer.from(encodeValue(value));
+        result = ownBytes(encodeValue(value));
         return result;
       };
       const written = await this.#call((sessions) => sessions.change(id, next, options));
@@ -236,7 +242,7 @@ export class SessionCacheManager {
   }
 
   /**
-   * Extends the life of a session.
+   * Lets a session last for its TTL from now on. In a shared tier, each call is a replicated write.
    * @returns whether the session exists.
    */
   async touch(id: string, options: Pick<SetOptions, "ttlMs"> = {}): Promise<boolean> {
@@ -262,7 +268,7 @@ export class SessionCacheManager {
     do {
       const which = { tag, withValues, cursor, limit: listPageSize };
       const page: SessionsPage = await this.#call((sessions) => sessions.list(which));
-      found.push(...page.sessions);
+      found.push(...page.sessions.map(withOwnValue));
       cursor = page.next;
       // A large table is scanned in pages. Yield to the event loop between them.
       await setImmediate();
@@ -350,6 +356,11 @@ export class SessionCacheManager {
    */
   async tagsIn(value: Uint8Array | string): Promise<readonly string[]> {
     return (await this.#opened()).tagsIn?.(encodeValue(value)) ?? [];
+  }
+
+  /** The timeouts of sessions that have none of their own. @internal */
+  async [readLifetime](): Promise<SessionLifetime> {
+    return (this.#sessions ?? (await this.#opened())).lifetime;
   }
 
   /**
@@ -460,6 +471,10 @@ export class SessionCacheManager {
   }
 }
 
+function withOwnValue(session: ListedSession): ListedSession {
+  return session.value === undefined ? session : { ...session, value: ownBytes(session.value) };
+}
+
 function hasTierScope(given: OnArguments): given is Extract<OnArguments, { 2: object }> {
   return given[2]?.scope === "tier";
 }
@@ -512,7 +527,8 @@ async function openSessions(
     return table;
   };
   if ("table" in location) {
-    return new TableSessions({ table: await map(location.table), life: options, whenFree });
+    const table = await map(location.table);
+    return new TableSessions({ table, life: options.lifetime, whenFree });
   }
   const tier = await findTier(location, { waitMs, signal });
   const { file, isShared } = tier;

@@ -2,9 +2,10 @@
 import { createHash } from "node:crypto";
 import { isAbsolute, resolve } from "node:path";
 import {
-  defaultLifetime,
   type HashSeed,
+  lifetimeOf,
   parseHex64,
+  type SessionLifetime,
 } from "../../../sidecar/sessions/table/index.ts";
 import { maxDurationMs } from "../../../runtime/duration.ts";
 import type { SharedTableOptions } from "../../../sidecar/sessions/shm/index.ts";
@@ -54,7 +55,8 @@ export interface SessionCacheOptions {
   /** A session ends after this time without use, in ms. Not with a sidecar. @default 30 min */
   readonly ttlMs?: number;
   /**
-   * A session ends after this time, even if it is in use, in ms. Not with a sidecar. @default 24 h
+   * A session ends after this time, even if it is in use, in ms. Not with a sidecar.
+   * @default 24 h, but a session with a longer TTL has no maximum age
    */
   readonly maxAgeMs?: number;
   /** Open the table for reading only. @default false */
@@ -82,14 +84,14 @@ export interface LruOptions {
   };
 }
 
-type Complete = Required<
-  Pick<SessionCacheOptions, "create" | "ttlMs" | "maxAgeMs" | "readOnly" | "waitMs">
->;
+type Complete = Required<Pick<SessionCacheOptions, "create" | "readOnly" | "waitMs">>;
 
 /** The options with their defaults applied. */
 export interface ResolvedSessionOptions extends Complete {
   /** The table's path, or the sidecar that knows it. */
   readonly location: { readonly table: string } | TierPlace;
+  /** Only for a table. A tier has its own. */
+  readonly lifetime: SessionLifetime;
   /** The requested geometry. Undefined parts are taken from the existing table. */
   readonly request: SharedTableOptions["request"];
   /** If undefined, that of the existing table, or a random one. */
@@ -149,7 +151,7 @@ export function resolveSessionOptions(
 ): ResolvedSessionOptions {
   checkNames(options, optionNames);
   const { table, sidecar, create = false, readOnly = false, waitMs = 10_000 } = options;
-  const { ttlMs = defaultLifetime.ttlMs, maxAgeMs = defaultLifetime.maxAgeMs } = options;
+  const { ttlMs, maxAgeMs } = options;
   if ((table === undefined) === (sidecar === undefined)) {
     throw invalid("write either `table`, a path in shared memory, or `sidecar: { tier }`");
   }
@@ -164,7 +166,7 @@ export function resolveSessionOptions(
       "`create` needs `table`, and cannot be combined with `readOnly`. A sidecar creates its own table",
     );
   }
-  if (sidecar !== undefined && (options.ttlMs !== undefined || options.maxAgeMs !== undefined)) {
+  if (sidecar !== undefined && (ttlMs !== undefined || maxAgeMs !== undefined)) {
     throw invalid(
       "`ttlMs` and `maxAgeMs` need `table`. With a sidecar, set `spec.ttl` of the SessionTier",
     );
@@ -180,8 +182,7 @@ export function resolveSessionOptions(
     create,
     request: hasGeometry ? { entryCount, entrySizeBytes } : undefined,
     hashSeed: options.hashSeed === undefined ? undefined : parseSeed(options.hashSeed),
-    ttlMs,
-    maxAgeMs,
+    lifetime: lifetimeOf({ ttl: { idleMs: ttlMs, absoluteMs: maxAgeMs } }),
     readOnly,
     waitMs,
   };

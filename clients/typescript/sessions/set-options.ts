@@ -14,8 +14,8 @@ export interface SetOptions {
    */
   readonly ttlMs?: number;
   /**
-   * The session ends after this time, even if it is in use, in ms. At most that of the
-   * SessionCacheManager.
+   * The session ends after this time, even if it is in use, in ms. If the SessionCacheManager or
+   * the SessionTier sets a maximum age, it may be at most that.
    * @default as before, or for a new session that of the SessionCacheManager
    */
   readonly maxAgeMs?: number;
@@ -42,6 +42,9 @@ export interface SetOptions {
 
 /** The key of an option that only our session stores have. Each bundle of the SDK knows it. */
 export const keepsBars = Symbol.for("spillway.keepsBars");
+
+/** The key of a method of the SessionCacheManager that only our session stores call. */
+export const readLifetime = Symbol.for("spillway.readLifetime");
 
 /** The options of a write by one of our session stores. */
 export interface StoreSetOptions extends SetOptions {

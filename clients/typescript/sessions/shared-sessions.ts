@@ -116,6 +116,10 @@ export class SharedSessions implements ManagedSessions {
     this.subscribe = (listener) => this.#subscribe(listener);
   }
 
+  get lifetime(): SessionLifetime {
+    return this.#settings.life();
+  }
+
   /** A cache miss is `busy`, because only the relief pods know that a session does not exist. */
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy {
     return this.#withTable((table) => table.getCached(id, isView)) ?? busy;
@@ -134,9 +138,8 @@ export class SharedSessions implements ManagedSessions {
     if (isGone(response)) return undefined;
     if (response.case !== "found") throw errorOf(response, "read");
     const found = response.value;
-    // The value is copied, because a view would retain the whole message that it came in.
     return {
-      value: Buffer.from(found.value),
+      value: Buffer.from(found.value.buffer, found.value.byteOffset, found.value.length),
       version: parseHex64(found.version),
       ttlMs: Number(found.ttlMs),
       ...(found.stale && { isStale: true }),
@@ -190,11 +193,10 @@ export class SharedSessions implements ManagedSessions {
     return value && this.set(id, { value, expected: found?.version ?? noStamp }, options);
   }
 
-  /** A touch that would add less than a tenth to the life of a cached session is not sent. */
   async touch(id: string, ttlMs: number | undefined): Promise<boolean> {
     this.#checkWritable();
-    const touch = { ttlMs, tierTtlMs: this.#settings.life().ttlMs };
-    if (this.#withTable((table) => table.isSmallTouch(id, touch))) return true;
+    const touch = { ttlMs, lifetime: this.lifetime };
+    if (this.#withTable((table) => table.isNeedlessTouch(id, touch))) return true;
     this.#checkId(id);
     const value = { id, ttlMs: uint64Of(ttlMs) };
     const response = await this.#client.call({ case: "touch", value }, callTimeoutMs);

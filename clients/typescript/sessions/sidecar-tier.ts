@@ -98,7 +98,8 @@ function parseTier(response: JsonResponse): SidecarTier | undefined {
   const entrySizeBytes = Number(field(json, "entrySizeBytes"));
   const tagPaths = arrayField(json, "tagPaths").map(String);
   const isShared = shared !== undefined;
-  return { file, ttlMs, maxAgeMs, isShared, isOtherLayout, entrySizeBytes, tagPaths };
+  const lifetime = { ttlMs, maxAgeMs, maxAgeYields: field(json, "maxAgeYields") === true };
+  return { file, ...lifetime, isShared, isOtherLayout, entrySizeBytes, tagPaths };
 }
 
 function durationMs(value: string | undefined): number | undefined {

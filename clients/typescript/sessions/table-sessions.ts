@@ -52,6 +52,10 @@ export class TableSessions implements ManagedSessions {
     this.#opened = opened;
   }
 
+  get lifetime(): SessionLifetime {
+    return this.#opened.life;
+  }
+
   getLocal(id: string, isView: boolean): Buffer | undefined | typeof busy {
     try {
       const found = this.#opened.table.get(id, isView);
@@ -118,9 +122,7 @@ export class TableSessions implements ManagedSessions {
   }
 
   touch(id: string, ttlMs: number | undefined): Promise<boolean> {
-    return this.#retryWhileBusy((table, life) =>
-      table.touch(id, ttlMs ?? life.ttlMs, ttlMs === undefined),
-    );
+    return this.#retryWhileBusy((table, life) => table.touch(id, ttlMs, life));
   }
 
   delete(id: string): Promise<boolean> {
@@ -152,8 +154,9 @@ export class TableSessions implements ManagedSessions {
   }
 
   /** Warns once if a TTL exceeds the maximum age, which would sign users out unexpectedly early. */
-  #warnIfBeyondMaxAge({ ttlMs = 0 }: SetOptions, { maxAgeMs }: SessionLifetime): void {
-    if (ttlMs <= maxAgeMs || this.#hasWarnedOfMaxAge) return;
+  #warnIfBeyondMaxAge({ ttlMs = 0 }: SetOptions, life: SessionLifetime): void {
+    const { maxAgeMs, maxAgeYields = false } = life;
+    if (ttlMs <= maxAgeMs || maxAgeYields || this.#hasWarnedOfMaxAge) return;
     this.#hasWarnedOfMaxAge = true;
     const message =
       `sessions: a session should last ${formatDays(ttlMs)}, but every session ends after ` +

@@ -15,7 +15,7 @@ export type CacheTable = Pick<
   | "getCached"
   | "readVersion"
   | "readCachedTtlMs"
-  | "isSmallTouch"
+  | "isNeedlessTouch"
   | "checkSession"
   | "checkId"
   | "checkTag"
@@ -36,7 +36,7 @@ export function unmappedTable(current: {
     getCached: () => undefined,
     readVersion: noStamp,
     readCachedTtlMs: 0,
-    isSmallTouch: () => false,
+    isNeedlessTouch: () => false,
     checkSession: (id, value, tags) => {
       for (const text of tags) tag.load(text);
       key.load(id);

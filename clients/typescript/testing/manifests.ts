@@ -9,8 +9,8 @@ import {
   demandSettings,
   readSettings,
   type ReadSettings,
-  readTierSettings,
   type SessionTierSettings,
+  sessionTierSettings,
 } from "../../../resources/settings/index.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { SdkError } from "../sdk-error.ts";
@@ -41,7 +41,7 @@ export function readManifests(path: string): Manifests {
       capabilities: read(all, "Capability", (it) =>
         readSettings(capabilitySettings, it, "manifest"),
       ),
-      tiers: read(all, "SessionTier", readTierSettings),
+      tiers: read(all, "SessionTier", (it) => readSettings(sessionTierSettings, it, "manifest")),
     };
   } catch (cause) {
     const message = `reset: the manifests in ${path} cannot be used: ${errorMessage(cause)}.`;

@@ -8,6 +8,7 @@ import {
 } from "../../../resources/settings/index.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { ManualClock } from "../../../runtime/manual-clock.ts";
+import { lifetimeOf } from "../../../sidecar/sessions/table/index.ts";
 import type * as Shm from "../../../sidecar/sessions/shm/index.ts";
 import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
 import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
@@ -161,7 +162,7 @@ export class TestNode {
       "tier" in location &&
       (this.#settingsOf("SessionTier", name, this.#tiers) ??
         resolveSettings(sessionTierSettings, {}));
-    const life = tier ? { ttlMs: tier.ttl.idleMs, maxAgeMs: tier.ttl.absoluteMs } : options;
+    const life = tier ? lifetimeOf(tier) : options.lifetime;
     const memory =
       this.#memories.get(name) ?? shm.memoryGeneration(tier ? tier.table : options.request);
     this.#memories.set(name, memory);

@@ -28,6 +28,7 @@ import {
   type Selector,
   type SessionTier,
   type SessionTierStatus,
+  impliedSharing,
   type Stored,
   type StoredCapability,
   type StoredDemand,
@@ -67,7 +68,10 @@ export interface CachedDemand extends CachedResource<"Demand", Demand, DemandSta
 
 export type CachedCapability = CachedResource<"Capability", Capability, CapabilityStatus>;
 
-export type CachedTier = CachedResource<"SessionTier", SessionTier, SessionTierStatus>;
+export interface CachedTier extends CachedResource<"SessionTier", SessionTier, SessionTierStatus> {
+  /** Whether it is shared, although the stored spec has no `relief`. */
+  readonly lacksRelief?: true;
+}
 
 /** A cached resource of any kind. */
 export interface CachedAny {
@@ -256,7 +260,21 @@ export const transformCapability = createTransform(
   (spec) => ({ ...spec, contract: slimContract(spec.contract) }),
 );
 
-export const transformTier = createTransform(
+/** resources/tier/per-pod.ts explains a spec that does not say whether it is shared. */
+export function transformTier(
+  object: Incoming<CachedTier> & { readonly spec?: object },
+  known?: CachedTier,
+): CachedTier {
+  const implied = impliedSharing(object);
+  const spec = implied === "perPod" ? { ...object.spec, perPod: true } : object.spec;
+  const stated = { ...object, spec };
+  return {
+    ...transformStatedTier(stated, known),
+    ...(implied === "shared" && { lacksRelief: true }),
+  };
+}
+
+const transformStatedTier = createTransform(
   storedKinds.SessionTier,
   ({ spec }) => ({
     selector: spec.front.selector,

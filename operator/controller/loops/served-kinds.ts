@@ -74,7 +74,10 @@ export function servedTiers(
       const ofTier = { ...participants, stuck, usesValkey, relays, failedMove };
       const outcome = reconcileTier(read, { ...observed, ...ofTier }, nowMs);
       gauges.set("sessions", read.resource.metadata, outcome.status.loss?.sessions ?? 0);
-      return outcome;
+      // An invalid spec must not change what the tier means once it is corrected.
+      const previous = read.resource.status;
+      const shared = read.ok ? isShared : previous === undefined || previous.shared === true;
+      return { ...outcome, status: { ...outcome.status, shared } };
     },
   };
 }

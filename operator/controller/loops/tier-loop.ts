@@ -2,7 +2,8 @@ import { createHash } from "node:crypto";
 import type { FrontReport, StuckPods } from "../../reconcile/index.ts";
 import type { ApiClient, ReconcileResult, ReconcileContext } from "../../kubernetes/index.ts";
 import type { SessionTier, SessionTierStatus, StoredMetadata } from "../../../resources/index.ts";
-import type { CachedTier } from "../cache/cached-resource.ts";
+import { fieldManagers } from "../../manifests/index.ts";
+import { type CachedTier, sessionTiers } from "../cache/cached-resource.ts";
 import { type CachedPod, pods as podType, reliefTierOf } from "../cache/cluster-objects.ts";
 import type { LossGauges } from "./loss-gauges.ts";
 import { servedTierOf } from "../cache/pod-view.ts";
@@ -15,7 +16,7 @@ import { ServedLoop } from "./served-loop.ts";
 
 export interface TierLoopComponents extends LoopComponents<SessionTier, SessionTierStatus> {
   /** A guarded client, so that only the leader writes. */
-  readonly client: Pick<ApiClient, "delete">;
+  readonly client: Pick<ApiClient, "delete" | "patch">;
   readonly workloads: Workloads;
   readonly lossGauges: LossGauges;
   /** Undefined if the operator may not list nodes. */
@@ -61,7 +62,15 @@ export class TierLoop {
     });
     const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
     const searchAfterMs = (await mover?.reconcile(tier, context.signal)) ?? Infinity;
+    if (tier.lacksRelief === true) await this.#stateRelief(tier);
     return requeue(...afterMs, changesAfterMs, searchAfterMs);
+  }
+
+  /** Writes the default into the spec, so that the tier stays shared after a rollback. */
+  async #stateRelief({ metadata: { namespace, name, uid } }: CachedTier): Promise<void> {
+    const patch = { metadata: { uid }, spec: { relief: {} } };
+    const options = { type: "merge", patch, fieldManager: fieldManagers.relief } as const;
+    await this.#components.client.patch(sessionTiers, { namespace, name }, options);
   }
 
   /** Deletes a relief pod by force, so that its StatefulSet creates it again on another node. */

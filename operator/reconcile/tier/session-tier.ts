@@ -263,5 +263,5 @@ const notShared: ConditionValue = {
   status: "True",
   reason: "NotShared",
   message:
-    "Each pod keeps its own sessions, so a sign-in or a revocation counts in that pod only. Create another SessionTier with relief: {}, or send each user to the same pod every time.",
+    "Each pod keeps its own sessions, so a sign-in or a revocation counts in that pod only. Delete the SessionTier and create it again without perPod, or send each user to the same pod every time.",
 };

@@ -3,13 +3,11 @@
  * of the tier that does not expire, so every front sees a change at once.
  */
 import { catalogCodec } from "../../../proto/gen/codecs/sessions-search.ts";
-import {
-  noAbsoluteTimeoutMs,
-  type SessionTierSettings,
-} from "../../../resources/settings/index.ts";
+import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 import { noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import { toLatin1 } from "../keys/session-keys.ts";
+import { noAbsoluteTimeoutMs } from "../protocol/lifetime.ts";
 import { revokedId } from "../service/session-refusals.ts";
 import { decodeWith } from "../wire/wire.ts";
 import { searchLimits } from "../search/engine/index.ts";
@@ -32,6 +30,12 @@ export const indexExists = invalid("Index already exists");
 const unknownIndex = refusal(
   "UNKNOWN_INDEX",
   "The SessionTier has no index of this name. Add it to spec.indexes, or send FT.CREATE.",
+);
+
+const unreadable = refusal(
+  "INTERNAL",
+  "The stored list of the indexes of FT.CREATE cannot be decoded, and is left as it is. If a later " +
+    "release wrote it, upgrade this pod. Otherwise declare the indexes in spec.indexes.",
 );
 
 /** Reads and changes the indexes of one tier. */
@@ -108,13 +112,14 @@ export class IndexCatalog {
 
   async #read(): Promise<Result<{ readonly indexes: Indexes; readonly version: Stamp }>> {
     const result = await this.#front.call({ type: "read", key: this.#key });
-    if (result.type === "refused")
+    if (result.type === "refused" && (result.reason === "none" || result.reason === "ended"))
       return { ok: true, value: { indexes: new Map(), version: noStamp } };
     if (result.type !== "session" || result.value === undefined)
       return refusalOf(result, revokedId);
     const entries = decodeWith(catalogCodec, result.value, ({ indexes }) =>
       indexes.map((it) => [it.name, readIndex(it)] as const),
     );
+    if (entries === undefined) return unreadable;
     return { ok: true, value: { indexes: new Map(entries), version: result.version } };
   }
 }

@@ -7,9 +7,8 @@ import { Semaphore } from "../../../runtime/semaphore.ts";
 import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import { maxTags } from "../store/records/index.ts";
-import { type Change, isRead, type KeyValue, type Operation } from "../protocol/operations.ts";
-import { isWorthTouching } from "../protocol/plan-call.ts";
-import { isRedundant, type KeyLifetime } from "../protocol/redundant-writes.ts";
+import type { SessionResult } from "../protocol/messages.ts";
+import { type Change, isRead, type KeyValue } from "../protocol/operations.ts";
 import { callTimeoutMs, type RouterResult } from "../protocol/router.ts";
 import { expectedStamp } from "../local/session-calls.ts";
 import { handleOf, handlePattern, keyOfHandle } from "../keys/session-handles.ts";
@@ -52,6 +51,12 @@ export interface SharedTierOptions extends FrontOptions {
   /** `spec.indexes`. @default none */
   readonly indexes?: SessionTierSettings["indexes"];
 }
+
+/** The lifetime of a key, as a response or a cache entry has it. */
+type KeyLifetime = Pick<SessionResult, "expiresInMs" | "hardExpiresInMs" | "ownTtlMs">;
+
+/** A read extends a key without a TTL only if that adds this share of its life. */
+const minKeepAliveShare = 0.1;
 
 const handleRegExp = new RegExp(handlePattern);
 
@@ -151,12 +156,6 @@ export class SharedTier implements TierSessions {
     return found;
   }
 
-  /** Whether the table shows that an operation need not be sent. */
-  isRedundant(id: string, operation: Operation): boolean {
-    const cached = this.#host.table?.peekCachedKey(id);
-    return cached !== undefined && isRedundant(operation, cached);
-  }
-
   /** Has the primary of a session apply operations. It never rejects. */
   async change(id: string, change: Change): Promise<RouterResult> {
     const result = await this.#front.call({ type: "change", key: this.#keyOf(id), ...change }, id);
@@ -225,18 +224,17 @@ export class SharedTier implements TierSessions {
   }
 
   async touch(id: string, ttlMs?: number): Promise<Result<void>> {
-    const isSmall = (staleMs: number) =>
+    const isNeedless = (staleMs: number) =>
       this.#host.run((table, lifetime) => ({
         ok: true,
-        value: table.isSmallTouch(id, { ttlMs, tierTtlMs: lifetime.ttlMs, staleMs }),
+        value: table.isNeedlessTouch(id, { ttlMs, lifetime, staleMs }),
       }));
-    const skipped = await isSmall(0);
+    const skipped = await isNeedless(0);
     if (!skipped.ok) return skipped;
     if (skipped.value) return done;
     const result = await this.#front.call({ type: "touch", key: this.#keyOf(id), ttlMs }, id);
     if (result.type === "session") return done;
-    // Frameworks touch each session that they read, so a stale read alone would not help them.
-    const stale = result.type === "refused" ? undefined : await isSmall(this.#maxStalenessMs);
+    const stale = result.type === "refused" ? undefined : await isNeedless(this.#maxStalenessMs);
     return stale?.ok === true && stale.value ? done : refusalOf(result, revokedSession);
   }
 
@@ -281,13 +279,14 @@ export class SharedTier implements TierSessions {
   }
 
   /**
-   * Extends a Redis key without a TTL that was used. The response renews its cache entry, so the
-   * next touch is due after a tenth of the idle timeout. If it fails, the next use sends another.
+   * Extends a Redis key that was used, if it has the tier's idle timeout. The response renews its
+   * cache entry, so the next touch is due after a tenth of that time. If it fails, the next use
+   * sends another.
    */
   #keepAlive(id: string, { expiresInMs, hardExpiresInMs, ownTtlMs }: KeyLifetime): void {
     if (ownTtlMs !== undefined) return;
-    const gainMs = Math.min(this.#host.lifetime.ttlMs, hardExpiresInMs) - expiresInMs;
-    if (!isWorthTouching(expiresInMs, gainMs) || this.#touching.has(id)) return;
+    const wantedMs = Math.min(this.#host.lifetime.ttlMs, hardExpiresInMs);
+    if (wantedMs - expiresInMs < minKeepAliveShare * wantedMs || this.#touching.has(id)) return;
     this.#touching.add(id);
     const touched = this.#front.call({ type: "touch", key: this.#keyOf(id), ifNoTtl: true }, id);
     void touched.then(() => this.#touching.delete(id));

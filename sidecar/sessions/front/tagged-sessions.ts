@@ -6,6 +6,7 @@
  * A store that evicts may have lost keys from its index. A revocation then ends the others, and
  * fails, because a thief may still be signed in.
  */
+import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import type { KeysResult, SessionResult } from "../protocol/messages.ts";
 import type { RouterResult } from "../protocol/router.ts";
@@ -164,7 +165,10 @@ async function* keysOf(
 function listed(key: string, session: SessionResult, tierTtlMs: number): ListedSession {
   const nowMs = Date.now();
   const value = session.isHash === true ? undefined : session.value;
-  const { ageMs, expiresInMs, ownTtlMs: ttlMs = tierTtlMs } = session;
+  const { ageMs, expiresInMs, ownTtlMs, version } = session;
+  // Reads leave no trace in a key that does not expire, so its last write stands for its last use.
+  const isPersistent = ownTtlMs === undefined && expiresInMs > tierTtlMs;
+  const ttlMs = isPersistent ? nowMs + expiresInMs - stampMs(version) : (ownTtlMs ?? tierTtlMs);
   const times = { createdAtMs: nowMs - ageMs, expiresAtMs: nowMs + expiresInMs, ttlMs };
   return {
     handle: handleOf(fromLatin1(key)),

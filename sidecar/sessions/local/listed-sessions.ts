@@ -25,8 +25,8 @@ export interface SessionTimes {
 }
 
 /**
- * Estimates a session's last use from its expiry. The result may be too early: a touch that adds
- * less than a tenth of the TTL is skipped, and the hard expiry caps the expiry.
+ * Estimates a session's last use from its expiry. The result may be too early: our stores skip
+ * some touches, and the hard expiry caps the expiry.
  */
 export function lastUsedAtMs(
   { createdAtMs, expiresAtMs, ttlMs }: SessionTimes,

@@ -90,7 +90,7 @@ export function expectedStamp(expected: SessionToWrite["expected"]): Stamp | und
 /** Refusals: UNKNOWN_SESSION, SESSION_REVOKED. */
 export function touchSession(id: string, ttlMs: number | undefined): SessionCall<void> {
   return (table, lifetime) => {
-    const existed = table.touch(id, ttlMs ?? lifetime.ttlMs, ttlMs === undefined);
+    const existed = table.touch(id, ttlMs, lifetime);
     if (existed === busy) return busy;
     if (existed) return { ok: true, value: undefined };
     const found = table.get(id);

@@ -5,12 +5,13 @@ import { isDeepStrictEqual } from "node:util";
 import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 import { type Result, refusal } from "../../refusals/refusal.ts";
 import type { TierView } from "../service/session-values.ts";
-import { lifetimeOf, type TierResource } from "../service/tier-resource.ts";
+import type { TierResource } from "../service/tier-resource.ts";
 import type { TierRefusal, TierState } from "../service/tier-state.ts";
 import {
   busy,
   type Counts,
   defaultLifetime,
+  lifetimeOf,
   layoutVersion,
   type SessionLifetime,
   TableError,
@@ -107,7 +108,7 @@ export class TierHost {
 
   /** Applies a configuration. Resolves when the table exists or has been refused. */
   async configure(tier: TierResource): Promise<void> {
-    this.#lifetime = lifetimeOf(tier);
+    this.#lifetime = lifetimeOf(tier.settings);
     this.#isCache = tier.participants !== undefined;
     const { hashSeed } = tier.participants ?? tier.settings.table;
     const desired = desiredTableOf({ ...tier.settings.table, hashSeed });
@@ -135,7 +136,9 @@ export class TierHost {
       entries,
       capacity,
       entrySizeBytes: this.#table?.entrySizeBytes ?? this.#desired.request?.entrySizeBytes ?? 0,
-      ...this.#lifetime,
+      ttlMs: this.#lifetime.ttlMs,
+      maxAgeMs: this.#lifetime.maxAgeMs,
+      maxAgeYields: this.#lifetime.maxAgeYields,
       hits: { front: hits },
       misses,
       evictions,

@@ -192,7 +192,8 @@ export class RingHost {
     if (this.#states().length > 0) return noRing(this.tier);
     return (
       this.#components.gossip.problem ??
-      "no relief node of it has answered. Check its name, and that its nodes run"
+      "no relief node of it has answered. Check its name, and that its nodes run. For sessions " +
+        "of this machine alone, write `perPod: true` into its spec"
     );
   }
 

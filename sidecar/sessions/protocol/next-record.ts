@@ -21,7 +21,13 @@ import {
   type Stamp,
   stampAfter,
 } from "../../../runtime/pure/stamp.ts";
-import { latestExpiryMs, maxTags, type SessionRecord } from "../store/records/index.ts";
+import {
+  endWhenReplacedMs,
+  maxTags,
+  replacedUntilMs,
+  type SessionRecord,
+} from "../store/records/index.ts";
+import { type SessionLifetime, yieldsAboveMs } from "./lifetime.ts";
 import { findRetained, retainedTagsAfter } from "./retained-tags.ts";
 import type { StoredValue } from "./value-paths.ts";
 
@@ -36,7 +42,7 @@ export interface RecordContext {
   /** In ms since 1970. */
   readonly nowMs: number;
   /** The tier's idle and absolute timeouts. */
-  readonly lifetime: { readonly ttlMs: number; readonly maxAgeMs: number };
+  readonly lifetime: SessionLifetime;
   /** Present if the tier has a Redis listener. `tagsOf` hashes the texts at `redis.tags`. */
   readonly redis?: { readonly tagsOf: (stored: StoredValue) => readonly string[] } | undefined;
   /** The last version that this primary has assigned, for any key. @default none */
@@ -88,7 +94,7 @@ export function isRevoked(record: SessionRecord | undefined, nowMs: number): boo
 
 /** The record after a write. Every value passes through here, from any protocol. */
 export function afterWrite(write: RecordToWrite, context: RecordContext): NextRecord {
-  const { found, nowMs, lifetime } = context;
+  const { found, nowMs } = context;
   const before = isAlive(found, nowMs) ? found : undefined;
   const tags = tagsAfter(write, before, context);
   const barredUntilMs = barEndOf(context);
@@ -114,21 +120,13 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     return { ok: false, refusal: "conflict" };
   }
   const version = nextVersion(context);
-  const ownTtlMs = write.ttlMs ?? (write.ttl === "replace" ? undefined : before?.ownTtlMs);
-  const keepsExpiry = write.ttl === "keep" && before?.ownTtlMs !== undefined;
-  const endMs = keepsExpiry ? before.expiresAtMs : nowMs + (ownTtlMs ?? lifetime.ttlMs);
-  const maxAgeMs = Math.min(write.maxAgeMs ?? lifetime.maxAgeMs, lifetime.maxAgeMs);
-  const keepsHardExpiry = before !== undefined && write.maxAgeMs === undefined && !renew;
-  const hardExpiresAtMs = keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs;
   const retained = retainedTagsAfter(found, tags, nowMs);
   const inherited = inheritedTags && retained?.filter(({ tag }) => inheritedTags.includes(tag));
   const record = {
     firstVersion: before?.firstVersion ?? version,
     version,
-    expiresAtMs: Math.min(endMs, hardExpiresAtMs),
-    hardExpiresAtMs,
-    formerExpiryMs: found && latestExpiryMs(found),
-    ownTtlMs,
+    ...timesAfter(write, before, context),
+    formerExpiryMs: found && replacedUntilMs(found, nowMs),
     tags,
     retainedTags: renew ? inherited : retained,
     value,
@@ -137,6 +135,50 @@ export function afterWrite(write: RecordToWrite, context: RecordContext): NextRe
     barredUntilMs,
   };
   return { ok: true, record, isNew: before === undefined };
+}
+
+function timesAfter(
+  write: RecordToWrite,
+  before: SessionRecord | undefined,
+  { nowMs, lifetime }: RecordContext,
+) {
+  const ownTtlMs = write.ttlMs ?? (write.ttl === "replace" ? undefined : before?.ownTtlMs);
+  const isOfRedis = write.ttl !== undefined || before?.isPersistent === true;
+  const isPersistent = isOfRedis && ownTtlMs === undefined && lifetime.hasPersistentKeys === true;
+  const keepsExpiry = write.ttl === "keep" && before?.ownTtlMs !== undefined;
+  const ttlMs = isPersistent ? Infinity : (ownTtlMs ?? lifetime.ttlMs);
+  const endMs = keepsExpiry ? before.expiresAtMs : nowMs + ttlMs;
+  const { maxAgeMs = lifetime.maxAgeMs, renew = false } = write;
+  const yields = lifetime.maxAgeYields === true;
+  const limit =
+    before !== undefined && write.maxAgeMs === undefined && !renew
+      ? before
+      : {
+          hardExpiresAtMs: nowMs + (yields ? maxAgeMs : Math.min(maxAgeMs, lifetime.maxAgeMs)),
+          hasDefaultMaxAge: (yields && write.maxAgeMs === undefined) || undefined,
+        };
+  const hardExpiresAtMs = hardExpiryAfter(limit, ownTtlMs ?? 0, nowMs, lifetime);
+  return {
+    expiresAtMs: Math.min(endMs, hardExpiresAtMs),
+    hardExpiresAtMs,
+    hasDefaultMaxAge: limit.hasDefaultMaxAge,
+    isPersistent: isPersistent || undefined,
+    ownTtlMs,
+  };
+}
+
+/** The hard expiry of a session that is written or touched with a TTL (lifetime.ts). */
+function hardExpiryAfter(
+  {
+    hardExpiresAtMs,
+    hasDefaultMaxAge,
+  }: Pick<SessionRecord, "hardExpiresAtMs" | "hasDefaultMaxAge">,
+  ttlMs: number,
+  nowMs: number,
+  lifetime: SessionLifetime,
+): number {
+  const yields = hasDefaultMaxAge === true && ttlMs > yieldsAboveMs(lifetime);
+  return yields ? Math.max(hardExpiresAtMs, nowMs + ttlMs) : hardExpiresAtMs;
 }
 
 /** The tags that a program has stated, now or earlier, and those of the value. */
@@ -169,19 +211,21 @@ export function afterTouch(ttlMs: number | undefined, context: RecordContext): N
   const { found, nowMs, lifetime } = context;
   if (isRevoked(found, nowMs)) return { ok: false, refusal: "revoked" };
   if (!isAlive(found, nowMs)) return { ok: false, refusal: "none" };
-  const endMs = nowMs + (ttlMs ?? found.ownTtlMs ?? lifetime.ttlMs);
-  const expiresAtMs = Math.min(endMs, found.hardExpiresAtMs);
+  const isPersistent = found.isPersistent === true && lifetime.hasPersistentKeys === true;
+  const wantedMs = ttlMs ?? found.ownTtlMs ?? (isPersistent ? Infinity : lifetime.ttlMs);
+  const hardExpiresAtMs = hardExpiryAfter(found, wantedMs, nowMs, lifetime);
+  const expiresAtMs = Math.min(nowMs + wantedMs, hardExpiresAtMs);
   // Shortening the lifetime creates a new version, which would fail a conditional write. So an
   // expiry that is earlier only by the skew of two clocks is ignored.
   const isSooner = expiresAtMs <= found.expiresAtMs - maxSkewMs;
   const record = isSooner
-    ? { ...found, version: nextVersion(context), expiresAtMs }
-    : { ...found, expiresAtMs: Math.max(expiresAtMs, found.expiresAtMs) };
+    ? { ...found, version: nextVersion(context), expiresAtMs, isPersistent: undefined }
+    : { ...found, hardExpiresAtMs, expiresAtMs: Math.max(expiresAtMs, found.expiresAtMs) };
   return { ok: true, record, isNew: false };
 }
 
 /**
- * The record of a live session with exactly this TTL. Unlike a touch, it skips no small move.
+ * The record of a live session with exactly this TTL.
  * @param ownTtlMs Undefined takes its TTL away.
  */
 export function afterExpire(
@@ -190,8 +234,11 @@ export function afterExpire(
   context: RecordContext,
 ): SessionRecord {
   const { nowMs, lifetime } = context;
-  const expiresAtMs = Math.min(nowMs + (ownTtlMs ?? lifetime.ttlMs), found.hardExpiresAtMs);
-  const next = { ...found, expiresAtMs, formerExpiryMs: latestExpiryMs(found), ownTtlMs };
+  const isPersistent = (ownTtlMs === undefined && lifetime.hasPersistentKeys) || undefined;
+  const ttlMs = isPersistent ? Infinity : (ownTtlMs ?? lifetime.ttlMs);
+  const expiresAtMs = Math.min(nowMs + ttlMs, found.hardExpiresAtMs);
+  const formerExpiryMs = replacedUntilMs(found, nowMs);
+  const next = { ...found, expiresAtMs, formerExpiryMs, ownTtlMs, isPersistent };
   // The new version tells a RENAME in progress that its copy must not have the TTL.
   if (ownTtlMs === undefined) return { ...next, version: nextVersion(context) };
   if (expiresAtMs === found.expiresAtMs && found.ownTtlMs !== undefined) return found;
@@ -213,8 +260,9 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
   const isShort = context.redis !== undefined;
   const otherwiseMs =
     nowMs + (revokes && existed && !isShort ? lifetime.maxAgeMs : shortTombstoneMs);
-  const end = isShort ? "expiresAtMs" : "hardExpiresAtMs";
-  const untilMs = isAlive(found, nowMs) ? found[end] : otherwiseMs;
+  const endOf = (it: SessionRecord): number =>
+    isShort ? endWhenReplacedMs(it, nowMs) : it.hardExpiresAtMs;
+  const untilMs = isAlive(found, nowMs) ? endOf(found) : otherwiseMs;
   // A second sign-out does not shorten the tombstone of the first.
   const expiresAtMs = Math.max(untilMs, existed ? 0 : (found?.expiresAtMs ?? 0));
   const isStillRevoked = revokes || isRevoked(found, nowMs);
@@ -225,7 +273,7 @@ export function tombstoneOf(revokes: boolean, context: RecordContext): SessionRe
     version,
     expiresAtMs,
     hardExpiresAtMs: expiresAtMs,
-    formerExpiryMs: found && latestExpiryMs(found),
+    formerExpiryMs: found && replacedUntilMs(found, nowMs),
     retainedTags,
     // The first prefix tells a revocation the database.
     prefixes: retainedTags && found?.prefixes?.slice(0, 1),

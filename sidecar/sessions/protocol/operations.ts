@@ -3,8 +3,9 @@
  * record of their key, so each is atomic across pods, and so is a list of them.
  *
  * **A key without a TTL** is a record without `ownTtlMs`. Operations treat it as endless, as Redis
- * does. Its record still expires after the tier's idle timeout, which each write starts again. So
- * does each read, by a touch that the front sends in the background (front/shared-tier.ts).
+ * does, and one that they have written is *persistent*. If the manifest sets an idle timeout, or if
+ * HTTP or the SDK wrote the key, it expires after that timeout instead. Each write starts it again.
+ * So does each read, by a touch that the front sends in the background (front/shared-tier.ts).
  */
 import { compareStamps, noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
 import type { SessionRecord } from "../store/records/index.ts";
@@ -239,9 +240,13 @@ function perform(
     case "ttl":
       if (before === undefined) return { outcome: undefined };
       return { outcome: before.ownTtlMs === undefined ? -1 : before.expiresAtMs - context.nowMs };
-    case "persist":
-      if (before?.ownTtlMs === undefined) return { outcome: 0 };
-      return { outcome: 1, record: afterExpire(before, undefined, context) };
+    case "persist": {
+      if (before === undefined) return { outcome: 0 };
+      const hasTtl = before.ownTtlMs !== undefined;
+      const isIdle = context.lifetime.hasPersistentKeys === true && before.isPersistent !== true;
+      const record = hasTtl || isIdle ? afterExpire(before, undefined, context) : undefined;
+      return { outcome: Number(hasTtl), record };
+    }
     case "set":
     case "setHash": {
       if (ttlMs === 0) return { outcome: 1, record: deleted() };

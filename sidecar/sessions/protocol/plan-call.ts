@@ -1,6 +1,6 @@
 /** Decides what one call does to the record of its key. */
 import { isExpected, noStamp, stampMs } from "../../../runtime/pure/stamp.ts";
-import { latestExpiryMs, maxFormerTags, type SessionRecord } from "../store/records/index.ts";
+import { maxFormerTags, replacedUntilMs, type SessionRecord } from "../store/records/index.ts";
 import {
   tombstoneOf,
   isAlive,
@@ -33,14 +33,6 @@ export interface Plan {
   readonly isChange: boolean;
 }
 
-/** A touch that would add less than this share of the time to live is not replicated. */
-const minTouchShare = 0.1;
-
-/** Whether a touch that adds `gainMs` to a session's remaining life is replicated. */
-export function isWorthTouching(remainingMs: number, gainMs: number): boolean {
-  return gainMs >= minTouchShare * (remainingMs + gainMs);
-}
-
 const conflict: CallResult = { type: "refused", reason: "conflict" };
 
 /** @param context `found` is the newest record of a majority, or one of the current term. */
@@ -70,8 +62,10 @@ export function planCall(call: KeyCall, term: number, context: RecordContext): P
   const formerTags = dropped
     ? [...new Set([...lostTags, ...dropped])].slice(0, maxFormerTags)
     : lostTags;
-  const formerExpiryMs = found && latestExpiryMs(found);
-  return { result, record: { ...record, term, formerTags, formerExpiryMs }, isChange: true };
+  const formerExpiryMs = found && replacedUntilMs(found, context.nowMs);
+  const hidesPersistent = found?.isPersistent ?? found?.hidesPersistent;
+  const next = { ...record, term, formerTags, formerExpiryMs, hidesPersistent };
+  return { result, record: next, isChange: true };
 }
 
 function decide(call: KeyCall, context: RecordContext): Omit<Plan, "isChange"> {
@@ -111,9 +105,8 @@ function decide(call: KeyCall, context: RecordContext): Omit<Plan, "isChange"> {
       const next = afterTouch(call.ttlMs, context);
       if (!next.ok || found === undefined) return { result: resultOf(found, nowMs) };
       const gainMs = next.record.expiresAtMs - found.expiresAtMs;
-      const isSmall = gainMs >= 0 && !isWorthTouching(found.expiresAtMs - nowMs, gainMs);
       const isUnmet = call.ifNoTtl === true && (found.ownTtlMs !== undefined || gainMs < 0);
-      if (isSmall || isUnmet) return { result: sessionOf(found, nowMs) };
+      if (gainMs === 0 || isUnmet) return { result: sessionOf(found, nowMs) };
       return { result: sessionOf(next.record, nowMs), record: next.record };
     }
     case "end":

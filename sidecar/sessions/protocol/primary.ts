@@ -6,7 +6,7 @@
  * then *stores* the new one and invalidates the holders at the same time, and responds after both.
  * Reads wait in the same queue, so nobody sees a record before the write of it could be
  * acknowledged. A longer life is a change too: a front that still knew the former expiry would
- * take a touch back to it for a small one, and skip it.
+ * report it to programs, and our stores decide by it whether to touch.
  *
  * **Overload.** Calls queue here, where waiting is harmless. If they queued with the votes and
  * acknowledgements, the delay would make primaries lose their terms.

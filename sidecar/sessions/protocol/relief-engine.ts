@@ -212,7 +212,10 @@ export class ReliefEngine {
   }
 
   /** For scans, for reports, and for the deletion of records that other pods own now. */
-  get owner(): Pick<Owner, "view" | "isInSync" | "hasDisowned" | "purgeDisowned" | "lossAtMs"> {
+  get owner(): Pick<
+    Owner,
+    "view" | "isInSync" | "hasDisowned" | "purgeDisowned" | "lossAtMs" | "repairedBeforeMs"
+  > {
     return this.#owner;
   }
 

@@ -32,9 +32,9 @@
  * there first. The other 4 slots are for the latest tags, which a successor may inherit.
  */
 import {
-  latestExpiryMs,
   maxRetainedTags,
   maxTags,
+  replacedUntilMs,
   type RetainedTag,
   type SessionRecord,
 } from "../store/records/index.ts";
@@ -52,7 +52,7 @@ export function retainedTagsAfter(
   const losesTag = tags.some((tag) => nextTags?.includes(tag) !== true);
   if (!losesTag && retainedTags === undefined) return undefined;
   const all = new Map(retainedTags?.map((it) => [it.tag, it]));
-  const untilMs = latestExpiryMs(found);
+  const untilMs = replacedUntilMs(found, nowMs);
   for (const tag of tags) {
     if (losesTag || all.has(tag)) all.set(tag, { tag, untilMs, isBarred: false });
   }
@@ -100,7 +100,7 @@ export function withRetainedTags(
   const current = record.retainedTags?.filter((it) => it.untilMs > nowMs) ?? [];
   const further = [...new Set(tags)]
     .filter((tag) => findRetained(record, tag, nowMs) === undefined)
-    .map((tag) => ({ tag, untilMs: latestExpiryMs(record), isBarred: false }));
+    .map((tag) => ({ tag, untilMs: replacedUntilMs(record, nowMs), isBarred: false }));
   return { ...record, retainedTags: withinLimit([...current, ...further], tags) };
 }
 

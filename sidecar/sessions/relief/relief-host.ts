@@ -18,6 +18,7 @@ import { AgreedClock } from "../store/agreed-clock.ts";
 import { recordLayouts } from "../store/record-bytes.ts";
 import type { RecordFile } from "../store/record-file.ts";
 import type { OpenStore, StoreStatus } from "../store/relief-store.ts";
+import { lifetimeOf } from "../protocol/lifetime.ts";
 import type { ServerEffect } from "../protocol/backend.ts";
 import type { KeyEvent, ReliefMessage } from "../protocol/messages.ts";
 import type { PrimarySettings } from "../protocol/primary.ts";
@@ -32,12 +33,7 @@ import { SessionKeys, toLatin1 } from "../keys/session-keys.ts";
 import type { PrimaryListener } from "../service/session-values.ts";
 import { tagAt } from "../protocol/value-paths.ts";
 import { maxSharedValueBytes, parseHex64 } from "../table/index.ts";
-import {
-  lifetimeOf,
-  memberAt,
-  reliefNodesOf,
-  type SharedTierResource,
-} from "../service/tier-resource.ts";
+import { memberAt, reliefNodesOf, type SharedTierResource } from "../service/tier-resource.ts";
 import {
   decodeFrontMessages,
   encodeReliefMessages,
@@ -521,7 +517,7 @@ export class ReliefHost {
       // With a wrong clock, live records could be deleted as expired.
       const count = this.#knowsTime ? sweep.count : 0;
       const nowEpochMs = this.#agreedClock.nowEpochMs();
-      const expired = file.purgeExpired(count, nowEpochMs);
+      const expired = file.purgeExpired(count, nowEpochMs, owner.repairedBeforeMs);
       owner.purgeDisowned(sweep.count);
       if (expired > 0 || owner.hasDisowned) return sweep.soonMs;
       return file.mayHaveExpired(nowEpochMs) ? sweep.passMs : periodMs;
@@ -551,7 +547,7 @@ function settingsOf(tier: SharedTierResource, file: RecordFile<OwnerState>): Pri
   const slotBytes = tier.settings.table.entrySizeBytes;
   const maxInFlight = Math.ceil(inFlightBytes / slotBytes);
   return {
-    lifetime: lifetimeOf(tier),
+    lifetime: lifetimeOf(tier.settings),
     redis: redisOf(tier),
     slotBytes,
     // The limit shrinks while the file fills.

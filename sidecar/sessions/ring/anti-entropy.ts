@@ -29,6 +29,11 @@
  * **Repair.** Right after a start, and then every 5 minutes, an owner makes a pass over each source
  * even if it lacks nothing. This finds the writes that hinted handoff (hints.ts) has not delivered.
  *
+ * **Purging.** A tombstone may go when the record that it replaced would have expired. A persistent
+ * record never does, so an owner that had missed its deletion would bring it back. Such a tombstone
+ * therefore stays until a pass over each source, begun after the deletion, has met no persistent
+ * record that differs from this owner's. While a source is unavailable, these tombstones pile up.
+ *
  * **Invariant.** No write is missed between a pass and the end of a membership change or restart. A
  * source adopts the requester's view before it returns a page, and from then on rejects writes with
  * an older view. So a write either reached the source before the pass, or is also sent to the
@@ -76,6 +81,9 @@ interface Source {
   inSync: boolean;
   /** The result of the last complete pass. `partial`: the source was not in sync itself. */
   copied: "nothing" | "partial" | "complete";
+  /** What `repairedBeforeMs` of this source becomes if the current pass ends now. */
+  passRepairedBeforeMs: number;
+  repairedBeforeMs: number;
 }
 
 /** A request for the next page of the records that this pod lacks. */
@@ -103,6 +111,8 @@ const throttle = { minRepairMs: 50, maxMs: 1_000 } as const;
  * digests of all partitions would fill a channel's window, and writes would wait behind them.
  */
 const maxSpanInChange = 64;
+/** A write with a version of this age may still be in flight, by the clock of its primary. */
+const maxWriteDelayMs = 60_000;
 const start: Cursor = { partition: 0 };
 
 /** The partitions in which a store was in sync, in an epoch. */
@@ -148,6 +158,20 @@ export class AntiEntropy {
    */
   get hasCopiedFromAll(): boolean {
     return this.#hasCopiedFromAll;
+  }
+
+  /** No source has a persistent record that was replaced before this time, in ms since 1970. */
+  get repairedBeforeMs(): number {
+    // Joining owners are no sources yet.
+    if (this.#membership.epoch.next !== undefined) return -Infinity;
+    return Math.min(...Array.from(this.#sources.values(), (it) => it.repairedBeforeMs));
+  }
+
+  /** Records that a source has differed about a persistent key, whose newer record has this time. */
+  differed(from: NodeId, writtenAtMs: number): void {
+    const source = this.#sources.get(from);
+    if (source === undefined) return;
+    source.passRepairedBeforeMs = Math.min(source.passRepairedBeforeMs, writtenAtMs);
   }
 
   /** Marks all partitions as lacking, and restarts all passes. */
@@ -249,6 +273,8 @@ export class AntiEntropy {
       generation: this.#membership.generationOf(nodeId),
       inSync: true,
       copied: "nothing",
+      passRepairedBeforeMs: -Infinity,
+      repairedBeforeMs: -Infinity,
     });
   }
 
@@ -258,9 +284,17 @@ export class AntiEntropy {
     return earliestMs;
   }
 
-  /** Returns the requests that are due. */
-  advance(nowMs: number): readonly AntiEntropyRequest[] {
+  /**
+   * Returns the requests that are due.
+   * @param nowEpochMs The time on which the owners agree, or an earlier one.
+   */
+  advance(nowMs: number, nowEpochMs = 0): readonly AntiEntropyRequest[] {
     const due = [...this.#sources].filter(([, { dueMs }]) => dueMs <= nowMs);
+    for (const [, source] of due) {
+      if (source.cursor !== start || source.call !== 0) continue;
+      // A pass leaves partitions out while others are lacking.
+      source.passRepairedBeforeMs = this.isDone ? nowEpochMs - maxWriteDelayMs : -Infinity;
+    }
     return due.map(([to, source]) => this.#request(to, source, nowMs));
   }
 
@@ -284,6 +318,7 @@ export class AntiEntropy {
       return;
     }
     source.copied = source.inSync ? "complete" : "partial";
+    source.repairedBeforeMs = source.inSync ? source.passRepairedBeforeMs : -Infinity;
     this.#hasCopiedFromAll ||= [...this.#sources.values()].every(
       ({ copied }) => copied !== "nothing",
     );

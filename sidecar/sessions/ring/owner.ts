@@ -49,6 +49,7 @@
  * their files too, only the date fences such a pod.
  */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
+import { stampMs } from "../../../runtime/pure/stamp.ts";
 import { AntiEntropy, type AntiEntropyRequest } from "./anti-entropy.ts";
 import { Membership, type View } from "./membership.ts";
 import type { FoundEntries, RingRequest, RingResponse } from "./messages.ts";
@@ -59,6 +60,7 @@ import {
   partitionCount,
   partitionOf,
   type RecordStore,
+  type SessionRecord,
   type StateStore,
   type TermStore,
 } from "../store/records/index.ts";
@@ -228,6 +230,11 @@ export class Owner {
     return this.#antiEntropy.isDone;
   }
 
+  /** For `afterSweep`: see "Purging" in anti-entropy.ts. */
+  get repairedBeforeMs(): number {
+    return this.#antiEntropy.repairedBeforeMs;
+  }
+
   /** Whether it may still have records of partitions that it no longer owns. */
   get hasDisowned(): boolean {
     return this.#disowned.size > 0;
@@ -297,7 +304,7 @@ export class Owner {
   }
 
   advance(nowMs: number): readonly OwnerEffect[] {
-    return this.#isReplaced ? [] : this.#toEffects(this.#antiEntropy.advance(nowMs));
+    return this.#isReplaced ? [] : this.#toEffects(this.#dueRequests(nowMs));
   }
 
   handle(input: OwnerInput, nowMs: number): readonly OwnerEffect[] {
@@ -399,7 +406,7 @@ export class Owner {
   #onResponse(from: NodeId, response: RingResponse, nowMs: number): readonly AntiEntropyRequest[] {
     if ("view" in response) this.#learnFrom(from, response.view, nowMs);
     if (this.#isReplaced) return [];
-    if (response.type === "outdated") return this.#antiEntropy.advance(nowMs);
+    if (response.type === "outdated") return this.#dueRequests(nowMs);
     if (response.type !== "copied") return [];
     for (const [partition, term] of response.terms) {
       // The term of a candidate that has lost must not depose a primary at the next repair.
@@ -409,7 +416,7 @@ export class Owner {
     }
     for (const entry of response.entries) {
       // This pod may have lost the partition meanwhile, and would then never delete the record.
-      if (this.#owns(partitionOf(entry[0]))) this.#storeIfNewer(entry);
+      if (this.#owns(partitionOf(entry[0]))) this.#storeCopy(from, entry);
     }
     if (this.#mayLackWrites && response.mayLackWrites) this.#lackingSources.add(from);
     this.#antiEntropy.copied(from, response, nowMs);
@@ -444,10 +451,24 @@ export class Owner {
     this.#mayLackWrites = !this.inSync || !hasMember(this.epoch, this.#self);
   }
 
-  /** Stores a record, unless the same or a newer one is there. */
-  #storeIfNewer(entry: Entry): void {
+  /** Stores a record, unless the same or a newer one is there. @returns the one that was there. */
+  #storeIfNewer(entry: Entry): SessionRecord | undefined {
     const found = this.#store.get(entry[0]);
     if (found === undefined || compareRecords(entry[1], found) > 0) this.#store.put(entry, found);
+    return found;
+  }
+
+  #storeCopy(source: NodeId, entry: Entry): void {
+    const [, copy] = entry;
+    const own = this.#storeIfNewer(entry);
+    if ((copy.isPersistent ?? own?.isPersistent ?? own?.hidesPersistent) !== true) return;
+    const order = own === undefined ? 1 : compareRecords(copy, own);
+    const { version } = own !== undefined && order < 0 ? own : copy;
+    if (order !== 0) this.#antiEntropy.differed(source, stampMs(version));
+  }
+
+  #dueRequests(nowMs: number): readonly AntiEntropyRequest[] {
+    return this.#antiEntropy.advance(nowMs, this.#store.purgedBeforeMs);
   }
 
   #owns(partition: number): boolean {

@@ -68,6 +68,8 @@ export interface TierView {
   /** The idle timeout of its sessions. `maxAgeMs` is the absolute one. */
   readonly ttlMs: number;
   readonly maxAgeMs: number;
+  /** Whether `maxAgeMs` yields to a longer TTL. */
+  readonly maxAgeYields?: boolean | undefined;
   /** Reads by this pod's programs that found a session, also at a relief pod. */
   readonly hits: { readonly front: number };
   readonly misses: number;

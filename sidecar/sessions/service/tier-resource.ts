@@ -5,7 +5,6 @@ import type { NodeFilter } from "../../peers/named-channels.ts";
 import type { MemberNodes } from "../membership/member-channels.ts";
 import type { RingOptions } from "../membership/ring-host.ts";
 import type { Epoch } from "../ring/index.ts";
-import type { SessionLifetime } from "../table/index.ts";
 
 /** The participants of a shared tier. */
 export interface Participants {
@@ -75,9 +74,4 @@ export function isServer(node: string, participants: Participants): boolean {
 export function memberAt(node: string, { nodes }: Participants): string {
   for (const [member, nodeId] of nodes) if (nodeId === node) return member;
   throw new Error(`no member of the ring runs on ${node}`);
-}
-
-/** The default timeouts of a tier's sessions. */
-export function lifetimeOf({ settings }: Pick<TierResource, "settings">): SessionLifetime {
-  return { ttlMs: settings.ttl.idleMs, maxAgeMs: settings.ttl.absoluteMs };
 }

@@ -128,7 +128,7 @@ export class Attachment {
 
 /** Values share a slab, so transferring one to a stream or thread must not detach the others. */
 function allocateSlab(byteLength: number): Buffer {
-  const bytes = Buffer.allocUnsafeSlow(byteLength);
+  const bytes = Buffer.alloc(byteLength);
   markAsUntransferable(bytes.buffer);
   return bytes;
 }

@@ -15,7 +15,8 @@ import {
   type NewEntry,
   type SessionToCache,
   type Stamp,
-  minTouchFraction,
+  type SessionLifetime,
+  yieldsAboveMs,
   type EntryPageRequest,
   type WriteResult,
   type WriteLifetime,
@@ -58,7 +59,7 @@ const cachedClockMarginMs = 4 * tickMs;
 export interface CachedTouch {
   /** Undefined: the session's own, or else the tier's. */
   readonly ttlMs: number | undefined;
-  readonly tierTtlMs: number;
+  readonly lifetime: SessionLifetime;
   /** How long ago the entry's lease may have ended. @default 0 */
   readonly staleMs?: number;
 }
@@ -218,9 +219,11 @@ export class SharedTable {
       }
       const entry: NewEntry = {
         value: session.value,
-        expiresAtMs: nowMs + Math.min(session.ttlMs, session.maxAgeMs),
+        expiresAtMs: nowMs + session.ttlMs,
         hardExpiresAtMs: nowMs + session.maxAgeMs,
         keepsHardExpiry: session.keepsHardExpiry,
+        hasOwnMaxAge: session.hasOwnMaxAge,
+        yieldsAboveMs: session.yieldsAboveMs,
         ownTtlMs: session.keepsTtl ? undefined : session.ttlMs,
         tags: session.tags?.map((text) => {
           tag.load(text);
@@ -246,13 +249,14 @@ export class SharedTable {
 
   /**
    * Extends a session. Throws like `set`.
-   * @param keepsTtl If true, a session with its own TTL uses that instead of `ttlMs`.
+   * @param ttlMs Undefined: the session's own, or else that of `lifetime`.
    * @returns Whether the session existed.
    */
-  touch(id: string, ttlMs: number, keepsTtl = false): boolean | typeof busy {
+  touch(id: string, ttlMs: number | undefined, lifetime: SessionLifetime): boolean | typeof busy {
+    const rules = { keepsTtl: ttlMs === undefined, yieldsAboveMs: yieldsAboveMs(lifetime) };
     return this.#write(({ table, key }, nowMs) => {
       key.load(id);
-      return table.touch(key, ttlMs, nowMs, keepsTtl);
+      return table.touch(key, ttlMs ?? lifetime.ttlMs, nowMs, rules);
     });
   }
 
@@ -322,15 +326,6 @@ export class SharedTable {
     return value && { value, isHash: table.readIsHash };
   }
 
-  /** A string or a hash with its approximate lifetime, for a write. It counts no hit. */
-  peekCachedKey(id: string) {
-    if (!this.#isReady()) return undefined;
-    const { table, key } = this.#attachment;
-    key.load(id);
-    const value = table.peekCached(key);
-    return value && { value, isHash: table.readIsHash, ...this.readKeyLifetime };
-  }
-
   /** The approximate lifetime of the key that `getCachedKey` returned last. */
   get readKeyLifetime() {
     const { remainingMs, slackMs, ownTtlMs } = this.#attachment.table.readLifetime;
@@ -344,22 +339,15 @@ export class SharedTable {
     return Math.min(this.#attachment.table.readRemainingMs * driftFactor, maxDurationMs);
   }
 
-  /**
-   * Whether a shared session is cached, and a touch would add less than a tenth to its lifetime.
-   */
-  isSmallTouch(id: string, { ttlMs, tierTtlMs, staleMs = 0 }: CachedTouch): boolean {
+  /** Whether a shared session is cached, and its maximum age leaves a touch nothing to change. */
+  isNeedlessTouch(id: string, { ttlMs, lifetime, staleMs = 0 }: CachedTouch): boolean {
     if (!this.#isReady()) return false;
     const { table, key } = this.#attachment;
     key.load(id);
-    const lifetime = table.cachedLifetime(key, staleMs);
-    if (lifetime === undefined) return false;
-    const wantedMs = ttlMs ?? lifetime.ownTtlMs ?? tierTtlMs;
-    const gainMs = Math.min(
-      wantedMs - lifetime.remainingMs * driftFactor,
-      lifetime.slackMs * driftFactor,
-    );
-    // A touch that shortens the lifetime is a write. One millisecond covers rounding.
-    return gainMs > -1 && gainMs < wantedMs * minTouchFraction;
+    const cached = table.cachedLifetime(key, staleMs);
+    if (cached?.slackMs !== 0) return false;
+    const wantedMs = ttlMs ?? cached.ownTtlMs ?? lifetime.ttlMs;
+    return wantedMs >= cached.remainingMs * driftFactor && wantedMs <= yieldsAboveMs(lifetime);
   }
 
   /** Counts the result of a call about a shared session. */

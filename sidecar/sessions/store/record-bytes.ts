@@ -49,7 +49,16 @@ const at = {
 } as const;
 /** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
 const maxVersionMs = 7.258e12;
-const flag = { tombstone: 1, revoked: 2, hash: 4, barred: 8 } as const;
+/** A reader ignores the flags that it does not know. */
+const flag = {
+  tombstone: 1,
+  revoked: 2,
+  hash: 4,
+  barred: 8,
+  defaultMaxAge: 16,
+  persistent: 32,
+  hidesPersistent: 64,
+} as const;
 const noTags: readonly string[] = [];
 
 /** The number of bytes that `writeRecord` writes. */
@@ -69,7 +78,10 @@ function writeRecord(to: Buffer, first: number, record: SessionRecord): void {
     (value === undefined ? flag.tombstone : 0) |
     (record.isRevoked === true ? flag.revoked : 0) |
     (record.isHash === true ? flag.hash : 0) |
-    (barredUntilMs === undefined ? 0 : flag.barred);
+    (barredUntilMs === undefined ? 0 : flag.barred) |
+    (record.hasDefaultMaxAge === true ? flag.defaultMaxAge : 0) |
+    (record.isPersistent === true ? flag.persistent : 0) |
+    (record.hidesPersistent === true ? flag.hidesPersistent : 0);
   to[first + at.tags] = tags.length;
   to[first + at.formerTags] = formerTags.length;
   to.writeInt32LE(0, first + 4);
@@ -167,7 +179,10 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
     prefixes: prefixCount === 0 ? undefined : tagsAt(view, prefixesAt, barAt),
     retainedTags: retainedCount === 0 ? undefined : retainedTagsAt(view, retainedAt, retainedCount),
     barredUntilMs: retainedAt === barAt ? undefined : view.readDoubleLE(barAt),
-    isHash: (flags & flag.hash) === 0 ? undefined : true,
+    isHash: trueIfSet(flags, flag.hash),
+    hasDefaultMaxAge: trueIfSet(flags, flag.defaultMaxAge),
+    isPersistent: trueIfSet(flags, flag.persistent),
+    hidesPersistent: trueIfSet(flags, flag.hidesPersistent),
     value: (flags & flag.tombstone) === 0 ? view.subarray(valueAt) : undefined,
     isRevoked: (flags & flag.revoked) !== 0,
   };
@@ -184,6 +199,10 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
 export function checkLayout([version = layoutVersion]: Uint8Array): void {
   const known = recordLayouts.map((it) => it.version);
   if (!known.includes(version)) throw new UnknownFormatError("a stored session", version, known);
+}
+
+function trueIfSet(flags: number, bit: number): true | undefined {
+  return (flags & bit) === 0 ? undefined : true;
 }
 
 function tagsAt(view: Buffer, first: number, end: number): readonly string[] {

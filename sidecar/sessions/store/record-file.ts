@@ -425,26 +425,27 @@ export class RecordFile<State> implements RecordStore {
   /**
    * Scans the next `count` records if `mayHaveExpired`, and frees what `afterSweep` says, and
    * invalid ones.
+   * @param repairedBeforeMs As for `afterSweep`.
    * @returns How many it changed.
    */
-  purgeExpired(count: number, nowEpochMs: number): number {
+  purgeExpired(count: number, nowEpochMs: number, repairedBeforeMs?: number): number {
     this.#flush();
     this.#purgedBeforeMs = nowEpochMs;
     const isDue = count > 0 && this.mayHaveExpired(nowEpochMs);
-    const changes = isDue ? this.#scan(count, nowEpochMs) : [];
+    const changes = isDue ? this.#scan(count, nowEpochMs, repairedBeforeMs) : [];
     const freed = this.#free(changes);
     this.#measure();
     return freed;
   }
 
-  #scan(count: number, nowEpochMs: number): readonly Change[] {
+  #scan(count: number, nowEpochMs: number, repairedBeforeMs?: number): readonly Change[] {
     const changes: Change[] = [];
     let next: Buffer | undefined;
     let remaining = count;
     for (const { key, value: entry } of this.#records.from(this.#purgeCursor)) {
       const [bytes, chunkedBytes] = splitEntry(entry);
       const record = this.#decode(bytes);
-      const swept = record && afterSweep(record, nowEpochMs);
+      const swept = record && afterSweep(record, nowEpochMs, repairedBeforeMs);
       if (swept === undefined || swept !== record) {
         const { indexed, valueBytes } = storedOf(record);
         changes.push([keyOf(key), swept, { indexed, valueBytes: valueBytes + chunkedBytes }]);

@@ -37,10 +37,11 @@ export {
 export { formatHex64, parseHex64 } from "./hex-words.ts";
 export {
   defaultLifetime,
-  resolveLifetime,
+  lifetimeOf,
   type SessionLifetime,
-  type WriteLifetime,
-} from "./session-lifetime.ts";
+  yieldsAboveMs,
+} from "../protocol/lifetime.ts";
+export { resolveLifetime, type WriteLifetime } from "./session-lifetime.ts";
 export type { InheritedTag, TagHash } from "./revocations.ts";
 export {
   busy,
@@ -51,7 +52,6 @@ export {
   revoked,
   SessionTable,
   type SessionTableOptions,
-  minTouchFraction,
   type WriteResult,
 } from "./session-table.ts";
 export type { Liveness } from "./set-locks.ts";

@@ -9,7 +9,7 @@ import { Migration } from "./migration.ts";
 import { maxScanMs, Revocations, type TagHash } from "./revocations.ts";
 import { isLocked, SetLocks, type SetLocksOptions } from "./set-locks.ts";
 import { SetWays } from "./set-ways.ts";
-import { type EntryToWrite, Slots, type Tombstone } from "./slots.ts";
+import { type EntryToWrite, hardExpiryFor, Slots, type Tombstone } from "./slots.ts";
 import {
   isExpected,
   isPlausibleMs,
@@ -48,8 +48,8 @@ type ValueMode = "copy" | "view" | "nothing" | "all";
 
 /** The lifetime of a deleted key's tombstone, which guards against a write that was in flight. */
 const tombstoneMs = 10_000;
-/** A touch is skipped if it would move the expiry by less than this fraction of the TTL. */
-export const minTouchFraction = 0.1;
+/** `hardExpiryFor` adds less than this. */
+const maxRoundingMs = 86_400_000;
 /** Once a set has this many revoked ids, an id that it does not contain cannot be revoked. */
 const maxRevokedIds = 4;
 /** The sets that are scanned for a tag whose bucket is full. This takes about 20 ms. */
@@ -64,8 +64,16 @@ export interface NewEntry extends Omit<EntryToWrite, "tags"> {
   readonly tags: readonly TagHash[] | undefined;
   /** Whether it inherits the hard expiry of the entry that it replaces. */
   readonly keepsHardExpiry: boolean;
+  /** An own TTL above this moves the hard expiry (protocol/lifetime.ts). @default none does */
+  readonly yieldsAboveMs?: number | undefined;
   /** Those of its tags that come from an earlier entry, each with the version of that entry. */
   readonly inherits?: readonly { readonly tag: TagHash; readonly version: Stamp }[] | undefined;
+}
+
+/** How a touch finds the expiry. */
+export interface TouchRules extends Pick<NewEntry, "yieldsAboveMs"> {
+  /** If true, an entry with its own TTL uses that instead of the given one. @default false */
+  readonly keepsTtl?: boolean;
 }
 
 /** The dependencies of a table. */
@@ -197,11 +205,6 @@ export class SessionTable<Value extends Uint8Array> {
     return this.#value;
   }
 
-  /** Like `getCached` with `acceptsHash` and a lease that lasts, but it counts no hit. */
-  peekCached(key: TableKey): Value | undefined {
-    return this.#read(key, this.#machineClock.nowMs(), "all", 0) === true ? this.#value : undefined;
-  }
-
   /** `readLifetime` of a cache entry. */
   cachedLifetime(key: TableKey, staleMs: number) {
     if (this.#read(key, this.#machineClock.nowMs(), "nothing", staleMs) !== true) return undefined;
@@ -277,27 +280,18 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /**
-   * Moves an entry's expiry, at most to its hard expiry. The version does not change. A very small
-   * move is skipped.
-   * @param keepsTtl If true, an entry with its own TTL uses that instead of `ttlMs`.
+   * Moves an entry's expiry, at most to its hard expiry. The version does not change.
    * @returns Whether the entry existed.
    */
-  touch(key: TableKey, ttlMs: number, nowMs: number, keepsTtl = false): boolean | typeof busy {
+  touch(key: TableKey, ttlMs: number, nowMs: number, rules?: TouchRules): boolean | typeof busy {
+    // The read marks the entry as used.
     const found = this.#read(key, nowMs, "nothing");
     if (found === busy) return busy;
     if (found === undefined || found === revoked) return false;
-    const readTtlMs = (keepsTtl ? this.#readTtlMs : undefined) ?? ttlMs;
-    const moveMs = Math.abs(nowMs + readTtlMs - this.#readExpiresAtMs);
-    if (moveMs < readTtlMs * minTouchFraction) return true;
     if (!this.#keyLock.acquire(key, false)) return busy;
     try {
       const { set, way } = this.#keyLock;
-      const at = this.#slots.at(set, Math.max(way, 0));
-      if (way < 0 || !this.#slots.isAlive(at, nowMs)) return false;
-      // Another process may have replaced the entry since it was read, with another TTL.
-      const endMs = nowMs + ((keepsTtl ? this.#slots.ownTtlMs(at) : undefined) ?? ttlMs);
-      this.#slots.setExpiry(at, Math.min(endMs, this.#slots.hardExpiresAtMs(at)));
-      return true;
+      return way >= 0 && this.#touchLocked(this.#slots.at(set, way), ttlMs, nowMs, rules);
     } finally {
       this.#keyLock.release();
     }
@@ -410,6 +404,34 @@ export class SessionTable<Value extends Uint8Array> {
   }
 
   /** Call it with the key locked. */
+  #touchLocked(
+    at: number,
+    givenTtlMs: number,
+    nowMs: number,
+    { keepsTtl = false, yieldsAboveMs = Infinity }: TouchRules = {},
+  ): boolean | typeof busy {
+    const slots = this.#slots;
+    const ttlMs = (keepsTtl ? slots.ownTtlMs(at) : undefined) ?? givenTtlMs;
+    const yields = ttlMs > yieldsAboveMs && !slots.hasOwnMaxAge(at);
+    if (yields) {
+      // A revocation of one of its tags must either be seen below, or last as long as the entry.
+      this.revocations.recordHardExpiry(nowMs + ttlMs + maxRoundingMs);
+      if (slots.hasTags(at) && !this.revocations.waitForRevoker()) return busy;
+    }
+    if (!slots.isAlive(at, nowMs)) return false;
+    if (yields) {
+      const createdAtMs = slots.createdAtMs(at);
+      const times = { createdAtMs, hardExpiresAtMs: slots.hardExpiresAtMs(at) };
+      slots.setHardExpiry(at, {
+        createdAtMs,
+        hardExpiresAtMs: hardExpiryFor(times, nowMs + ttlMs),
+      });
+    }
+    slots.setExpiry(at, Math.min(nowMs + ttlMs, slots.hardExpiresAtMs(at)));
+    return true;
+  }
+
+  /** Call it with the key locked. */
   #setLocked(
     key: TableKey,
     entry: NewEntry,
@@ -423,7 +445,12 @@ export class SessionTable<Value extends Uint8Array> {
     // The version must also exceed that of an expired or deleted entry, which may still be in
     // flight.
     const found = way >= 0 ? slots.versionOf(at) : noStamp;
+    const longestTtlMs = entry.ownTtlMs ?? (way >= 0 ? slots.ownTtlMs(at) : undefined) ?? 0;
+    const { yieldsAboveMs = Infinity } = entry;
     this.revocations.recordHardExpiry(entry.hardExpiresAtMs);
+    if (longestTtlMs > yieldsAboveMs) {
+      this.revocations.recordHardExpiry(nowMs + longestTtlMs + maxRoundingMs);
+    }
     // The version is chosen before the existing entry is checked. A revocation that this check
     // misses then sees the version, and covers the new entry.
     const version = this.#nextVersion(found, nowMs);
@@ -440,21 +467,32 @@ export class SessionTable<Value extends Uint8Array> {
     const { value } = entry;
     const tags = entry.tags ?? (isAlive ? slots.tagsOf(at) : noTags);
     checkEntrySize(key, value, tags, this.#slots.payloadBytes);
-    const hardExpiresAtMs =
-      isAlive && entry.keepsHardExpiry ? slots.hardExpiresAtMs(at) : entry.hardExpiresAtMs;
-    const inheritedTtlMs = isAlive && entry.ownTtlMs === undefined ? slots.ownTtlMs(at) : undefined;
-    const endMs = inheritedTtlMs === undefined ? entry.expiresAtMs : nowMs + inheritedTtlMs;
-    const expiresAtMs = Math.min(endMs, hardExpiresAtMs);
+    const times = this.#timesAfter(entry, isAlive ? at : undefined, nowMs);
     const to = way >= 0 ? way : this.#ways.allocate(set, nowMs);
     if (isAlive) this.removals.record("replace", at);
-    const ownTtlMs = entry.ownTtlMs ?? inheritedTtlMs;
-    const times = { expiresAtMs, hardExpiresAtMs, ownTtlMs };
-    const createdAtMs = isAlive ? slots.createdAtMs(at) : nowMs;
-    const content = { value, tags, ...times, createdAtMs, version, tombstone: undefined };
+    const content = { value, tags, ...times, version, tombstone: undefined };
     this.#ways.write(key, content, set, to);
     this.counters.add(counter.write);
     this.#isNew = !isAlive;
     return version;
+  }
+
+  /** @param at The live entry that it replaces, if there is one. */
+  #timesAfter(entry: NewEntry, at: number | undefined, nowMs: number) {
+    const slots = this.#slots;
+    const isKept = at !== undefined && entry.keepsHardExpiry;
+    const hasOwnMaxAge = isKept ? slots.hasOwnMaxAge(at) : entry.hasOwnMaxAge;
+    const createdAtMs = at === undefined ? nowMs : slots.createdAtMs(at);
+    const inheritedTtlMs = at === undefined ? undefined : slots.ownTtlMs(at);
+    const ownTtlMs = entry.ownTtlMs ?? inheritedTtlMs;
+    const isInherited = entry.ownTtlMs === undefined && inheritedTtlMs !== undefined;
+    const endMs = isInherited ? nowMs + inheritedTtlMs : entry.expiresAtMs;
+    let hardExpiresAtMs = isKept ? slots.hardExpiresAtMs(at) : entry.hardExpiresAtMs;
+    if ((ownTtlMs ?? 0) > (entry.yieldsAboveMs ?? Infinity) && hasOwnMaxAge !== true) {
+      hardExpiresAtMs = hardExpiryFor({ createdAtMs, hardExpiresAtMs }, endMs);
+    }
+    const expiresAtMs = Math.min(endMs, hardExpiresAtMs);
+    return { expiresAtMs, hardExpiresAtMs, hasOwnMaxAge, ownTtlMs, createdAtMs };
   }
 
   /** Writes a tombstone. Call it with the key locked. */

@@ -30,9 +30,14 @@ const flag = {
 } as const;
 /**
  * The hard expiry has 43 bits, which last until the year 2248. The 18 bits above them hold the time
- * from creation to hard expiry, packed like a TTL.
+ * from creation to hard expiry, packed like a TTL. The next bit is `hasOwnMaxAge`.
  */
-const hardExpiry = { highMask: 0x7ff, lifetimeShift: 11, maxMs: 2 ** 43 - 1 } as const;
+const hardExpiry = {
+  highMask: 0x7ff,
+  lifetimeShift: 11,
+  ownBit: 1 << 29,
+  maxMs: 2 ** 43 - 1,
+} as const;
 
 /** Set if the value of a cache entry is a Redis hash. */
 const hashBit = 1 << 28;
@@ -49,8 +54,10 @@ export interface EntryToWrite {
   readonly value: Uint8Array;
   /** In ms since 1970. A touch moves it. */
   readonly expiresAtMs: number;
-  /** In ms since 1970. No touch moves it. */
+  /** In ms since 1970. It caps the expiry. */
   readonly hardExpiresAtMs: number;
+  /** Whether the program has set the hard expiry, so that no TTL moves it. @default false */
+  readonly hasOwnMaxAge?: boolean | undefined;
   /** How far a touch extends the entry. Undefined if it uses the table's TTL. */
   readonly ownTtlMs?: number | undefined;
   /** The tags by which it can be revoked, 0 … 4. */
@@ -158,12 +165,21 @@ export class Slots {
       memory.setWord(word + field.grant, cached.grant);
       return;
     }
-    const hardExpiryMs = Math.min(Math.ceil(hardExpiresAtMs), hardExpiry.maxMs);
-    const lifetime = packTtl(Math.max(1, hardExpiryMs - content.createdAtMs));
-    memory.setWord(word + field.hardExpiryLow, hardExpiryMs % wordRange);
-    memory.setWord(
-      word + field.hardExpiryHigh,
-      Math.floor(hardExpiryMs / wordRange) | (lifetime << hardExpiry.lifetimeShift),
+    this.setHardExpiry(word * 4, content);
+  }
+
+  /** Not for a cache entry. */
+  setHardExpiry(
+    at: number,
+    times: Pick<SlotContent, "hardExpiresAtMs" | "createdAtMs" | "hasOwnMaxAge">,
+  ): void {
+    const hardExpiryMs = Math.min(Math.ceil(times.hardExpiresAtMs), hardExpiry.maxMs);
+    const lifetime = packTtl(Math.max(1, hardExpiryMs - times.createdAtMs));
+    const own = times.hasOwnMaxAge === true ? hardExpiry.ownBit : 0;
+    this.#memory.setWord(at / 4 + field.hardExpiryLow, hardExpiryMs % wordRange);
+    this.#memory.setWord(
+      at / 4 + field.hardExpiryHigh,
+      Math.floor(hardExpiryMs / wordRange) | (lifetime << hardExpiry.lifetimeShift) | own,
     );
   }
 
@@ -278,9 +294,13 @@ export class Slots {
    * to the minute.
    */
   createdAtMs(at: number): number {
-    const packed =
-      (this.#memory.words[at / 4 + field.hardExpiryHigh] ?? 0) >>> hardExpiry.lifetimeShift;
+    const high = this.#memory.words[at / 4 + field.hardExpiryHigh] ?? 0;
+    const packed = (high & ~hardExpiry.ownBit) >>> hardExpiry.lifetimeShift;
     return this.hardExpiresAtMs(at) - (unpackTtl(packed) ?? 0);
+  }
+
+  hasOwnMaxAge(at: number): boolean {
+    return ((this.#memory.words[at / 4 + field.hardExpiryHigh] ?? 0) & hardExpiry.ownBit) !== 0;
   }
 
   /** The offset of the value. */
@@ -320,6 +340,7 @@ export class Slots {
       tags: this.tagsOf(at),
       expiresAtMs: this.expiresAtMs(at),
       hardExpiresAtMs: this.hardExpiresAtMs(at),
+      hasOwnMaxAge: this.hasOwnMaxAge(at),
       ownTtlMs: this.ownTtlMs(at),
       createdAtMs: this.createdAtMs(at),
       version: this.versionOf(at),
@@ -353,6 +374,18 @@ export class Slots {
     const used = this.#keyAt(at) - at + this.#keyBytes(at) + valueLength;
     return Math.min(used, this.#layout.slotBytes);
   }
+}
+
+/**
+ * The hard expiry of an entry that is to last until `endMs` at least. It is rounded up as a slot
+ * stores it, or the creation time would drift with each call.
+ */
+export function hardExpiryFor(
+  { hardExpiresAtMs, createdAtMs }: Pick<SlotContent, "hardExpiresAtMs" | "createdAtMs">,
+  endMs: number,
+): number {
+  if (endMs <= hardExpiresAtMs) return hardExpiresAtMs;
+  return createdAtMs + (unpackTtl(packTtl(endMs - createdAtMs)) ?? 0);
 }
 
 function tagBytes(lengths: number): number {

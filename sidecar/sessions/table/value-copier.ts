@@ -17,7 +17,7 @@ export interface SlabBytes<Value extends Uint8Array> {
   subarray(begin: number, end: number): Value;
 }
 
-/** Allocates a slab. It need not be zeroed, because only bytes that were written are handed out. */
+/** Allocates a slab, filled with zeros. */
 export type AllocateSlab<Value extends Uint8Array> = (byteLength: number) => SlabBytes<Value>;
 
 /** Two views of the same memory: words for copying, and bytes for handing out. */
@@ -45,14 +45,15 @@ export class ValueCopier<Value extends Uint8Array> {
   #usedWords = 0;
   #viewSlab: Slab<Value>;
   #view: Value | undefined;
+  #viewWords = 0;
 
   constructor(allocateSlab: AllocateSlab<Value>) {
     this.#allocateSlab = allocateSlab;
     this.#slab = new Slab(allocateSlab, slabWords);
-    this.#viewSlab = new Slab(allocateSlab, maxLoopWords);
+    this.#viewSlab = new Slab(allocateSlab, 0);
   }
 
-  /** Returns a private copy of the bytes from `at` up to `end`. */
+  /** Copies the bytes from `at` up to `end`. The copy shares its slab with other values. */
   copy(memory: TableMemory, at: number, end: number): Value {
     // Whole words are copied, so the copy has the same alignment as its source.
     const first = Math.floor(at / 8);
@@ -79,6 +80,9 @@ export class ValueCopier<Value extends Uint8Array> {
       this.#view = undefined;
     }
     this.#viewSlab.copy(memory.longs, first, count, 0);
+    // A view shows its whole slab to a program, so nothing of an earlier value may remain there.
+    if (count < this.#viewWords) this.#viewSlab.words.fill(0n, count, this.#viewWords);
+    this.#viewWords = count;
     const { bytes } = this.#viewSlab;
     const begin = at - first * 8;
     if (this.#view?.length !== end - at || this.#view.byteOffset !== bytes.byteOffset + begin) {

@@ -100,7 +100,12 @@ test("a table too large for the pod's volume is reported with both sizes and the
   const table = { entryCount: 100_000, entrySizeBytes: 1_024 };
   const metadata = { name: "large" };
   apply(namespace, [
-    { apiVersion: "spillway.dev/v1alpha1", kind: "SessionTier", metadata, spec: { front, table } },
+    {
+      apiVersion: "spillway.dev/v1alpha1",
+      kind: "SessionTier",
+      metadata,
+      spec: { front, table, perPod: true },
+    },
   ]);
   const degraded = await eventually(
     () => {

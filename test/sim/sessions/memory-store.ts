@@ -57,11 +57,11 @@ export class MemoryStore implements RecordStore {
   }
 
   /** Forgets records whose time is over, as `RecordFile` does. */
-  purgeExpired(nowEpochMs: number): void {
+  purgeExpired(nowEpochMs: number, repairedBeforeMs?: number): void {
     this.purgedBeforeMs = nowEpochMs;
     for (const records of this.#partitions.values()) {
       for (const [key, record] of records) {
-        const swept = afterSweep(record, nowEpochMs);
+        const swept = afterSweep(record, nowEpochMs, repairedBeforeMs);
         if (swept === undefined) records.delete(key);
         else if (swept !== record) records.set(key, swept);
       }

@@ -1,12 +1,10 @@
 /**
- * Races the writes that a front may skip (protocol/redundant-writes.ts) with new values, other
- * lifetimes and sign-outs. Reads then show when each key expires.
+ * Races the saves and renewals of frameworks with new values, other lifetimes and sign-outs. Reads
+ * then show when each key expires.
  */
 import type { Call } from "../../../sidecar/sessions/protocol/messages.ts";
 import type { Operation as RedisOperation } from "../../../sidecar/sessions/protocol/operations.ts";
-import { isRedundant } from "../../../sidecar/sessions/protocol/redundant-writes.ts";
 import type { RouterResult } from "../../../sidecar/sessions/protocol/router.ts";
-import { driftFactor } from "../../../sidecar/sessions/protocol/timing.ts";
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import type { Action, Operation } from "../../linearizability/history.ts";
 import type { Front } from "./front.ts";
@@ -15,14 +13,12 @@ import type { Simulation } from "./relief-pods.ts";
 /** The names of the keys begin with this. */
 export const resavedPrefix = "resaved-";
 
-/** A run is too short for real TTLs, so the front sees each duration this much longer. */
-const timeScale = 300;
 const ttlMs = 2_000;
-const otherTtlsMs = [600, 60_000];
+const otherTtlsMs = [600, ttlMs, 60_000];
 const raceMs = 400;
 const callsOfRace = 6;
 /** The reads that follow a race, counted from its end. */
-const readsAfterMs = [1_000, 1_700, 3_300];
+const readsAfterMs = [1_000, 1_700, 1_900, 3_300];
 
 /** Starts races, each with a new key, so that no later write hides a wrong expiry. */
 export function raceResaves(
@@ -97,40 +93,16 @@ class Client {
 
   set(value: string): void {
     const operation = { type: "set", value: Buffer.from(value), ttlMs } as const;
-    const { nowMs } = this.#simulation.world;
-    if (this.#skips(operation)) {
-      this.#record({ kind: "put", value, ttlMs, isSkipped: true }, nowMs, nowMs);
-    } else this.#apply(operation, () => ({ kind: "put", value, ttlMs }));
+    this.#apply(operation, () => ({ kind: "put", value, ttlMs }));
   }
 
   #expire(newTtlMs: number): void {
-    const operation = { type: "expire", ttlMs: newTtlMs } as const;
-    const { nowMs } = this.#simulation.world;
-    if (this.#skips(operation)) {
-      this.#record({ kind: "touch", ttlMs: newTtlMs, succeeded: true }, nowMs, nowMs);
-    } else this.#apply(operation, touchOf(newTtlMs));
+    this.#apply({ type: "expire", ttlMs: newTtlMs }, touchOf(newTtlMs));
   }
 
   /** The SDK's touch leaves the key's own TTL as it is. */
   #touch(newTtlMs: number): void {
     this.#send({ type: "touch", key: this.#key, ttlMs: newTtlMs }, touchOf(newTtlMs));
-  }
-
-  #skips(operation: RedisOperation & { readonly ttlMs: number }): boolean {
-    const { isUp, process } = this.#front;
-    const entry = isUp && !process.isPaused ? this.#front.readCache(this.#key) : undefined;
-    if (entry === undefined) return false;
-    const untilMs = (atMs: number): number => (atMs - process.clockMs) * driftFactor * timeScale;
-    return isRedundant(
-      { ...operation, ttlMs: operation.ttlMs * timeScale },
-      {
-        value: Buffer.from(entry.value),
-        isHash: false,
-        expiresInMs: untilMs(entry.expiresAtMs),
-        hardExpiresInMs: untilMs(entry.hardExpiresAtMs),
-        ownTtlMs: entry.ownTtlMs && entry.ownTtlMs * timeScale,
-      },
-    );
   }
 
   #apply(operation: RedisOperation, actionOf: (result: RouterResult) => Action): void {

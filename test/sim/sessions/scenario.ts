@@ -40,6 +40,7 @@
  * is reserved, renewed or resaved.
  */
 import { sessionTierSettings } from "../../../resources/settings/index.ts";
+import { lifetimeOf } from "../../../sidecar/sessions/protocol/lifetime.ts";
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import { findViolation } from "../../linearizability/checker.ts";
 import type { Operation } from "../../linearizability/history.ts";
@@ -67,9 +68,9 @@ import { SimServer } from "./server.ts";
 export interface SessionsFacts {
   /** The history of the keys that Porcupine's model covers. */
   readonly registers: readonly Operation[];
+  /** The touches and renewals that were acknowledged. */
+  readonly touches: number;
   readonly hits: number;
-  /** The saves that a front has answered from its cache. */
-  readonly skippedSaves: number;
   readonly unknown: number;
   readonly epochs: number;
   /** How many members lost power together, for each power cut. */
@@ -232,7 +233,7 @@ class Run {
         ({ key }) => this.#registers.includes(key) || key.startsWith(renewedPrefix),
       ),
       hits: seen.hits,
-      skippedSaves: history.filter((it) => it.kind === "put" && it.isSkipped === true).length,
+      touches: history.filter((it) => it.kind === "touch" && it.succeeded).length,
       unknown: history.filter(({ endMs }) => endMs === null).length,
       epochs: this.#tier.epoch.number - 1,
       powerCuts: this.#powerCuts?.sizes ?? [],
@@ -466,8 +467,9 @@ function extremesOf(seed: number): Partial<Simulation> {
   // The checkers of these runs assume that a session without a TTL stays.
   const mustStay =
     seed % 5 === 4 || [hasPowerCuts, hasRedis, hasRenewals, hasResaves].some((has) => has(seed));
-  if (mustStay && ttl.idleMs < times.stormMs) return { limits };
-  return { limits, lifetime: { ttlMs: ttl.idleMs, maxAgeMs: ttl.absoluteMs } };
+  const { ttlMs, maxAgeMs } = lifetimeOf({ ttl });
+  if (mustStay && ttlMs < times.stormMs) return { limits };
+  return { limits, lifetime: { ttlMs, maxAgeMs } };
 }
 
 function isWrite(operation: Operation): boolean {

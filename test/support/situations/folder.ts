@@ -55,7 +55,7 @@ export const folderSituations: readonly Situation[] = [
     name: "unshared",
     what: "A user who signed in at one program is unknown at the next.",
     says: { status: ["NOT_SHARED", "is not shared"] },
-    next: "Write `relief: {}` into the `spec` of the SessionTier, and restart `spillway up`. Do not forget the `{}`.",
+    next: "Remove `perPod` from the `spec` of the SessionTier, and restart `spillway up`.",
     reproducedBy: "folder",
   },
   {

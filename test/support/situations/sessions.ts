@@ -39,7 +39,7 @@ export const sessionSituations: readonly Situation[] = [
     name: "apart",
     what: "A user who signs in or out at one pod is not signed in or out at the others.",
     says: { condition: "Ready=True NotShared" },
-    next: "Each pod stores its own sessions. Create another SessionTier with `relief: {}`, or send each user to the same pod every time.",
+    next: "Each pod stores its own sessions. Delete the SessionTier and create it again without `perPod`, or send each user to the same pod every time.",
     reproducedBy: "pods",
   },
   {

@@ -517,12 +517,6 @@ const sessionTiers: readonly BadManifest[] = [
     up: 'spec.ttl.idle is above absolute (it is "25h"; allowed: at most 24h). Lower idle or raise absolute.',
     server: "spec.ttl.idle: Invalid value: is above absolute. Lower idle or raise absolute.",
   },
-  {
-    name: "an absolute time below the default idle one",
-    change: (it) => (it.spec.ttl = { absolute: "10m" }),
-    up: 'spec.ttl.idle is above absolute (it is "30m"; allowed: at most 10m). Lower idle or raise absolute.',
-    server: "spec.ttl.idle: Invalid value: is above absolute. Lower idle or raise absolute.",
-  },
   ...[
     {
       name: "relief pods with a system priority",
@@ -561,19 +555,16 @@ const sessionTiers: readonly BadManifest[] = [
   ].map(
     ({ pods, ...bad }): BadManifest => ({ ...bad, change: (it) => (it.spec.relief = { pods }) }),
   ),
-  {
-    name: "relays without relief pods",
-    change: (it) => (it.spec.relay = {}),
-    up: "spec has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}.",
-    server:
-      "spec: Invalid value: has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}.",
-  },
+  ...["relief", "relay", "redis"].map((field) => {
+    const says = `has both perPod and ${field}, but ${field} is for sessions that pods share. Write only one of them.`;
+    return {
+      name: `perPod with ${field}`,
+      change: (it: Json) => Object.assign(it.spec, { perPod: true, [field]: {} }),
+      up: `spec ${says}`,
+      server: `spec: Invalid value: ${says}`,
+    };
+  }),
   ...[
-    {
-      name: "redis without relief pods",
-      relief: undefined,
-      says: "has redis without relief, but the relief pods carry out the commands. Add relief: {}, or remove redis.",
-    },
     {
       name: "redis with a Valkey",
       relief: { valkey: { address: "valkey://valkey.data:6379" } },

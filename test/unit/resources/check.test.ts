@@ -64,10 +64,19 @@ test("an omitted upper limit is raised to the field that must not exceed it", ()
       },
     },
   });
-  const tier = tierManifest((it) => (it.spec.ttl = { idle: "25h" }));
-  expect(check(schemas.SessionTier, tier)).toMatchObject({
-    value: { spec: { ttl: { absolute: "25h" } } },
-  });
+});
+
+test("a SessionTier shares its sessions unless it has perPod", () => {
+  const { spec, ...rest } = tierManifest();
+  const reliefOf = (fields: object) => {
+    const checked = check(schemas.SessionTier, { ...rest, spec: { front: spec.front, ...fields } });
+    return checked.ok ? checked.value.spec.relief : checked.refusals;
+  };
+  const stated = reliefOf({ relief: {} });
+  expect(stated).toMatchObject({ expansion: { minReplicas: 3 } });
+  const shared = [{}, { perPod: false }, { redis: {} }, { relay: {} }];
+  expect(shared.map(reliefOf)).toEqual(shared.map(() => stated));
+  expect(reliefOf({ perPod: true })).toBeUndefined();
 });
 
 describe.each(definedKinds)("a %s is refused with the documented message", (kind) => {

@@ -77,7 +77,7 @@ describe("a resource as it is sent to a sidecar", () => {
     expect(specOf(told)).toEqual({
       maxStaleness: "0s",
       table: { entryCount: 500, entrySizeBytes: 1_024, hashSeed: "5f3a09c2d41b7e86" },
-      ttl: { idle: "1h", absolute: "24h" },
+      ttl: { idle: "1h" },
     });
   });
 });

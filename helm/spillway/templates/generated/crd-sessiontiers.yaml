@@ -32,6 +32,13 @@ spec:
           description: A SessionTier keeps sessions, such as logins, in the memory of the selected pods.
           required:
             - spec
+          x-kubernetes-validations:
+            - rule: "!((has(oldSelf.spec.perPod) && oldSelf.spec.perPod) || (!has(oldSelf.spec.relief) && has(oldSelf.status) && !(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared))) || (!has(self.spec.relief) && !has(self.spec.relay) && ((has(self.spec.perPod) && self.spec.perPod) || !(has(oldSelf.spec.perPod) && oldSelf.spec.perPod)))"
+              message: gives each pod its own sessions, and cannot be made shared. Delete the SessionTier and create it again, which signs everybody out.
+              fieldPath: .spec
+            - rule: ((has(oldSelf.spec.perPod) && oldSelf.spec.perPod) || (!has(oldSelf.spec.relief) && has(oldSelf.status) && !(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared))) || (!(has(self.spec.perPod) && self.spec.perPod) && (has(self.spec.relief) || !has(oldSelf.spec.relief) || (has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared)))
+              message: shares its sessions, and cannot give each pod its own. Delete the SessionTier and create it again, which signs everybody out.
+              fieldPath: .spec
           properties:
             apiVersion:
               type: string
@@ -51,19 +58,24 @@ spec:
             spec:
               description: Which pods use the sessions, how many there may be, and how long they last.
               x-kubernetes-validations:
-                - rule: has(self.relief) == has(oldSelf.relief)
+                - rule: (has(self.relief) && has(self.relief.aging)) == (has(oldSelf.relief) && has(oldSelf.relief.aging))
                   message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
-                  fieldPath: .relief
-                - rule: "!has(self.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && (!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))"
-                  message: cannot be changed in a tier with relief, because every user would be signed out. Leave it as it was.
-                  fieldPath: .table.hashSeed
-                - rule: "!has(self.relay) || has(self.relief)"
-                  message: "has relay without relief, but relays only forward calls to relief pods. Remove relay, or create the SessionTier with relief: {}."
+                  fieldPath: .relief.aging
+                - rule: (has(self.relief) && has(self.relief.valkey)) == (has(oldSelf.relief) && has(oldSelf.relief.valkey))
+                  message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
+                  fieldPath: .relief.valkey
                 - rule: has(self.redis) == has(oldSelf.redis)
                   message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
                   fieldPath: .redis
-                - rule: "!has(self.redis) || has(self.relief)"
-                  message: "has redis without relief, but the relief pods carry out the commands. Add relief: {}, or remove redis."
+                - rule: "!has(oldSelf.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && (!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))"
+                  message: cannot be changed in a tier with relief, because every user would be signed out. Leave it as it was.
+                  fieldPath: .table.hashSeed
+                - rule: "!(has(self.perPod) && self.perPod) || !has(self.relief)"
+                  message: has both perPod and relief, but relief is for sessions that pods share. Write only one of them.
+                - rule: "!(has(self.perPod) && self.perPod) || !has(self.relay)"
+                  message: has both perPod and relay, but relay is for sessions that pods share. Write only one of them.
+                - rule: "!(has(self.perPod) && self.perPod) || !has(self.redis)"
+                  message: has both perPod and redis, but redis is for sessions that pods share. Write only one of them.
                 - rule: "!has(self.indexes) || has(self.redis)"
                   message: "has indexes without redis, but only a tier with redis can be searched. Remove indexes, or create the SessionTier with redis: {}."
                 - rule: "!has(self.redis) || !has(self.relief) || !has(self.relief.valkey)"
@@ -171,41 +183,36 @@ spec:
                   type: object
                   description: How long sessions last, unless the program says otherwise.
                   x-kubernetes-validations:
-                    - rule: "!has(self.absolute) || duration(self.idle) <= duration(self.absolute)"
+                    - rule: "!has(self.idle) || !has(self.absolute) || duration(self.idle) <= duration(self.absolute)"
                       message: is above absolute. Lower idle or raise absolute.
                       fieldPath: .idle
-                  default:
-                    idle: 30m
+                  default: {}
                   properties:
                     idle:
                       type: string
                       maxLength: 32
-                      description: A session ends after this time without use. From 1s to 8760h.
+                      description: "A session ends after this time without use. Default: 30m, but a key that a Redis client writes without a TTL stays. From 1s to 8760h."
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('8760h'))"
                           message: is out of range. Write a duration from 1s to 8760h.
-                      default: 30m
                     absolute:
                       type: string
                       maxLength: 32
-                      description: A session ends after this time, even if it is in use. With `redis`, there is no default. From 1s to 8760h.
+                      description: "A session ends after this time, even if it is in use. Default: 24h, or `idle` if that is more, but a session with a longer TTL has no such limit. With `redis`, there is no default. From 1s to 8760h."
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.
                         - rule: "!self.matches(r'^([0-9]{1,9}(\\.[0-9]{1,3})?(ms|s|m|h)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('8760h'))"
                           message: is out of range. Write a duration from 1s to 8760h.
+                perPod:
+                  type: boolean
+                  description: Gives each pod its own sessions, and starts no extra pods. A sign-in or a revocation then counts in one pod only, and a full table evicts. It cannot be changed later.
                 relief:
                   type: object
-                  description: Makes the pods share their sessions. Extra pods store them, and every pod caches them. Without it, each pod has its own. You cannot add or remove `relief` later.
+                  description: "The extra pods that store the sessions, which every selected pod caches. Default: {}, unless `perPod` is set."
                   x-kubernetes-validations:
-                    - rule: has(self.aging) == has(oldSelf.aging)
-                      message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
-                      fieldPath: .aging
-                    - rule: has(self.valkey) == has(oldSelf.valkey)
-                      message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
-                      fieldPath: .valkey
                     - rule: "!has(self.aging) || !has(self.valkey)"
                       message: has both aging and valkey, but sessions can be kept in one place only. Write only one of them.
                     - rule: has(self.valkey) || !has(self.pods) || !has(self.pods.resources) || !has(self.pods.resources.limits) || !has(self.pods.resources.limits.memory) || !self.pods.resources.limits.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || !self.expansion.memory.matches(r'^[0-9]{1,15}(Ki|Mi|Gi)?$') || !quantity(self.pods.resources.limits.memory).isLessThan(quantity(self.expansion.memory).add(quantity('128Mi')))
@@ -471,7 +478,7 @@ spec:
                                     message: is malformed. Write a name of a to z, 0 to 9, hyphens and dots.
                 relay:
                   type: object
-                  description: Puts relay pods between the fronts and the relief pods, so that a relief pod has few connections however many fronts there are. It needs `relief`. You can add and remove it at any time. `spillway up` ignores it.
+                  description: Puts relay pods between the fronts and the relief pods, so that a relief pod has few connections however many fronts there are. You can add and remove it at any time. `spillway up` ignores it.
                   properties:
                     replicas:
                       description: Number of relay pods. `kubectl scale` and autoscalers change this field.
@@ -482,7 +489,7 @@ spec:
                       format: int32
                 redis:
                   type: object
-                  description: Lets programs use the sessions through the Redis protocol. It needs `relief` without `valkey` or `gateway`. You cannot add, change or remove it later.
+                  description: Lets programs use the sessions through the Redis protocol. It excludes `perPod`, `relief.valkey` and `relief.gateway`. You cannot add, change or remove it later.
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: cannot be changed. Create a resource with another name, and delete this one when its work is done.
@@ -679,6 +686,9 @@ spec:
                   maximum: 9007199254740991
                   description: metadata.generation of the spec that this describes.
                   format: int64
+                shared:
+                  description: Whether the pods share their sessions.
+                  type: boolean
                 selectedPods:
                   description: Pods that the selector in spec.front matches.
                   type: integer
@@ -692,7 +702,7 @@ spec:
                   maximum: 1000000000000
                   format: int64
                 reliefPodsInSync:
-                  description: Relief pods that have all their sessions, or that reach the Valkey. Absent without spec.relief.
+                  description: Relief pods that have all their sessions, or that reach the Valkey. Absent if the sessions are not shared.
                   type: integer
                   minimum: 0
                   maximum: 1000000000000

@@ -105,6 +105,43 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-tiers.spillway.dev
+  labels:
+    {{- include "spillway.labels" $ | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups:
+          - spillway.dev
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resources:
+          - sessiontiers
+  matchConditions:
+    - name: is-the-operator
+      expression: "request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:spillway-operator'"
+  validations:
+    - expression: has(object.metadata.labels) == has(oldObject.metadata.labels) && (!has(object.metadata.labels) || object.metadata.labels == oldObject.metadata.labels) && has(object.metadata.annotations) == has(oldObject.metadata.annotations) && (!has(object.metadata.annotations) || object.metadata.annotations == oldObject.metadata.annotations) && has(object.metadata.ownerReferences) == has(oldObject.metadata.ownerReferences) && (!has(object.metadata.ownerReferences) || object.metadata.ownerReferences == oldObject.metadata.ownerReferences) && has(object.metadata.finalizers) == has(oldObject.metadata.finalizers) && (!has(object.metadata.finalizers) || object.metadata.finalizers == oldObject.metadata.finalizers) && dyn(oldObject.spec).all(k, k in dyn(object.spec) && dyn(object.spec)[k] == dyn(oldObject.spec)[k]) && dyn(object.spec).all(k, k in dyn(oldObject.spec) || (k == 'relief' && dyn(object.spec)[k].all(it, it == 'expansion')))
+      message: the operator may only add spec.relief to a SessionTier
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-tiers.spillway.dev
+  labels:
+    {{- include "spillway.labels" $ | nindent 4 }}
+spec:
+  policyName: operator-tiers.spillway.dev
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: operator-configmaps.spillway.dev
   labels:
     {{- include "spillway.labels" $ | nindent 4 }}

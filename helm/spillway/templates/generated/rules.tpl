@@ -51,6 +51,12 @@
   verbs:
     - patch
 - apiGroups:
+    - spillway.dev
+  resources:
+    - sessiontiers
+  verbs:
+    - patch
+- apiGroups:
     - ""
   resources:
     - pods

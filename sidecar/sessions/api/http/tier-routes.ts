@@ -58,7 +58,11 @@ const tierSchema = {
         "Bytes for one session in the table: its id, its value, 8 for each tag, and 32 more.",
     },
     ttl: { ...text, description: "How long a session lasts without use." },
-    maxAge: { ...text, description: "How long a session lasts at most." },
+    maxAge: { ...text, description: "How long a session lasts, even if it is in use." },
+    maxAgeYields: {
+      type: "boolean",
+      description: "Whether `maxAge` is only the default, which a longer TTL of a session exceeds.",
+    },
     hits: responseObject({ front: count }),
     misses: count,
     oversizedReads: {

@@ -112,7 +112,6 @@ export class Keyspace {
     const only = operations.length === 1 ? operations[0] : undefined;
     const cached = only === plainRead ? this.readCached(key) : undefined;
     if (cached !== undefined) return [cached];
-    if (only && key.id !== undefined && this.#tier.isRedundant(key.id, only)) return [1];
     const handle = only === plainDelete ? handleIn(key.text) : undefined;
     if (handle !== undefined) return [await this.#revoke(handle)];
     const { outcomes = [] } = await this.#change(key, operations);

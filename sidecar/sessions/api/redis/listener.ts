@@ -8,8 +8,7 @@
  * **Commands** become operations (key-commands.ts), which the key's primary applies
  * (protocol/operations.ts). So each is atomic across pods, and so is MULTI on one key. A plain read
  * is served synchronously from the table while its lease is valid. If the entry is missing or has
- * expired, the read goes to the primary. The table also answers a SET or an EXPIRE that changes
- * next to nothing (protocol/redundant-writes.ts). A key without a TTL lives while it is used.
+ * expired, the read goes to the primary. Every write does, so an acknowledged expiry holds.
  *
  * **Order.** The commands of a connection run concurrently, because many clients send all their
  * requests over one connection. Those of one key run one after the other, and replies leave in the

@@ -8,10 +8,12 @@ export { hashLatin1, partitionCount, partitionOf } from "./partitions.ts";
 export {
   afterSweep,
   compareRecords,
+  endWhenReplacedMs,
   type Entry,
   indexedTagsOf,
   latestExpiryMs,
   newerRecord,
+  replacedUntilMs,
   type RetainedTag,
   retainedUntilMs,
   type SessionRecord,

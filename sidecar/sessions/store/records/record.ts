@@ -16,7 +16,16 @@ export interface SessionRecord {
   readonly expiresAtMs: number;
   /** When it expires even if it is touched, in ms since 1970. */
   readonly hardExpiresAtMs: number;
-  /** The latest expiry of the records that it replaced, ms since 1970. @default 0 */
+  /** Whether it has a maximum age that nobody has chosen (protocol/lifetime.ts). @default false */
+  readonly hasDefaultMaxAge?: boolean | undefined;
+  /** Whether it is a Redis key that has no TTL and no idle timeout. @default false */
+  readonly isPersistent?: boolean | undefined;
+  /**
+   * Whether the key has been persistent. A stale replica may have that record for ever, so this one
+   * is purged only when anti-entropy has found no such replica. @default false
+   */
+  readonly hidesPersistent?: boolean | undefined;
+  /** The latest `replacedUntilMs` of the records that it replaced, ms since 1970. @default 0 */
   readonly formerExpiryMs?: number | undefined;
   /** How far a touch extends it. Absent if it uses the tier's TTL. */
   readonly ownTtlMs?: number | undefined;
@@ -76,6 +85,19 @@ export function latestExpiryMs({ expiresAtMs, formerExpiryMs = 0 }: SessionRecor
   return Math.max(expiresAtMs, formerExpiryMs);
 }
 
+/** The tombstone of a persistent key lasts this long, and so do its bar and its retained tags. */
+const persistentTombstoneMs = 30 * 60_000;
+
+/** Until when a record that is replaced now counts as alive for a late save, in ms since 1970. */
+export function endWhenReplacedMs({ expiresAtMs, isPersistent }: SessionRecord, nowMs: number) {
+  return isPersistent === true ? Math.min(expiresAtMs, nowMs + persistentTombstoneMs) : expiresAtMs;
+}
+
+/** Like `endWhenReplacedMs`, but for all earlier records of the key too. */
+export function replacedUntilMs(record: SessionRecord, nowMs: number): number {
+  return Math.max(endWhenReplacedMs(record, nowMs), record.formerExpiryMs ?? 0);
+}
+
 /** When a record may be purged, in ms since 1970. */
 export function retainedUntilMs(record: SessionRecord): number {
   const { value, firstVersion } = record;
@@ -92,10 +114,16 @@ const valueRetentionMs = 10_000;
 /**
  * Returns the record after a sweep. An expired session becomes a tombstone with the same
  * place in the order, because a former expiry may retain it for weeks.
+ * @param repairedBeforeMs No owner has a persistent record that was replaced before this time.
  */
-export function afterSweep(record: SessionRecord, nowEpochMs: number): SessionRecord | undefined {
+export function afterSweep(
+  record: SessionRecord,
+  nowEpochMs: number,
+  repairedBeforeMs = -Infinity,
+): SessionRecord | undefined {
   const untilMs = retainedUntilMs(record);
-  if (untilMs < nowEpochMs) return undefined;
+  const isNeeded = record.hidesPersistent === true && stampMs(record.version) >= repairedBeforeMs;
+  if (untilMs < nowEpochMs && !isNeeded) return undefined;
   if (record.value === undefined || record.expiresAtMs + valueRetentionMs >= nowEpochMs) {
     return record;
   }

@@ -112,12 +112,12 @@ const table = {
   recentEvictions: 0,
 };
 
-test("a tier without relief that several programs use is reported as not shared", () => {
+test("a tier with perPod that several programs use is reported as not shared", () => {
   const one = { tiers: [{ ...table, hits: { front: 5 } }] };
   const alone = folderStatus(record, [observed("a", one)]);
   expect(formatStatus(folderSections(alone))).toContain("no problems");
   expect(folderStatus(record, [observed("a", one), observed("b", one)])).toMatchObject({
-    problems: [expect.stringMatching(/^The SessionTier carts is not shared: .* `relief: {}` /)],
+    problems: [expect.stringMatching(/^The SessionTier carts is not shared: .* Remove `perPod` /)],
     problemCodes: ["NOT_SHARED"],
   });
 });

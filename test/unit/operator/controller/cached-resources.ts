@@ -53,8 +53,9 @@ export function cachedTier(
   change: (it: Json) => void = () => {},
   previous?: CachedTier,
 ): CachedTier {
-  const manifest = tierManifest();
-  manifest.metadata = metadata("carts");
-  change(manifest);
+  const manifest = tierManifest((it) => {
+    it.metadata = metadata("carts");
+    change(it);
+  });
   return transformTier(manifest, previous);
 }

@@ -14,6 +14,7 @@ import {
   operatorReplicaSetPolicy,
   operatorScalePolicy,
   operatorSecretPolicy,
+  operatorTierPolicy,
 } from "../../../../operator/manifests/index.ts";
 import {
   configMapRefusals,
@@ -59,6 +60,7 @@ describe("the admission policies", () => {
 
   test.each([
     operatorPodPolicy,
+    operatorTierPolicy,
     operatorConfigMapPolicy,
     operatorSecretPolicy,
     operatorScalePolicy,
@@ -77,6 +79,7 @@ describe("the admission policies", () => {
 describe("the table of policy refusals", () => {
   const [deputy] = deputyPolicy();
   const [pods] = operatorPodPolicy(operator);
+  const [tiers] = operatorTierPolicy(operator);
   const [configMaps] = operatorConfigMapPolicy(operator);
   const [secrets] = operatorSecretPolicy(operator);
   const [scale] = operatorScalePolicy(operator);
@@ -90,6 +93,7 @@ describe("the table of policy refusals", () => {
     expect(refusingPolicies).toEqual({
       deputy: deputy?.metadata.name,
       pods: pods?.metadata.name,
+      tiers: tiers?.metadata.name,
       configMaps: configMaps?.metadata.name,
       secrets: secrets?.metadata.name,
       scale: scale?.metadata.name,

@@ -55,9 +55,10 @@ export function storedCapability(
 
 /** The SessionTier `carts` as it is stored, changed in one place. */
 export function storedTier(change: (it: Json) => void = () => {}): ReadStored<StoredSessionTier> {
-  const manifest = tierManifest();
-  manifest.metadata = storedMetadata("carts");
-  change(manifest);
+  const manifest = tierManifest((it) => {
+    it.metadata = storedMetadata("carts");
+    change(it);
+  });
   return storedKinds.SessionTier.read(manifest);
 }
 

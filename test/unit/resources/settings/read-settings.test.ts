@@ -40,7 +40,7 @@ describe.each(["manifest", "options"] as const)("settings in %s form", (form) =>
       indexes: [],
       maxStalenessMs: 0,
       table: { entryCount: 10_000, entrySizeBytes: 1_024 },
-      ttl: { idleMs: 1_800_000, absoluteMs: 86_400_000 },
+      ttl: {},
     });
   });
 
@@ -192,8 +192,6 @@ describe("a field that must be at least another field", () => {
       lease: { maxRuntimeMs: 3_600_000 },
       retry: { backoff: { maxMs: 1_200_000 } },
     });
-    const tier = read(sessionTierSettings, { ttl: { idle: "48h" } }, "manifest");
-    expect(tier).toMatchObject({ ttl: { absoluteMs: 172_800_000 } });
   });
 
   test.each([

@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
 import { sidecarResource } from "../../../../resources/index.ts";
 import { sessionTierSpec } from "../../../../resources/tier/session-tier.ts";
-import { noAbsoluteTimeoutMs, readTierSettings } from "../../../../resources/settings/index.ts";
+import { readSettings, sessionTierSettings } from "../../../../resources/settings/index.ts";
+import { lifetimeOf, noAbsoluteTimeoutMs } from "../../../../sidecar/sessions/protocol/lifetime.ts";
 import { tierManifest } from "../../../support/manifests.ts";
+
+const readTierSettings = (spec: unknown) => readSettings(sessionTierSettings, spec, "manifest");
 
 /** The settings that a sidecar reads from a manifest with these fields. */
 function settingsOf(fields: object) {
@@ -12,16 +15,32 @@ function settingsOf(fields: object) {
   return read.ok ? read.value : expect.unreachable(read.problem);
 }
 
-test("with `redis`, entries are larger and fewer, and sessions have no absolute timeout", () => {
+test("with `redis`, entries are larger and fewer", () => {
   expect(settingsOf({})).toMatchObject({
     table: { entryCount: 10_000, entrySizeBytes: 1_024 },
-    ttl: { absoluteMs: 86_400_000 },
   });
   expect(settingsOf({ redis: {} })).toMatchObject({
     table: { entryCount: 1_000, entrySizeBytes: 16_384 },
-    ttl: { idleMs: 1_800_000, absoluteMs: noAbsoluteTimeoutMs },
     redis: { port: 6_379, tags: [] },
   });
+});
+
+const [minuteMs, hourMs] = [60_000, 3_600_000];
+
+test.each([
+  [{}, { ttlMs: 30 * minuteMs, maxAgeMs: 24 * hourMs, maxAgeYields: true }],
+  [{ ttl: { idle: "48h" } }, { ttlMs: 48 * hourMs, maxAgeMs: 48 * hourMs, maxAgeYields: true }],
+  [
+    { ttl: { absolute: "24h" } },
+    { ttlMs: 30 * minuteMs, maxAgeMs: 24 * hourMs, maxAgeYields: false },
+  ],
+  [{ redis: {} }, { ttlMs: 30 * minuteMs, maxAgeMs: noAbsoluteTimeoutMs, hasPersistentKeys: true }],
+  [
+    { redis: {}, ttl: { idle: "30m" } },
+    { ttlMs: 30 * minuteMs, maxAgeMs: noAbsoluteTimeoutMs, hasPersistentKeys: false },
+  ],
+])("a sidecar tells a timeout that %j sets from the same default", (fields, lifetime) => {
+  expect(lifetimeOf(settingsOf(fields))).toEqual(lifetime);
 });
 
 test("explicit values override the `redis` defaults, even if they equal the usual defaults", () => {

@@ -152,7 +152,7 @@ export type WriteSession = Message<"spillway.app.v1.WriteSession"> & {
 
   /**
    * Any bytes. With the id and the tags they must fit into `table.entrySizeBytes` of the tier.
-   * In a tier with `relief`, a value may have 256 KiB in any case.
+   * In a shared tier, a value may have 256 KiB in any case.
    *
    * @generated from field: bytes value = 2;
    */
@@ -167,7 +167,7 @@ export type WriteSession = Message<"spillway.app.v1.WriteSession"> & {
 
   /**
    * The session expires after this time, even if it is in use. Must be above 0, and at most
-   * `ttl.absolute` of the tier. Absent: unchanged, or `ttl.absolute` for a new session.
+   * `ttl.absolute` if the tier sets it. Absent: unchanged, or the tier's for a new session.
    *
    * @generated from field: optional uint64 max_age_ms = 4;
    */
@@ -286,7 +286,7 @@ export const SessionTagsSchema: GenMessage<SessionTags> = /*@__PURE__*/
   messageDesc(file_spillway_app_v1_sessions, 5);
 
 /**
- * Extends the expiry of a session. Its version and maximum age do not change.
+ * Extends the expiry of a session. Its version does not change.
  *
  * @generated from message spillway.app.v1.TouchSession
  */

@@ -121,6 +121,81 @@ describe("SessionCacheManager", () => {
     expect(await days()).toBeLessThan(1);
   });
 
+  test("returns values that share their memory with no other session", async () => {
+    const sessions = opened();
+    await sessions.set("ann", "the long secret token of ann");
+    await sessions.set("eve", "eve", { tags: ["eve"] });
+    await sessions.get("ann");
+    const values = [await sessions.get("eve"), sessions.getLocal("eve") as Buffer];
+    values.push((await sessions.list({ tag: "eve", values: true }))[0]?.value);
+    values.push(await sessions.update("eve", (found) => (values.push(found), "eva")));
+    expect(values.map((it) => it?.buffer.byteLength)).toEqual([3, 3, 3, 3, 3]);
+    sessions.getLocal("ann", { view: true });
+    const { buffer } = sessions.getLocal("eve", { view: true }) as Buffer;
+    expect(Buffer.from(buffer).toString().replaceAll("\0", "")).toBe("eveeva");
+  });
+
+  describe("with a clock", () => {
+    const month = { ttlMs: 30 * dayMs };
+    function start(options: Partial<SessionCacheOptions> = {}) {
+      vi.useFakeTimers({ toFake: ["Date"] });
+      onTestFinished(() => void vi.useRealTimers());
+      const sessions = opened(options);
+      const wait = (ms: number) => vi.setSystemTime(Date.now() + ms);
+      const ttlMs = async () => (await sessions.getEntry("ann"))?.ttlMs;
+      return { sessions, wait, ttlMs };
+    }
+
+    test("stores a touch, however little it adds", async () => {
+      const { sessions, wait, ttlMs } = start();
+      await sessions.set("ann", "x", { ttlMs: 600_000 });
+      wait(1);
+      await sessions.touch("ann");
+      expect(await ttlMs()).toBe(600_000);
+    });
+
+    test("lets the default maximum age yield to a longer TTL, and keeps the creation time", async () => {
+      const { sessions, wait, ttlMs } = start();
+      const createdAtMs = Date.now();
+      await sessions.set("ann", "x", { tags: ["ann"] });
+      await sessions.set("ann", "x", month);
+      for (let use = 0; use < 10; use += 1) {
+        expect(await ttlMs()).toBe(month.ttlMs);
+        wait(20 * dayMs + 1_234);
+        await (use % 2 === 0 ? sessions.touch("ann") : sessions.replace("ann", "y"));
+      }
+      expect(await sessions.list({ tag: "ann" })).toMatchObject([{ createdAtMs }]);
+    });
+
+    test.each(["id", "tag"])(
+      "bars a session by its %s for as long as it would last",
+      async (by) => {
+        const { sessions, wait } = start({ entryCount: 1 });
+        await sessions.set("ann", "x", { tags: ["ann"] });
+        await sessions.touch("ann", month);
+        await sessions.revoke(by === "id" ? { id: "ann" } : { tag: "ann" });
+        wait(29 * dayMs);
+        // These would take the place of a revocation that has ended.
+        for (let user = 0; user < 500; user += 1) await sessions.revoke({ tag: `user ${user}` });
+        expect(await sessions.get("ann")).toBeUndefined();
+        if (by === "id") await expect(sessions.set("ann", "x")).rejects.toThrow("revoked");
+      },
+    );
+
+    test.each([
+      [{ maxAgeMs: dayMs }, {}],
+      [{}, { maxAgeMs: dayMs }],
+    ])("keeps a maximum age of the manager %j or of the session %j", async (ofManager, own) => {
+      vi.spyOn(process, "emitWarning").mockImplementationOnce(() => undefined);
+      onTestFinished(() => void vi.restoreAllMocks());
+      const { sessions, ttlMs } = start(ofManager);
+      await sessions.set("ann", "x", { ...month, ...own });
+      await sessions.set("ann", "y", month);
+      await sessions.touch("ann", month);
+      expect(await ttlMs()).toBe(dayMs);
+    });
+  });
+
   test("warns once about a TTL that exceeds maxAgeMs", async () => {
     const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     onTestFinished(() => warned.mockRestore());

@@ -14,6 +14,7 @@ import {
 import { dirname } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { maxDurationMs } from "../../../../../runtime/duration.ts";
+import { defaultLifetime } from "../../../../../sidecar/sessions/protocol/lifetime.ts";
 import { busy } from "../../../../../sidecar/sessions/table/index.ts";
 import {
   type SessionToWrite,
@@ -333,7 +334,7 @@ describe("a shared table", () => {
     const reader = await open({ file, isReadOnly: true });
     expect(read(reader, "ann")).toBe("a");
     expect(() => reader.set("ann", session("b"))).toThrow("readOnly");
-    expect(() => reader.touch("ann", 1)).toThrow("readOnly");
+    expect(() => reader.touch("ann", 1, defaultLifetime)).toThrow("readOnly");
   });
 
   test("has 255 process slots, and fails with NO_SLOT_FREE when all are taken", async () => {
@@ -358,7 +359,7 @@ describe("a session in a shared table", () => {
     table.set("ann", session("a", { ttlMs: 1_000, maxAgeMs: 5_000 }));
     expect(read(table, "ann")).toBe("a");
     expect(table.readTtlMs).toBeGreaterThan(900);
-    expect(table.touch("ann", 60_000)).toBe(true);
+    expect(table.touch("ann", 60_000, defaultLifetime)).toBe(true);
     read(table, "ann");
     expect(table.readTtlMs).toBeGreaterThan(4_000);
     expect(table.readTtlMs).toBeLessThanOrEqual(5_000);

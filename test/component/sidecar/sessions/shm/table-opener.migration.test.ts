@@ -3,6 +3,7 @@ import { closeSync, openSync, readdirSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { defaultLifetime } from "../../../../../sidecar/sessions/protocol/lifetime.ts";
 import { Attachment } from "../../../../../sidecar/sessions/shm/attachment.ts";
 import {
   type SessionToWrite,
@@ -79,7 +80,7 @@ test("a session is migrated with its value, version, tags, TTL and hard expiry",
   expect([read(next, "änn"), next.readVersion, next.readTtlMs]).toEqual(["a", version, 300_000]);
   expect(next.tagged("user-1", wanted)).toEqual(listed);
   setClock(300_000);
-  next.touch("änn", 1, true);
+  next.touch("änn", undefined, defaultLifetime);
   expect([read(next, "änn"), next.readTtlMs]).toEqual(["a", 300_000]);
 });
 

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { checkStoredDefaults } from "../../../../../cli/cluster/check/stored-defaults.ts";
+import {
+  checkStoredDefaults,
+  checkUnsharedTiers,
+} from "../../../../../cli/cluster/check/stored-defaults.ts";
 import { storedKinds } from "../../../../../resources/index.ts";
 import { demandManifest } from "../../../../support/manifests.ts";
 
@@ -50,4 +53,31 @@ test("a Demand in PostgreSQL is valid with and without the stored counts, and ne
   };
   expect([stored, {}, { maxJobs: 500 }].map(isValid)).toEqual([true, true, false]);
   expect(linesOf({ store: "Postgres", retention: stored })).toEqual([]);
+});
+
+function tier(spec: object, status?: object) {
+  const object = { metadata: { name: "logins", namespace: "shop" }, spec, status };
+  return [{ kind: "SessionTier", object } as const];
+}
+
+test("check prints the patch for the stored idle time only if a tier has redis", () => {
+  const ttl = { idle: "30m" };
+  expect(checkStoredDefaults(tier({ ttl }), {})).toEqual([]);
+  expect(checkStoredDefaults(tier({ ttl, redis: {} }), {})[1]?.text).toBe(
+    `kubectl -n shop patch sessiontier.spillway.dev logins --type merge -p '{"spec":{"ttl":{"idle":null}}}'`,
+  );
+});
+
+test("check names the step that shares a tier, unless it is shared or has perPod", () => {
+  const fine = [
+    tier({}),
+    tier({}, { shared: true }),
+    tier({ perPod: true }, {}),
+    tier({ relief: {} }, {}),
+  ];
+  expect(checkUnsharedTiers(fine.flat(), {})).toEqual([]);
+  expect(checkUnsharedTiers(tier({}, { shared: false }), { context: "a" })[1]?.text).toBe(
+    "kubectl --context a -n shop get sessiontier.spillway.dev logins -o yaml | " +
+      "kubectl --context a -n shop replace --force -f -",
+  );
 });

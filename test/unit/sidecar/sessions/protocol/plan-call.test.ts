@@ -29,13 +29,14 @@ const crowded = session && {
   }),
 };
 
-test("a touch that extends the TTL keeps the version, and a small extension stores nothing", () => {
+test("a touch that extends the TTL keeps the version, however small the extension is", () => {
   const late = plan({ type: "touch", key }, session, { nowMs: 20_000 });
   expect(late).toMatchObject({
     isChange: true,
     record: { version: session?.version, expiresAtMs: 120_000 },
   });
-  expect(plan({ type: "touch", key }, session, { nowMs: 5_000 }).record).toBeUndefined();
+  expect(plan({ type: "touch", key }, session, { nowMs: 1 }).record?.expiresAtMs).toBe(100_001);
+  expect(plan({ type: "touch", key }, session).record).toBeUndefined();
 });
 
 test("a touch that shortens the TTL is a write", () => {

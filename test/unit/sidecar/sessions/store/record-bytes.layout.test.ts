@@ -23,8 +23,10 @@ const deleted: SessionRecord = {
   isRevoked: false,
 };
 
+const furtherFlags = ["hasDefaultMaxAge", "isPersistent", "hidesPersistent"] as const;
+
 /** The type makes a new field of a record a compile error here. */
-const full: Required<SessionRecord> = {
+const full: Required<Omit<SessionRecord, (typeof furtherFlags)[number]>> = {
   ...deleted,
   term: 7,
   formerExpiryMs: startMs + 70_000,
@@ -57,3 +59,13 @@ describe.each<[string, SessionRecord]>([
     expect(decodeRecord(goldenBytes(`record-${name}`))).toEqual(record);
   });
 });
+
+test.each(furtherFlags.map((name, index) => [name, 16 << index] as const))(
+  "%s is the bit %i of the flags, and changes no other byte",
+  (name, bit) => {
+    const bytes = Buffer.from(goldenBytes("record-full"));
+    bytes.writeUInt8(bytes.readUInt8(1) | bit, 1);
+    expect(encodeRecord({ ...full, [name]: true })).toEqual(bytes);
+    expect(decodeRecord(bytes)).toEqual({ ...full, [name]: true });
+  },
+);

@@ -9,7 +9,7 @@ describe("the lifetime of a written session", () => {
     [{ ttlMs: 500 }, { ttlMs: 500, maxAgeMs: 100, keepsTtl: false, keepsHardExpiry: true }],
     [{ maxAgeMs: 100 }, { ttlMs: 10, maxAgeMs: 100, keepsTtl: true, keepsHardExpiry: false }],
   ])("is resolved from the options %o", (asked, written) => {
-    expect(resolveLifetime(asked, life)).toEqual(written);
+    expect(resolveLifetime(asked, life)).toMatchObject(written);
   });
 
   test("is refused above the table's maximum, with both values", () => {

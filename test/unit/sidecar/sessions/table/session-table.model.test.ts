@@ -81,10 +81,7 @@ class Both {
   touch(key: string, ttl: number): void {
     const found = this.#alive(key);
     expect(this.rig.touch(key, ttl, this.#now)).toBe(found !== undefined);
-    const end = this.#now + ttl;
-    // An end that would hardly move stays.
-    if (found === undefined || Math.abs(end - found.end) < ttl / 10) return;
-    found.end = Math.min(end, found.hardEnd);
+    if (found !== undefined) found.end = Math.min(this.#now + ttl, found.hardEnd);
   }
 
   revoke(key: string, maxAge: number): void {

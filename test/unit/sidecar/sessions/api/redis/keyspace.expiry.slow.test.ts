@@ -1,5 +1,5 @@
-/** The writes that a front answers from its table, as a client sees them. */
-import { expect, test } from "vitest";
+/** When keys expire, as a client sees it. */
+import { expect, test, vi } from "vitest";
 import { startRedisFronts } from "./redis-connections.ts";
 
 const ann = '{"user":"ann"}';
@@ -31,13 +31,10 @@ test.for([
   ["EXPIRE k 1800", ":1"],
   ["PEXPIRE k 1800000", ":1"],
   ["MULTI; EXPIRE k 1800; EXEC", "*1 :1"],
-] as const)("%s is answered from the table, and invalidates nobody", async ([lines, reply]) => {
-  const { time, one, other, send, storedTtl } = await startWithSession();
-  const startMs = time.nowMs();
+] as const)("%s restarts the TTL of a key that is cached", async ([lines, reply]) => {
+  const { one, other, send, storedTtl } = await startWithSession();
   expect([await send(one, ...lines.split("; ")), await send(other, "GET k")]).toEqual([reply, ann]);
-  // The network delivers nothing unless time passes.
-  expect(time.nowMs()).toBe(startMs);
-  expect(await storedTtl()).toBe(1_790);
+  expect(await storedTtl()).toBe(1_800);
 });
 
 test.for([
@@ -83,29 +80,17 @@ test("a revocation finds a session that was saved unchanged, and no later save r
   expect([await send(one, "GET k"), await send(other, "GET k")]).toEqual(["$-1", "$-1"]);
 });
 
-test("skipped renewals do not add up: a key that is used always has nine tenths of its TTL", async () => {
-  const { time, one, send, storedTtl } = await startWithSession();
-  const ttls: number[] = [];
-  for (let request = 0; request < 8; request += 1) {
-    await time.elapse(50_000);
-    await send(one, "GET k", "EXPIRE k 1800");
-    ttls.push(await storedTtl());
-  }
-  expect(ttls).toEqual([1_740, 1_690, 1_640, 1_800, 1_750, 1_700, 1_650, 1_800]);
-});
-
-test("no save is answered from an entry whose lease has ended, even if reads may be stale", async () => {
-  const { rig, one } = await startRedisFronts({ maxStalenessMs: 60_000 });
-  await one.send(...save.split(" "));
-  await rig.kill("relief-0");
-  await rig.cluster.time.elapse(1_500);
-  expect(await one.send(...save.split(" "))).toMatch(/^-ERR/);
-});
-
-test("a write counts no hit", async () => {
-  const { rig, one, send } = await startWithSession();
-  const hits = () => rig.tiersOf("web-0").fronts.get("web")?.host.counts?.hit;
-  const before = hits();
-  await send(one, save, "SET k other EX 1800");
-  expect(hits()).toBe(before ?? NaN);
+test.for([
+  [{}, "1"],
+  [{ idleMs: 30 * 60_000 }, "$-1"],
+] as const)("with the ttl %j, a key without a TTL is %s after 31 minutes", async ([ttl, value]) => {
+  const { rig, one, other } = await startRedisFronts({ ttl });
+  await one.send("INCR", "visits");
+  expect(await rig.write("web-0", "of the SDK", "1")).toBe("ok");
+  const { time } = rig.cluster;
+  const startMs = Date.now() - time.nowMs() + 31 * 60_000;
+  vi.mocked(Date.now).mockImplementation(() => Math.floor(startMs + time.nowMs()));
+  await time.elapse(5_000);
+  const found = [await other.send("GET", "visits"), await other.send("GET", "of the SDK")];
+  expect(found).toEqual([value, "$-1"]);
 });
