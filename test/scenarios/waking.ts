@@ -75,5 +75,8 @@ waking.scenario("a snooze may last 366 days, and a longer one is refused", async
 waking.scenario("a worker's pause of 366 days is not cut", async (queue) => {
   await queue.add({ pauseTenantMs: yearMs }, { tenant: "acme" });
   const pause = await queue.until(async () => (await queue.tenant("acme").status()).pause);
-  expect(Number(pause.until) - Number(pause.since)).toBeGreaterThan(yearMs - hourMs);
+  const [sinceMs = 0, untilMs = 0] = [pause.since, pause.until].map((it) =>
+    Number(new Date(it ?? 0)),
+  );
+  expect(untilMs - sinceMs).toBeGreaterThan(yearMs - hourMs);
 });
