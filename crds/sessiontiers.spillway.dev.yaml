@@ -27,10 +27,10 @@ spec:
           required:
             - spec
           x-kubernetes-validations:
-            - rule: "!((has(oldSelf.spec.perPod) && oldSelf.spec.perPod) || (!has(oldSelf.spec.relief) && has(oldSelf.status) && !(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared))) || (!has(self.spec.relief) && !has(self.spec.relay) && ((has(self.spec.perPod) && self.spec.perPod) || !(has(oldSelf.spec.perPod) && oldSelf.spec.perPod)))"
+            - rule: "!((has(oldSelf.spec.perPod) && oldSelf.spec.perPod) || (!has(oldSelf.spec.relief) && !has(oldSelf.spec.relay) && !has(oldSelf.spec.redis) && has(oldSelf.status) && !(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared))) || (!has(self.spec.relief) && !has(self.spec.relay) && ((has(self.spec.perPod) && self.spec.perPod) || !(has(oldSelf.spec.perPod) && oldSelf.spec.perPod)))"
               message: gives each pod its own sessions, and cannot be made shared. Delete the SessionTier and create it again, which signs everybody out.
               fieldPath: .spec
-            - rule: ((has(oldSelf.spec.perPod) && oldSelf.spec.perPod) || (!has(oldSelf.spec.relief) && has(oldSelf.status) && !(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared))) || (!(has(self.spec.perPod) && self.spec.perPod) && (has(self.spec.relief) || !has(oldSelf.spec.relief) || (has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared)))
+            - rule: ((has(oldSelf.spec.perPod) && oldSelf.spec.perPod) || (!has(oldSelf.spec.relief) && !has(oldSelf.spec.relay) && !has(oldSelf.spec.redis) && has(oldSelf.status) && !(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared))) || (!(has(self.spec.perPod) && self.spec.perPod) && (has(self.spec.relief) || !has(oldSelf.spec.relief) || (has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared)))
               message: shares its sessions, and cannot give each pod its own. Delete the SessionTier and create it again, which signs everybody out.
               fieldPath: .spec
           properties:
@@ -62,7 +62,7 @@ spec:
                   message: cannot be added or removed later. Create a SessionTier with another name, and use that name in your programs.
                   fieldPath: .redis
                 - rule: "!has(oldSelf.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && (!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))"
-                  message: cannot be changed in a tier with relief, because every user would be signed out. Leave it as it was.
+                  message: cannot be changed in a shared tier, because every user would be signed out. Leave it as it was.
                   fieldPath: .table.hashSeed
                 - rule: "!(has(self.perPod) && self.perPod) || !has(self.relief)"
                   message: has both perPod and relief, but relief is for sessions that pods share. Write only one of them.
@@ -92,7 +92,7 @@ spec:
                       maximum: 67108864
                       format: int32
                     entrySizeBytes:
-                      description: "Bytes for one session: its id, its value, 8 for each tag, and 32 more. With `relief`, a larger value of up to 256 KiB is stored, but not cached. Default: 1024, or 16384 with `redis`."
+                      description: "Bytes for one session: its id, its value, 8 for each tag, and 32 more. In a shared tier, a larger value of up to 256 KiB is stored, but not cached. Default: 1024, or 16384 with `redis`."
                       type: integer
                       minimum: 64
                       maximum: 1048576
@@ -100,7 +100,7 @@ spec:
                     hashSeed:
                       type: string
                       maxLength: 16
-                      description: Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later.
+                      description: Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. In a shared tier, it cannot be changed later.
                       x-kubernetes-validations:
                         - rule: self.matches(r'^[0-9a-fA-F]{16}$')
                           message: is malformed. Write 16 hex digits such as 5f3a09c2d41b7e86.
@@ -174,12 +174,12 @@ spec:
                                     - rule: self.matches(r'^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$')
                                       message: "is malformed. Write a label's value such as web: at most 63 letters, digits, dots, hyphens and underscores."
                 ttl:
-                  type: object
                   description: How long sessions last, unless the program says otherwise.
                   x-kubernetes-validations:
                     - rule: "!has(self.idle) || !has(self.absolute) || duration(self.idle) <= duration(self.absolute)"
                       message: is above absolute. Lower idle or raise absolute.
                       fieldPath: .idle
+                  type: object
                   default: {}
                   properties:
                     idle:
@@ -194,7 +194,7 @@ spec:
                     absolute:
                       type: string
                       maxLength: 32
-                      description: "A session ends after this time, even if it is in use. Default: 24h, or `idle` if that is more, but a session with a longer TTL has no such limit. With `redis`, there is no default. From 1s to 8760h."
+                      description: "A session ends after this time, even if it is in use. Default: 24h, or `idle` if that is more, but a session with a longer TTL than that has no such limit. With `redis`, there is no default. From 1s to 8760h."
                       x-kubernetes-validations:
                         - rule: self.matches(r'^([0-9]{1,9}(\.[0-9]{1,3})?(ms|s|m|h)){1,4}$')
                           message: is malformed. Write a duration such as 250ms, 5s or 1h30m.

@@ -25,7 +25,9 @@ export type PerPodSpec = { readonly perPod?: boolean | undefined } & {
 const isPerPod = (spec: string): string => `(has(${spec}.perPod) && ${spec}.perPod)`;
 
 /** The fields that need relief pods. */
-export const perPodRules = (["relief", "relay", "redis"] as const).map((field) => ({
+const sharedFields = ["relief", "relay", "redis"] as const;
+
+export const perPodRules = sharedFields.map((field) => ({
   holds: (spec: PerPodSpec) => spec.perPod !== true || spec[field] === undefined,
   cel: `!${isPerPod("self")} || !has(self.${field})`,
   problem: `has both perPod and ${field}, but ${field} is for sessions that pods share`,
@@ -40,11 +42,14 @@ export function impliedSharing(tier: {
   const { spec, status } = tier;
   const isStated = propertyOf(spec, "perPod") === true || propertyOf(spec, "relief") !== undefined;
   if (isStated) return undefined;
-  return status === undefined || propertyOf(status, "shared") === true ? "shared" : "perPod";
+  const needsRelief = sharedFields.some((field) => propertyOf(spec, field) !== undefined);
+  const isShared = needsRelief || status === undefined || propertyOf(status, "shared") === true;
+  return isShared ? "shared" : "perPod";
 }
 
 const isMarked = "(has(oldSelf.status) && has(oldSelf.status.shared) && oldSelf.status.shared)";
-const wasPerPod = `(${isPerPod("oldSelf.spec")} || (!has(oldSelf.spec.relief) && has(oldSelf.status) && !${isMarked}))`;
+const hadNone = sharedFields.map((field) => `!has(oldSelf.spec.${field})`).join(" && ");
+const wasPerPod = `(${isPerPod("oldSelf.spec")} || (${hadNone} && has(oldSelf.status) && !${isMarked}))`;
 const remedy = "Delete the SessionTier and create it again, which signs everybody out.";
 
 /** The rules of the whole resource by which no update changes whether it is shared. */

@@ -1,6 +1,6 @@
 /** The SessionTier: sessions in the memory of the pods that use them. */
 import { z } from "zod";
-import { durationField } from "../schema/duration.ts";
+import { durationField, durationMs } from "../schema/duration.ts";
 import { notAbove } from "../schema/order.ts";
 import { quantityField, quantityFormat } from "../schema/quantity.ts";
 import { perPodField, perPodRules, type PerPodSpec } from "./per-pod.ts";
@@ -45,12 +45,12 @@ const table = z
       .optional()
       .meta({
         description:
-          "Bytes for one session: its id, its value, 8 for each tag, and 32 more. With `relief`, a larger value of up to 256 KiB is stored, but not cached. Default: 1024, or 16384 with `redis`.",
+          "Bytes for one session: its id, its value, 8 for each tag, and 32 more. In a shared tier, a larger value of up to 256 KiB is stored, but not cached. Default: 1024, or 16384 with `redis`.",
         [dependentDefaultKeyword]: tableDefaults.entrySizeBytes,
       }),
     hashSeed: formattedField(hashSeedFormat, {
       description:
-        "Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. With `relief`, it cannot be changed later.",
+        "Secret number for the table's hash function, 16 hex digits. If absent, each table has a random one. In a shared tier, it cannot be changed later.",
     }).optional(),
   })
   .meta({
@@ -68,11 +68,17 @@ const ttl = z
       ttlBounds,
     ).optional(),
     absolute: durationField(
-      "A session ends after this time, even if it is in use. Default: 24h, or `idle` if that is more, but a session with a longer TTL has no such limit. With `redis`, there is no default.",
+      "A session ends after this time, even if it is in use. Default: 24h, or `idle` if that is more, but a session with a longer TTL than that has no such limit. With `redis`, there is no default.",
       ttlBounds,
     ).optional(),
   })
   .superRefine(ttlOrder.refine)
+  // A sidecar of the release before refuses a maximum age below the default idle time.
+  .transform((it) =>
+    it.absolute !== undefined && durationMs(it.absolute) < durationMs("30m")
+      ? { ...it, idle: it.idle ?? it.absolute }
+      : it,
+  )
   .meta({
     description: "How long sessions last, unless the program says otherwise.",
     ...ttlOrder.meta,
@@ -286,7 +292,7 @@ const immutableSeed = celRule(
   "!has(oldSelf.relief) || (has(self.table.hashSeed) == has(oldSelf.table.hashSeed) && " +
     "(!has(self.table.hashSeed) || self.table.hashSeed == oldSelf.table.hashSeed))",
   {
-    problem: "cannot be changed in a tier with relief, because every user would be signed out",
+    problem: "cannot be changed in a shared tier, because every user would be signed out",
     remedy: "Leave it as it was.",
   },
   "table.hashSeed",

@@ -9,7 +9,6 @@
  * moves the hard expiry to the end of that TTL. A maximum age of the manifest, of the manager or of
  * the session itself never yields.
  */
-import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 
 /** The timeouts of the sessions of a table or a tier. */
 export interface SessionLifetime {
@@ -19,7 +18,7 @@ export interface SessionLifetime {
   readonly maxAgeMs: number;
   /** Whether nobody has chosen `maxAgeMs`, so that it yields to a longer TTL. @default false */
   readonly maxAgeYields?: boolean | undefined;
-  /** Whether a key that the Redis listener writes without a TTL has no idle timeout. @default false */
+  /** Whether a key that a Redis client writes without a TTL has no idle timeout. @default false */
   readonly hasPersistentKeys?: boolean | undefined;
 }
 
@@ -32,11 +31,17 @@ export const defaultLifetime: SessionLifetime = {
   maxAgeYields: true,
 };
 
+/** The settings of a tier that decide its timeouts. */
+interface LifetimeSettings {
+  readonly ttl: { readonly idleMs?: number | undefined; readonly absoluteMs?: number | undefined };
+  readonly redis?: object | undefined;
+}
+
 /** Fills in the timeouts that a tier, or the manager of a table, does not set. */
 export function lifetimeOf({
   ttl: { idleMs, absoluteMs },
   redis,
-}: Pick<SessionTierSettings, "ttl" | "redis">): SessionLifetime {
+}: LifetimeSettings): SessionLifetime {
   const ttlMs = idleMs ?? defaultLifetime.ttlMs;
   if (redis === undefined) {
     const maxAgeMs = absoluteMs ?? Math.max(ttlMs, defaultLifetime.maxAgeMs);

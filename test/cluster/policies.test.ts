@@ -163,8 +163,8 @@ test("the operator may only add the default relief to a SessionTier", async () =
   const { user: operator } = await createOperatorPod(cluster, "spillway-operator-tiers");
   const tiers = `/apis/spillway.dev/v1alpha1/namespaces/${namespace}/sessiontiers`;
   const tier = tierManifest((it) => Object.assign(it.spec, { perPod: false, ttl: { idle: "1h" } }));
-  await cluster.admin.api.create(tiers, tier);
-  const patch = (body: object) => said(operator.api.merge(`${tiers}/carts?dryRun=All`, body));
+  await cluster.admin.api.create(tiers, { ...tier, metadata: { name: "plain" } });
+  const patch = (body: object) => said(operator.api.merge(`${tiers}/plain?dryRun=All`, body));
   const refused = `${deniedBy(refusingPolicies.tiers)}the operator may only add spec.relief`;
   const forbidden = [
     { metadata: { finalizers: ["example.com/stay"] } },

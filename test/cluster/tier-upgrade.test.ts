@@ -1,6 +1,6 @@
 /**
- * Upgrades a cluster with a tier of each kind from the commit in test/upgrade-base.txt, and rolls it
- * back. Each release has its own CRDs and its own operator. The tests must run in order.
+ * Upgrades a cluster with a tier of each kind from the commit in test/upgrade-base.txt, and rolls
+ * it back. Each release has its own CRDs and its own operator. The tests must run in order.
  */
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,6 +1,5 @@
 /** The scripts and the connection of a tier's Valkey, against real servers. */
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createServer } from "node:tls";
@@ -139,6 +138,17 @@ withRedis("a write to Valkey", () => {
     expect(await store.store(["ann", tombstone], touched)).toBe("stored");
     // A pod that starts now can use it too.
     await openStore({ port });
+  });
+
+  test("lists a key under its tag for as long as a touch has extended its maximum age", async () => {
+    const server = await startValkey();
+    const { store } = await openStore(server);
+    const first = recordOf(1, { tags: [tag] });
+    await store.store(["ann", first], undefined);
+    const endMs = expiresAtMs + 30 * 86_400_000;
+    await store.store(["ann", { ...first, expiresAtMs: endMs, hardExpiresAtMs: endMs }], first);
+    const [index = ""] = await server.client.keys("*tag*");
+    expect(Date.now() + (await server.client.pttl(index))).toBeGreaterThan(endMs);
   });
 
   test("removes keys whose time is over from an index, which expires with its last", async () => {
@@ -354,19 +364,24 @@ withRedis("Valkey with TLS", () => {
     }
   });
 
-  test.each([false, true])("the server name is sent, with cluster: %s", async (cluster) => {
-    const { secrets } = tlsSetup("DNS:localhost");
-    const [cert, key] = ["ca.crt", "key"].map((it) => readFileSync(join(secrets, it)));
-    const port = await reservePort();
-    const server = createServer({ cert, key }, (socket) => socket.destroy()).listen(
-      port,
-      "127.0.0.1",
-    );
-    onTestFinished(() => void server.close());
-    statusesOf({ address: `valkeys://localhost:${port}`, cluster }, secrets);
-    const [socket] = await once(server, "secureConnection");
-    expect(socket.servername).toBe("localhost");
-  });
+  test.each([{}, { cluster: true }, { sentinel: "shop" }])(
+    "%j sends the server name",
+    async (kind) => {
+      const { secrets } = tlsSetup("DNS:localhost");
+      const [cert, key] = ["ca.crt", "key"].map((it) => readFileSync(join(secrets, it)));
+      const port = await reservePort();
+      const server = createServer({ cert, key }, (socket) => socket.destroy()).listen(
+        port,
+        "127.0.0.1",
+      );
+      onTestFinished(() => void server.close());
+      statusesOf({ address: `valkeys://localhost:${port}`, cluster: false, ...kind }, secrets);
+      const names: unknown[] = [];
+      server.on("secureConnection", ({ servername }) => names.push(servername));
+      await eventually(() => names.length > 3);
+      expect(new Set(names)).toEqual(new Set(["localhost"]));
+    },
+  );
 
   test("connections to a sentinel and to its master are both encrypted", async () => {
     const { secrets, argsFor } = tlsSetup();
@@ -378,6 +393,8 @@ withRedis("Valkey with TLS", () => {
     const settings = { address: `valkeys://127.0.0.1:${port}`, cluster: false, sentinel: "shop" };
     const statuses = statusesOf(settings, secrets);
     await eventually(() => statuses.at(-1)?.runId);
+    const untrusted = statusesOf(settings, temporaryFolder());
+    await eventually(() => untrusted.at(-1)?.problem?.includes("self-signed certificate"));
   });
 });
 

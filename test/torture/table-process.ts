@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { flushCompileCache } from "node:module";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { defaultLifetime } from "../../sidecar/sessions/protocol/lifetime.ts";
+import { defaultLifetime } from "../../runtime/pure/session-lifetime.ts";
 import { busy } from "../../sidecar/sessions/table/index.ts";
 import { SharedTable } from "../../sidecar/sessions/shm/index.ts";
 import { SeededRandom } from "../support/seeded-random.ts";

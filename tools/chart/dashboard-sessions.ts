@@ -11,7 +11,7 @@ function byTier(of: "sum" | "max", expr: string, legend = ""): Query {
 const gauge = (name: string): string => `${name}{${ofNamespace}}`;
 const rate = (name: string): string => `rate(${gauge(name)}[$__rate_interval])`;
 
-/** SessionTiers. All panels but the first are about those with `relief`. */
+/** SessionTiers. All panels but the first are about shared ones. */
 export const sessionsRow: RowSpec = {
   title: "Sessions",
   panels: [

@@ -62,7 +62,7 @@ export function checkStoredDefaults(
   });
 }
 
-/** Names the tiers that an earlier default has given each pod's own sessions, and how to share them. */
+/** Names the tiers that an earlier default has left unshared, and how to share them. */
 export function checkUnsharedTiers(
   found: readonly FoundResource[],
   kubeconfig: KubeconfigOptions,

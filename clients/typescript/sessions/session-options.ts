@@ -56,7 +56,7 @@ export interface SessionCacheOptions {
   readonly ttlMs?: number;
   /**
    * A session ends after this time, even if it is in use, in ms. Not with a sidecar.
-   * @default 24 h, but a session with a longer TTL has no maximum age
+   * @default 24 h, or `ttlMs` if that is more. A session with a still longer TTL has none
    */
   readonly maxAgeMs?: number;
   /** Open the table for reading only. @default false */

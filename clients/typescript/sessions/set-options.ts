@@ -49,8 +49,8 @@ export const readLifetime = Symbol.for("spillway.readLifetime");
 /** The options of a write by one of our session stores. */
 export interface StoreSetOptions extends SetOptions {
   /**
-   * With `relief`, a conditional write does nothing if a revocation has barred one of the tags at
-   * this id, instead of lifting that bar. It takes one more round trip.
+   * In a shared tier, a conditional write does nothing if a revocation has barred one of the tags
+   * at this id, instead of lifting that bar. It takes one more round trip.
    */
   readonly [keepsBars]?: boolean;
 }

@@ -43,7 +43,7 @@ export class TierLoop {
 
   /** @throws {ApiError} if a request fails. The key is then retried. */
   async reconcile(key: string, context: ReconcileContext): Promise<ReconcileResult> {
-    const { cluster, workloads, mover, recorder } = this.#components;
+    const { cluster } = this.#components;
     // Read the time first, so that a pod that the status does not call stuck yet causes a requeue.
     const nowMs = cluster.nowMs();
     const result = await this.#served.reconcile(key, context);
@@ -51,6 +51,16 @@ export class TierLoop {
     if (tier?.cachedSpec?.summary?.relief === undefined) return result;
     this.#updateParticipants(tier);
     if (isReconcilePaused(tier.metadata)) return result;
+    try {
+      return requeue(result.requeueAfterMs ?? Infinity, await this.#runPods(tier, nowMs, context));
+    } finally {
+      if (tier.lacksRelief === true) await this.#stateRelief(tier);
+    }
+  }
+
+  /** @returns after how many ms the tier's pods need another look. */
+  async #runPods(tier: CachedTier, nowMs: number, { signal }: ReconcileContext): Promise<number> {
+    const { cluster, workloads, mover, recorder } = this.#components;
     const { replace, changesAfterMs } = stuckPodsOf(cluster, tier, nowMs);
     if (replace !== undefined) await this.#replace(tier, replace);
     const setResult = await workloads.reconcileTier(tier).catch((error: unknown) => {
@@ -60,10 +70,8 @@ export class TierLoop {
       }
       throw error;
     });
-    const afterMs = [result, setResult].map((it) => it.requeueAfterMs ?? Infinity);
-    const searchAfterMs = (await mover?.reconcile(tier, context.signal)) ?? Infinity;
-    if (tier.lacksRelief === true) await this.#stateRelief(tier);
-    return requeue(...afterMs, changesAfterMs, searchAfterMs);
+    const searchAfterMs = (await mover?.reconcile(tier, signal)) ?? Infinity;
+    return Math.min(setResult.requeueAfterMs ?? Infinity, changesAfterMs, searchAfterMs);
   }
 
   /** Writes the default into the spec, so that the tier stays shared after a rollback. */

@@ -27,11 +27,11 @@ import { type StuckPods, syncedEpochOf } from "./stuck-relief-pods.ts";
 import type { Survey } from "../survey.ts";
 
 export interface ObservedTier extends Observed<FrontReport> {
-  /** Absent if the tier has no `relief`, so that each pod has its own sessions. */
+  /** Absent if the tier is not shared. */
   readonly reliefPods?: readonly ReliefPod[];
-  /** Absent without `relief`, and until the relief pods are created. */
+  /** Absent if it is not shared, and until the relief pods are created. */
   readonly ring?: Ring;
-  /** Absent without `relief`. */
+  /** Absent if it is not shared. */
   readonly stuck?: StuckPods | undefined;
   /** Present if the operator has stopped moving relief pods apart. */
   readonly failedMove?: Move | undefined;

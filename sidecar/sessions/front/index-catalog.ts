@@ -7,7 +7,7 @@ import type { SessionTierSettings } from "../../../resources/settings/index.ts";
 import { noStamp, type Stamp } from "../../../runtime/pure/stamp.ts";
 import { refusal, type Result } from "../../refusals/refusal.ts";
 import { toLatin1 } from "../keys/session-keys.ts";
-import { noAbsoluteTimeoutMs } from "../protocol/lifetime.ts";
+import { noAbsoluteTimeoutMs } from "../../../runtime/pure/session-lifetime.ts";
 import { revokedId } from "../service/session-refusals.ts";
 import { decodeWith } from "../wire/wire.ts";
 import { searchLimits } from "../search/engine/index.ts";

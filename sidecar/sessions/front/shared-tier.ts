@@ -343,7 +343,10 @@ export class SharedTier implements TierSessions {
       reserved.type === "ended"
         ? await this.#refusalByTags(session)
         : refusalOf(reserved, revokedId);
-    const written = refused ?? (await this.write(id, session, true));
+    // A session must not outlive the record of a revocation, so the gateway is asked again then.
+    const { maxAgeMs, maxAgeYields = false } = this.#host.lifetime;
+    const limit = maxAgeYields && { maxAgeMs: Math.min(session.maxAgeMs ?? Infinity, maxAgeMs) };
+    const written = refused ?? (await this.write(id, { ...session, ...limit }, true));
     if (!written.ok && written !== versionConflict) return written;
     // After a conflict, another pod has stored or ended the session meanwhile.
     const found = await this.#readStored(id);
@@ -365,7 +368,7 @@ export class SharedTier implements TierSessions {
     return (await Promise.all(reads)).map(refusalBy).find((refused) => refused !== undefined);
   }
 
-  /** The record is an empty session that lives for the tier's `ttl.absolute`. */
+  /** The record is an empty session that lives for the tier's maximum age. */
   async #recordRevocation(tag: string): Promise<Result<void>> {
     const { maxAgeMs } = this.#host.lifetime;
     const key = toLatin1(this.keys.forRevocation(tag));

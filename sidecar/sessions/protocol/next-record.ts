@@ -27,7 +27,7 @@ import {
   replacedUntilMs,
   type SessionRecord,
 } from "../store/records/index.ts";
-import { type SessionLifetime, yieldsAboveMs } from "./lifetime.ts";
+import { type SessionLifetime, yieldsAboveMs } from "../../../runtime/pure/session-lifetime.ts";
 import { findRetained, retainedTagsAfter } from "./retained-tags.ts";
 import type { StoredValue } from "./value-paths.ts";
 
@@ -167,7 +167,7 @@ function timesAfter(
   };
 }
 
-/** The hard expiry of a session that is written or touched with a TTL (lifetime.ts). */
+/** The hard expiry of a session that is written or touched with a TTL (session-lifetime.ts). */
 function hardExpiryAfter(
   {
     hardExpiresAtMs,

@@ -136,6 +136,9 @@ export class ExternalStore {
 
   #write([key, written]: Entry, over: SessionRecord | undefined, layout?: RecordLayout) {
     const { record, tags, retainUntilMs, indexUntilMs } = serverWriteOf(written);
+    // A touch with a long TTL may move the hard expiry, until which the index must list the key.
+    const outlivesIndex = tags.length > 0 && record.hardExpiresAtMs > (over?.hardExpiresAtMs ?? 0);
+    const isSameVersion = over !== undefined && compareStamps(over.version, record.version) === 0;
     return this.#store.store({
       key: this.#nameOf("session", key),
       record: encodeRecord(record, layout),
@@ -144,7 +147,7 @@ export class ExternalStore {
       retainUntilMs,
       tags: tags.map((tag) => this.#nameOf("tag", tag)),
       indexUntilMs,
-      isNewVersion: over === undefined || compareStamps(over.version, record.version) !== 0,
+      isNewVersion: !isSameVersion || outlivesIndex,
     });
   }
 

@@ -18,7 +18,7 @@ import { AgreedClock } from "../store/agreed-clock.ts";
 import { recordLayouts } from "../store/record-bytes.ts";
 import type { RecordFile } from "../store/record-file.ts";
 import type { OpenStore, StoreStatus } from "../store/relief-store.ts";
-import { lifetimeOf } from "../protocol/lifetime.ts";
+import { lifetimeOf } from "../../../runtime/pure/session-lifetime.ts";
 import type { ServerEffect } from "../protocol/backend.ts";
 import type { KeyEvent, ReliefMessage } from "../protocol/messages.ts";
 import type { PrimarySettings } from "../protocol/primary.ts";

@@ -167,7 +167,7 @@ export class AntiEntropy {
     return Math.min(...Array.from(this.#sources.values(), (it) => it.repairedBeforeMs));
   }
 
-  /** Records that a source has differed about a persistent key, whose newer record has this time. */
+  /** Records that a source differs about a persistent key, whose newer record has this time. */
   differed(from: NodeId, writtenAtMs: number): void {
     const source = this.#sources.get(from);
     if (source === undefined) return;

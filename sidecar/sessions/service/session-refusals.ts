@@ -20,5 +20,5 @@ export const invalidCursor = refusal(
 export const notShared = refusal(
   "INVALID_ARGUMENT",
   "Pods do not share these sessions, so there are no events of the tier. " +
-    "Use a SessionTier with `relief`.",
+    "Use a SessionTier without `perPod`.",
 );

@@ -49,7 +49,9 @@ const at = {
 } as const;
 /** In the year 2200. Later versions are rejected, because a write must always find a higher one. */
 const maxVersionMs = 7.258e12;
-/** A reader ignores the flags that it does not know. */
+/** A Redis key without a TTL that lives for longer is persistent, even if it has lost its flag. */
+const endlessMs = 50 * 365 * 86_400_000;
+/** A reader ignores the flags that it does not know, and does not write them again. */
 const flag = {
   tombstone: 1,
   revoked: 2,
@@ -187,6 +189,8 @@ export function decodeRecord(bytes: Uint8Array): SessionRecord | undefined {
     isRevoked: (flags & flag.revoked) !== 0,
   };
   const { term, firstVersion, version, expiresAtMs, hardExpiresAtMs, formerExpiryMs } = record;
+  const isEndless = ownTtlMs === 0 && expiresAtMs - stampMs(version) > endlessMs;
+  if (isEndless && prefixCount > 0 && record.value !== undefined) record.isPersistent = true;
   const isValid =
     Math.max(stampMs(firstVersion), stampMs(version)) <= maxVersionMs &&
     Math.min(term, expiresAtMs, hardExpiresAtMs, formerExpiryMs, ownTtlMs) >= 0 &&

@@ -76,7 +76,10 @@ export interface StoreWrite {
    * write has named a later one.
    */
   readonly indexUntilMs: number;
-  /** False if value and tags are those of `over`, as in a touch. The index can then be skipped. */
+  /**
+   * False if value and tags are those of `over`, as in most touches, and the index lists the key
+   * for long enough. The index can then be skipped.
+   */
   readonly isNewVersion: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Makes the clients for a Valkey or Redis: one server, a cluster, or sentinels and their master. */
+/** The clients for a Valkey or Redis: one server, a cluster, or sentinels and their master. */
 import { createConnection, isIP, type Socket } from "node:net";
 import { checkServerIdentity, connect, type ConnectionOptions } from "node:tls";
 import { AbstractConnector, Cluster, Redis, type RedisOptions } from "iovalkey";
@@ -43,7 +43,7 @@ export function openClients(
 ): { readonly client: Redis | Cluster; readonly sentinel?: Redis } {
   const { host, port, tls, username, password, isCluster, masterName } = address;
   const options: RedisOptions = { ...commandOptions, tls, username, password };
-  if (masterName !== undefined) return withSentinels(address, options);
+  if (masterName !== undefined) return withSentinels(address, options, onSocket);
   const Connector = connectorOf(address, onSocket);
   if (!isCluster)
     return { client: new Redis({ ...options, Connector, retryStrategy, host, port }) };
@@ -57,19 +57,28 @@ export function openClients(
   return { client };
 }
 
-function withSentinels(address: ValkeyAddress, options: RedisOptions) {
+function withSentinels(address: ValkeyAddress, options: RedisOptions, onSocket: OnSocket) {
   const { host, port, tls, username, password, masterName } = address;
+  /** The client has one set of TLS options for all sentinels, which it finds one by one. */
+  const knownHosts = new Set([host]);
   const client = new Redis({
     ...options,
     retryStrategy,
     name: masterName,
     sentinels: [{ host, port }],
     sentinelCommandTimeout: commandTimeoutMs,
-    sentinelTLS: tls,
+    sentinelTLS: tls && { ...tls, ...identityOf(knownHosts) },
+    // It gets `host:port` of each sentinel and of the master, whose socket takes the result.
+    natMap: (key) => {
+      const at = key.lastIndexOf(":");
+      const node = { host: key.slice(0, at), port: Number(key.slice(at + 1)) };
+      knownHosts.add(node.host);
+      return { ...node, ...identityOf([node.host, host]) };
+    },
     // Without it the client ignores `tls`, and sends the password unencrypted.
     enableTLSForSentinelMode: true,
   });
-  const Connector = connectorOf(address, () => undefined);
+  const Connector = connectorOf(address, onSocket);
   const sentinel = new Redis({ ...commandOptions, Connector, retryStrategy, host, port, tls });
   // The server can be used while its sentinel is unavailable.
   sentinel.on("error", ({ message }: Error) => {
@@ -100,7 +109,7 @@ function connectorOf(address: ValkeyAddress, onSocket: OnSocket) {
       const { tls } = address;
       this.connecting = true;
       const socket = tls
-        ? connect({ ...node, ...tls, ...identityOf(node.host, address.host) })
+        ? connect({ ...node, ...tls, ...identityOf([node.host, address.host]) })
         : createConnection(node);
       this.stream = socket;
       socket.on("error", onSocket).on(tls ? "secureConnect" : "connect", () => onSocket(undefined));
@@ -112,11 +121,14 @@ function connectorOf(address: ValkeyAddress, onSocket: OnSocket) {
 /**
  * A cluster's client resolves the tier's address, and nodes may announce IP addresses that no
  * certificate has. So a certificate may name the node or the tier's address.
+ * @param hosts The first of them that is a name is sent as the server name.
  */
-function identityOf(node: string, tierHost: string): ConnectionOptions {
+function identityOf(hosts: Iterable<string>): ConnectionOptions {
   return {
-    servername: [node, tierHost].find((it) => isIP(it) === 0),
-    checkServerIdentity: (_name, certificate) =>
-      checkServerIdentity(node, certificate) && checkServerIdentity(tierHost, certificate),
+    servername: [...hosts].find((it) => isIP(it) === 0),
+    checkServerIdentity: (_name, certificate) => {
+      const errors = Array.from(hosts, (it) => checkServerIdentity(it, certificate));
+      return errors.includes(undefined) ? undefined : errors[0];
+    },
   };
 }

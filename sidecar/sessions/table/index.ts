@@ -40,7 +40,7 @@ export {
   lifetimeOf,
   type SessionLifetime,
   yieldsAboveMs,
-} from "../protocol/lifetime.ts";
+} from "../../../runtime/pure/session-lifetime.ts";
 export { resolveLifetime, type WriteLifetime } from "./session-lifetime.ts";
 export type { InheritedTag, TagHash } from "./revocations.ts";
 export {

@@ -1,5 +1,5 @@
 import { formatDurationMs } from "../../../runtime/pure/duration-format.ts";
-import { type SessionLifetime, yieldsAboveMs } from "../protocol/lifetime.ts";
+import { type SessionLifetime, yieldsAboveMs } from "../../../runtime/pure/session-lifetime.ts";
 import { TableError } from "./table-limits.ts";
 
 /** The timeouts of one write. */

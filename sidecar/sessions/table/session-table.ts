@@ -64,7 +64,7 @@ export interface NewEntry extends Omit<EntryToWrite, "tags"> {
   readonly tags: readonly TagHash[] | undefined;
   /** Whether it inherits the hard expiry of the entry that it replaces. */
   readonly keepsHardExpiry: boolean;
-  /** An own TTL above this moves the hard expiry (protocol/lifetime.ts). @default none does */
+  /** An own TTL above this moves the hard expiry (session-lifetime.ts). @default none does */
   readonly yieldsAboveMs?: number | undefined;
   /** Those of its tags that come from an earlier entry, each with the version of that entry. */
   readonly inherits?: readonly { readonly tag: TagHash; readonly version: Stamp }[] | undefined;

@@ -255,11 +255,11 @@ test("adding or removing a tier's `relief` needs a restart, even if the tier is 
     await eventually(() => up.stdout.slice(length).includes(words), { what: words });
   };
   const restart = "Restart spillway up to use it. The old version still runs.";
-  await told("own.yaml", tier("own", {}), `a SessionTier now has \`relief\`. ${restart}`);
+  await told("own.yaml", tier("own", {}), `a SessionTier now has shared sessions. ${restart}`);
   await told("own.yaml", "", "This changes web-0");
-  await told("own.yaml", tier("own", {}), `a SessionTier now has \`relief\`. ${restart}`);
+  await told("own.yaml", tier("own", {}), `a SessionTier now has shared sessions. ${restart}`);
   await told("own.yaml", tier("new", {}), "This changes web-0, relief.0");
-  await told("shared.yaml", tier("shared"), `a SessionTier now has no \`relief\`. ${restart}`);
+  await told("shared.yaml", tier("shared"), `a SessionTier now has \`perPod\`. ${restart}`);
 });
 
 describe("the supervisor of spillway up", () => {

@@ -40,7 +40,7 @@
  * is reserved, renewed or resaved.
  */
 import { sessionTierSettings } from "../../../resources/settings/index.ts";
-import { lifetimeOf } from "../../../sidecar/sessions/protocol/lifetime.ts";
+import { lifetimeOf } from "../../../runtime/pure/session-lifetime.ts";
 import { partitionOf } from "../../../sidecar/sessions/store/records/index.ts";
 import { findViolation } from "../../linearizability/checker.ts";
 import type { Operation } from "../../linearizability/history.ts";

@@ -25,7 +25,7 @@ export const writeHeadersSchema = {
       type: "string",
       maxLength: 64,
       description:
-        "The session ends after this time, even if it is in use, for example 8h. Default: as before, and for a new session `ttl.absolute` of the SessionTier.",
+        "The session ends after this time, even if it is in use, for example 8h. Default: as before, and for a new session `ttl.absolute` of the SessionTier. If that is not set, a longer TTL exceeds its default.",
     },
     "spillway-tags": {
       type: "string",

@@ -16,7 +16,7 @@ export interface SessionRecord {
   readonly expiresAtMs: number;
   /** When it expires even if it is touched, in ms since 1970. */
   readonly hardExpiresAtMs: number;
-  /** Whether it has a maximum age that nobody has chosen (protocol/lifetime.ts). @default false */
+  /** Whether it has a maximum age that nobody has chosen (session-lifetime.ts). @default false */
   readonly hasDefaultMaxAge?: boolean | undefined;
   /** Whether it is a Redis key that has no TTL and no idle timeout. @default false */
   readonly isPersistent?: boolean | undefined;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { sidecarResource } from "../../../../resources/index.ts";
 import { sessionTierSpec } from "../../../../resources/tier/session-tier.ts";
 import { readSettings, sessionTierSettings } from "../../../../resources/settings/index.ts";
-import { lifetimeOf, noAbsoluteTimeoutMs } from "../../../../sidecar/sessions/protocol/lifetime.ts";
+import { lifetimeOf, noAbsoluteTimeoutMs } from "../../../../runtime/pure/session-lifetime.ts";
 import { tierManifest } from "../../../support/manifests.ts";
 
 const readTierSettings = (spec: unknown) => readSettings(sessionTierSettings, spec, "manifest");

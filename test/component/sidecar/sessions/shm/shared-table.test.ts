@@ -14,7 +14,7 @@ import {
 import { dirname } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { maxDurationMs } from "../../../../../runtime/duration.ts";
-import { defaultLifetime } from "../../../../../sidecar/sessions/protocol/lifetime.ts";
+import { defaultLifetime } from "../../../../../runtime/pure/session-lifetime.ts";
 import { busy } from "../../../../../sidecar/sessions/table/index.ts";
 import {
   type SessionToWrite,

@@ -3,7 +3,7 @@ import { closeSync, openSync, readdirSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { defaultLifetime } from "../../../../../sidecar/sessions/protocol/lifetime.ts";
+import { defaultLifetime } from "../../../../../runtime/pure/session-lifetime.ts";
 import { Attachment } from "../../../../../sidecar/sessions/shm/attachment.ts";
 import {
   type SessionToWrite,
@@ -82,6 +82,15 @@ test("a session is migrated with its value, version, tags, TTL and hard expiry",
   setClock(300_000);
   next.touch("änn", undefined, defaultLifetime);
   expect([read(next, "änn"), next.readTtlMs]).toEqual(["a", 300_000]);
+});
+
+test("a session's own maximum age does not yield to a long TTL after a migration", async () => {
+  fixClock();
+  const { old, replace } = await rig();
+  old.set("ann", { ...session("a", { maxAgeMs: 500_000 }), hasOwnMaxAge: true });
+  const next = await replace();
+  next.touch("ann", 2 * defaultLifetime.maxAgeMs, defaultLifetime);
+  expect([read(next, "ann"), next.readTtlMs]).toEqual(["a", 500_000]);
 });
 
 test("a tag that was revoked before a migration cannot be inherited after it", async () => {

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { readCached } from "../../../../../operator/controller/cache/cached-resource.ts";
-import { cachedCapability, cachedDemand } from "../cached-resources.ts";
+import { cachedCapability, cachedDemand, cachedTier } from "../cached-resources.ts";
 import { type Json } from "../../../../support/manifests.ts";
 import { storedCapability, storedDemand } from "../../reconcile/reconcile-rig.ts";
 
@@ -120,4 +120,19 @@ test("a large contract or annotation of a resource is not cached", () => {
     expect(JSON.stringify(kept).length).toBeLessThan(10_000);
     expect(kept.cachedSpec?.validated.sizeBytes).toBeLessThan(5_000);
   }
+});
+
+test.each([
+  ["no status", {}, undefined, true],
+  ["a status that says so", {}, { shared: true }, true],
+  ["the status of an earlier operator", {}, { selectedPods: 1 }, false],
+  ["such a status, and redis", { redis: {} }, { selectedPods: 1 }, true],
+])("a tier without relief that has %s: %j, %j is shared: %s", (_name, spec, stored, isShared) => {
+  const tier = cachedTier((it) => {
+    Object.assign(it.spec, { perPod: false, ...spec });
+    it.status = stored;
+  });
+  expect(readCached(tier).ok).toBe(true);
+  const { cachedSpec, lacksRelief = false } = tier;
+  expect([cachedSpec?.summary?.relief !== undefined, lacksRelief]).toEqual([isShared, isShared]);
 });

@@ -97,3 +97,13 @@ test("a timestamp without a time zone counts as a gateway error", async () => {
   const { rig } = await tierWithGateway({ "ann phone": "2026-01-31 09:30:00" });
   expect(await rig.read("web-1", "ann phone")).toBe("SESSIONS_AWAY");
 });
+
+test("a session of the gateway lives no longer than the record of a revocation", async () => {
+  const headers = { "spillway-ttl": "720h" };
+  vi.stubGlobal("fetch", async () => new Response("signed in", { headers }));
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const rig = await SharedSessionsRig.start(1, undefined, { ttl: {} });
+  await rig.configureAll({}, "http://sign-in/session");
+  const { ttlMs } = valueOf(await rig.after(rig.sessionsOf("web-0").read("ann")));
+  expect(ttlMs / 3_600_000).toBeCloseTo(24, 1);
+});

@@ -1,6 +1,6 @@
 /** The default maximum age and persistent keys, as a primary decides them. */
 import { describe, expect, test } from "vitest";
-import { lifetimeOf } from "../../../../../sidecar/sessions/protocol/lifetime.ts";
+import { lifetimeOf } from "../../../../../runtime/pure/session-lifetime.ts";
 import type { KeyCall } from "../../../../../sidecar/sessions/protocol/messages.ts";
 import type { Operation } from "../../../../../sidecar/sessions/protocol/operations.ts";
 import { planCall } from "../../../../../sidecar/sessions/protocol/plan-call.ts";

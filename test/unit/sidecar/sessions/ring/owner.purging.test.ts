@@ -1,6 +1,6 @@
 /** Three owners, of which one misses the deletion of a key that has no TTL. */
 import { expect, test } from "vitest";
-import { lifetimeOf } from "../../../../../sidecar/sessions/protocol/lifetime.ts";
+import { lifetimeOf } from "../../../../../runtime/pure/session-lifetime.ts";
 import type { Operation } from "../../../../../sidecar/sessions/protocol/operations.ts";
 import { planCall } from "../../../../../sidecar/sessions/protocol/plan-call.ts";
 import { Owner, type OwnerEffect } from "../../../../../sidecar/sessions/ring/index.ts";
@@ -58,7 +58,7 @@ function startOwners() {
   run(6);
   apply({ type: "set", value: Buffer.from("1") }, names);
   run(6);
-  return { run, apply, states };
+  return { run, apply, states, pods };
 }
 
 test("the tombstone of a key without a TTL goes when all owners have had it", () => {
@@ -66,6 +66,16 @@ test("the tombstone of a key without a TTL goes when all owners have had it", ()
   apply({ type: "delete" }, names);
   run(37);
   expect(states()).toEqual([undefined, undefined, undefined]);
+});
+
+test("no such tombstone goes while members change, because a joining owner may have the key", () => {
+  const { run, apply, states, pods } = startOwners();
+  apply({ type: "delete" }, names);
+  const members = names.map((nodeId) => ({ nodeId }));
+  const epoch = { number: 2, members, next: [...members, { nodeId: "d" }] };
+  for (const { owner } of pods.values()) owner.handle({ type: "epoch", epoch }, 12 * minuteMs);
+  run(60);
+  expect(states()).toEqual(["tombstone", "tombstone", "tombstone"]);
 });
 
 test.each([

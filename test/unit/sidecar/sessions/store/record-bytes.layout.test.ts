@@ -69,3 +69,11 @@ test.each(furtherFlags.map((name, index) => [name, 16 << index] as const))(
     expect(decodeRecord(bytes)).toEqual({ ...full, [name]: true });
   },
 );
+
+test("a Redis key that never expires is persistent, although a pod has dropped its flag", () => {
+  const key = { ...deleted, value: Buffer.of(1), prefixes: ["prefix-1"] };
+  const isPersistent = (years: number) =>
+    decodeRecord(encodeRecord({ ...key, expiresAtMs: startMs + years * 365 * 86_400_000 }))
+      ?.isPersistent;
+  expect([isPersistent(100), isPersistent(1)]).toEqual([true, undefined]);
+});

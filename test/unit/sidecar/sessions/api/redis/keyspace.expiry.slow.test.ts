@@ -1,5 +1,6 @@
 /** When keys expire, as a client sees it. */
 import { expect, test, vi } from "vitest";
+import type { SharedSessionsRig } from "../../shared-sessions-rig.ts";
 import { startRedisFronts } from "./redis-connections.ts";
 
 const ann = '{"user":"ann"}';
@@ -80,6 +81,23 @@ test("a revocation finds a session that was saved unchanged, and no later save r
   expect([await send(one, "GET k"), await send(other, "GET k")]).toEqual(["$-1", "$-1"]);
 });
 
+async function skipMinutes({ cluster: { time } }: SharedSessionsRig, minutes: number) {
+  const startMs = Date.now() - time.nowMs() + minutes * 60_000;
+  vi.mocked(Date.now).mockImplementation(() => Math.floor(startMs + time.nowMs()));
+  await time.elapse(5_000);
+}
+
+test("a relief pod frees the tombstone of a key without a TTL", async () => {
+  const { rig, one } = await startRedisFronts({ ttl: {} });
+  await one.send("INCR", "visits");
+  await one.send("DEL", "visits");
+  const entries = () => rig.tiersOf("relief-0").reliefStates[0]?.entries;
+  await skipMinutes(rig, 29);
+  expect(entries()).toBe(1);
+  await skipMinutes(rig, 7);
+  expect(entries()).toBe(0);
+});
+
 test.for([
   [{}, "1"],
   [{ idleMs: 30 * 60_000 }, "$-1"],
@@ -87,10 +105,7 @@ test.for([
   const { rig, one, other } = await startRedisFronts({ ttl });
   await one.send("INCR", "visits");
   expect(await rig.write("web-0", "of the SDK", "1")).toBe("ok");
-  const { time } = rig.cluster;
-  const startMs = Date.now() - time.nowMs() + 31 * 60_000;
-  vi.mocked(Date.now).mockImplementation(() => Math.floor(startMs + time.nowMs()));
-  await time.elapse(5_000);
+  await skipMinutes(rig, 31);
   const found = [await other.send("GET", "visits"), await other.send("GET", "of the SDK")];
   expect(found).toEqual([value, "$-1"]);
 });
