@@ -19,7 +19,7 @@ describe("a resource that is sent to a sidecar", () => {
   test.each([
     ["Demand", demandManifest, { maxProviders: 1_000, lease: { maxRuntimeMs: 600_000 } }],
     ["Capability", capabilityManifest, { concurrency: 1, maxDemands: 8 }],
-    ["SessionTier", tierManifest, { table: { entryCount: 10_000 }, ttl: { idleMs: 1_800_000 } }],
+    ["SessionTier", tierManifest, { table: { entryCount: 10_000 }, maxStalenessMs: 0 }],
   ] as const)(
     "of kind %s is parsed completely, as the operator and `spillway up` write it",
     (kind, manifest, settings) => {

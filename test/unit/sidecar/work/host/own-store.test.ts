@@ -13,12 +13,13 @@ test("a node sends nothing to other nodes, and has no heartbeat", async () => {
   const other = await cluster.start("web-1", { demands });
   await cluster.time.elapse(1_000);
   introducePeers(web, other);
-  await cluster.time.elapse(1_000);
+  // The older queue first gives the other one its state.
+  await cluster.time.elapse(10_000);
   const { demands: own, neighbourhood } = web.node;
   const sent = vi.spyOn(neighbourhood.channels, "send");
   await cluster.after(cluster.add(web, "echo"), 1);
   const ticks = vi.spyOn(own.hosts.get("echo")?.queue ?? expect.fail("no queue"), "begin");
-  await cluster.time.elapse(10_000);
+  await cluster.time.elapse(60_000);
   expect(sent).not.toHaveBeenCalled();
   expect(ticks).not.toHaveBeenCalled();
 });
