@@ -460,7 +460,7 @@ describe("sessions", () => {
     };
     expect(await isSameAfter(50 * minuteMs)).toBe(true);
     expect(await isSameAfter(50 * minuteMs)).toBe(true);
-    expect(await isSameAfter(61 * minuteMs)).toBe(false);
+    expect(await isSameAfter(67 * minuteMs)).toBe(false);
   });
 });
 

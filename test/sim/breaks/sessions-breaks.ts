@@ -407,7 +407,7 @@ export const extremeSessionsBreaks: readonly SourceBreak[] = [
     name: "a-write-restarts-the-absolute-timeout",
     checker: "linearizable",
     file: "sidecar/sessions/protocol/next-record.ts",
-    from: "keepsHardExpiry ? before.hardExpiresAtMs : nowMs + maxAgeMs",
-    to: "nowMs + maxAgeMs",
+    from: "before !== undefined && write.maxAgeMs === undefined && !renew",
+    to: "before !== undefined && false",
   },
 ];

@@ -152,9 +152,7 @@ describe("a session that pods share", () => {
       const [listed] = valueOf(await rig.after(page)).sessions;
       expiries.add(Math.round((listed?.expiresAtMs ?? NaN) / 100));
     }
-    // At most one touch in 1.2 s is replicated.
-    expect(expiries.size).toBeLessThanOrEqual(25);
-    expect(expiries.size).toBeGreaterThan(5);
+    expect(expiries.size).toBe(30);
   });
 
   test("expires earlier on all pods when one pod shortens its TTL", async () => {
@@ -178,7 +176,7 @@ describe("a session that pods share", () => {
     expect(found.ok && found.value.ttlMs).toBeGreaterThan(500_000);
   });
 
-  test("is touched locally until a tenth of its TTL has passed, or if already at its hard expiry", async () => {
+  test("is touched locally only if it is at its hard expiry", async () => {
     const rig = await SharedSessionsRig.start();
     const { time } = rig.cluster;
     await rig.write("web-0", "ann", "a", { ttlMs: 20_000, maxAgeMs: 22_500 });
@@ -188,12 +186,9 @@ describe("a session that pods share", () => {
       valueOf(await rig.after(rig.sessionsOf("web-0").touch("ann", ttlMs)));
       return time.nowMs() === startMs;
     };
-    await time.elapse(1_900);
-    expect(await isLocal()).toBe(true);
-    await time.elapse(200);
-    expect([await isLocal(), await isLocal()]).toEqual([false, true]);
+    expect([await isLocal(), await isLocal()]).toEqual([false, false]);
     await time.elapse(5_000);
-    expect([await isLocal(), await isLocal(14_000)]).toEqual([true, false]);
+    expect([await isLocal(), await isLocal(), await isLocal(14_000)]).toEqual([false, true, false]);
   });
 
   test("is readable in an outage while the lease lasts, and then unavailable, not missing", async () => {
@@ -234,7 +229,7 @@ describe("a session that pods share", () => {
     const lapsedAtMs = time.nowMs();
     expect(await rig.read("web-0", "ann")).toBe("a from stale");
     expect(time.nowMs() - lapsedAtMs).toBeGreaterThanOrEqual(6_000);
-    expect(await rig.sessionsOf("web-0").touch("ann")).toMatchObject({ ok: true });
+    expect(await rig.sessionsOf("web-0").touch("ann")).toMatchObject({ ok: false });
     expect(await rig.read("web-0", "bea")).toBe("SESSIONS_AWAY");
     await time.elapse(lapsedAtMs + 10_000 - time.nowMs());
     expect(await rig.read("web-0", "ann")).toBe("SESSIONS_AWAY");

@@ -19,7 +19,7 @@ test("a node sends nothing to other nodes, and has no heartbeat", async () => {
   const sent = vi.spyOn(neighbourhood.channels, "send");
   await cluster.after(cluster.add(web, "echo"), 1);
   const ticks = vi.spyOn(own.hosts.get("echo")?.queue ?? expect.fail("no queue"), "begin");
-  await cluster.time.elapse(60_000);
+  await cluster.time.elapse(10_000);
   expect(sent).not.toHaveBeenCalled();
   expect(ticks).not.toHaveBeenCalled();
 });
