@@ -19,6 +19,7 @@ const inspection = `
 import { Demand } from "spillway";
 
 const mails = new Demand("mails");
+await mails.tenant("former").resume();
 await mails.add({ to: "eve@former.example" }, { tenant: "former", delayMs: 3_600_000 });
 await import("./producer.ts");
 const { tenants } = await mails.tenants({ managed: true });

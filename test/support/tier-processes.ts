@@ -441,8 +441,7 @@ export class TierProcesses {
       }));
     const entryCount = this.#entryCounts.get(pod);
     const spec = sessionTierSpec.parse({
-      ...tierManifest().spec,
-      relief: {},
+      front: tierManifest().spec.front,
       ...this.#plan.spec,
       table: { ...this.#plan.spec?.["table"], ...(entryCount !== undefined && { entryCount }) },
       ...this.#plan.specOf?.(pod),

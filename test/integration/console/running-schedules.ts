@@ -64,7 +64,10 @@ export async function startSchedules() {
 
   /** Adds the schedule `weekly` of the tenant `acme`, which is erased after the test. */
   async function addSchedule(demand: string): Promise<string> {
-    onTestFinished(() => post(`${demand}/tenants/erase`, { tenant: "acme" }));
+    onTestFinished(async () => {
+      for (const call of ["erase", "resume"])
+        await post(`${demand}/tenants/${call}`, { tenant: "acme" });
+    });
     const keys = { "spillway-tenant": "acme", "spillway-unique-key": "weekly" };
     const rule = { "spillway-cron": leapDay.cron, "spillway-time-zone": leapDay.timeZone };
     const { id } = await post(`${demand}/jobs`, { format: "pdf" }, { ...keys, ...rule });

@@ -130,7 +130,7 @@ async function brokenFolder(): Promise<FolderContent> {
   });
   const unshared = tierManifest((it) => {
     named("unshared")(it);
-    it.spec = { front: { selector: { matchLabels: { app: "unshared" } } }, relief: null };
+    it.spec = { front: { selector: { matchLabels: { app: "unshared" } } }, perPod: true };
   });
   const oversized = tierManifest((it) => {
     named("oversized")(it);
