@@ -83,7 +83,8 @@ def test_an_asynchronous_add_sends_a_hint(sidecar: Sidecar) -> None:
 
 
 def test_a_closed_demand_and_the_test_mode_send_none(sidecar: Sidecar) -> None:
-    with spillway.Demand("mails") as mails, Environment():
+    with spillway.Demand("mails") as mails, Environment() as environment:
+        environment.assume_commits = True
         mails.add_in_transaction(CONNECTION, "a")
     mails.add_in_transaction(CONNECTION, "a")
     assert sidecar.hints() == []

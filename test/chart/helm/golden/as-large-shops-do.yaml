@@ -109,6 +109,12 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - pods
@@ -1200,6 +1206,20 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-tiers.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: parameters.spillway.dev
   annotations:
     helm.sh/resource-policy: keep
@@ -1455,6 +1475,20 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: operator-secrets.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-tiers.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
     app.kubernetes.io/name: spillway

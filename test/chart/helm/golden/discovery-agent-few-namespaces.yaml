@@ -561,6 +561,12 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - pods
@@ -671,6 +677,12 @@ rules:
       - demands/status
       - capabilities/status
       - sessiontiers/status
+    verbs:
+      - patch
+  - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
     verbs:
       - patch
   - apiGroups:

@@ -436,6 +436,12 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - pods
@@ -546,6 +552,12 @@ rules:
       - demands/status
       - capabilities/status
       - sessiontiers/status
+    verbs:
+      - patch
+  - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
     verbs:
       - patch
   - apiGroups:

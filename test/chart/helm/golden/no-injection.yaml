@@ -43,6 +43,12 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - pods

@@ -103,6 +103,12 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - spillway.dev
+    resources:
+      - sessiontiers
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - pods
@@ -1022,6 +1028,18 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-tiers.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: parameters.spillway.dev
   annotations:
     helm.sh/resource-policy: keep
@@ -1241,6 +1259,18 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: operator-secrets.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-tiers.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
     app.kubernetes.io/name: spillway
