@@ -6,7 +6,7 @@
 # type=image,rewrite-timestamp=true`, or `buildah bud --timestamp 0`.
 
 # By digest, so that a tag which is moved does not change the images. Dependabot updates it.
-FROM node:24.21.0-trixie-slim@sha256:173f125896c3b47ddf056734c7ea789d04595a6a08769a8f78e0df642781fb66 AS node-image
+FROM node:26.10.0-trixie-slim@sha256:ec7758ee051e457b468b32bde57b0879010b325bb9862718e9615225ce4aaae1 AS node-image
 
 FROM node-image AS build
 WORKDIR /src
@@ -41,7 +41,7 @@ RUN mkdir -p /runtime/etc /runtime/tmp /runtime/var/lib/dpkg/status.d && cd /run
  && cp --parents /usr/local/bin/node /etc/nsswitch.conf . \
  && cp -rL --parents /usr/local/LICENSE /usr/share/doc/libc6/copyright /usr/share/doc/gcc-*-base/copyright \
       /usr/share/common-licenses /etc/os-release . \
- && for name in libc6 libgcc-s1 libstdc++6; do dpkg --status $name > var/lib/dpkg/status.d/$name || exit; done \
+ && for name in libatomic1 libc6 libgcc-s1 libstdc++6; do dpkg --status $name > var/lib/dpkg/status.d/$name || exit; done \
  && echo 'spillway:x:65532:65532::/:/sbin/nologin' > etc/passwd \
  && echo 'spillway:x:65532:' > etc/group \
  && chmod 1777 tmp

@@ -3,9 +3,9 @@
  * The entry point of `spillway`, and the only reader of process.env in `cli`. The rest is imported
  * after the check of Node's version, because an older Node could not even load it.
  */
-import { commandNodeVersion, nodeVersionProblem } from "../runtime/process/node-version.ts";
+import { nodeVersionProblem } from "../runtime/process/node-version.ts";
 
-const problem = nodeVersionProblem(process.versions.node, commandNodeVersion);
+const problem = nodeVersionProblem(process.versions.node);
 if (problem !== undefined) {
   process.stderr.write(`${problem}\n`);
   process.exit(2);

@@ -3,6 +3,7 @@
  * collection, and count towards the next major one. Every view of a detached buffer is empty, so
  * only a buffer that nobody else has may be freed, and never one that a program has passed in.
  */
+import { isMarkedAsUntransferable } from "node:worker_threads";
 
 /** A smaller buffer costs less than freeing it does. */
 const minFreedBytes = 8_192;
@@ -27,7 +28,7 @@ export class ReadBuffers {
 }
 
 function freeBuffer(buffer: ArrayBufferLike): void {
-  // Node's pool of small buffers belongs to the whole process.
-  const isOwn = buffer instanceof ArrayBuffer && buffer.byteLength !== Buffer.poolSize;
-  if (isOwn && buffer.byteLength >= minFreedBytes) buffer.transfer(0);
+  if (!(buffer instanceof ArrayBuffer) || buffer.byteLength < minFreedBytes) return;
+  // Node marks its pool of small buffers, which belongs to the whole process.
+  if (!isMarkedAsUntransferable(buffer)) buffer.transfer(0);
 }

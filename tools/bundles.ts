@@ -18,7 +18,7 @@ import { transformSync } from "rolldown/utils";
 import * as realTimers from "../clients/typescript/injected/real-timers.ts";
 import manifest from "../package.json" with { type: "json" };
 import { compactOutput, unbundledPackages } from "../rolldown.config.ts";
-import { libraryNodeVersion } from "../runtime/process/node-version.ts";
+import { nodeVersion } from "../runtime/process/node-version.ts";
 import { licences } from "./licences.ts";
 
 /** The content of each file, by its path in dist/. */
@@ -116,7 +116,7 @@ async function library(): Promise<Files> {
     input: Object.fromEntries(entries),
     external: [...installedPackages, ...shared],
     plugins: [hiddenImports(), injectedGlobals(), licences()],
-    transform: { target: `node${libraryNodeVersion}` },
+    transform: { target: `node${nodeVersion}` },
     // An entry that needs one name of this file would otherwise load all that the file lists.
     treeshake: { moduleSideEffects: [{ test: /shared-with-clients\.ts$/, sideEffects: false }] },
     // The compiler of schemas shares a chunk with Fastify, which runs it only on demand too.

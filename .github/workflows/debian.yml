@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The tests make network namespaces and run pods, whose overlays need a real file system.
       # Their network needs a kernel module that the runner may not have loaded.
       options: --privileged --init --shm-size 2g --volume /tmp:/tmp --volume /lib/modules:/lib/modules:ro

@@ -1,5 +1,5 @@
 /** Imported first. On an older Node, a dependency would otherwise fail with an obscure error. */
-import { libraryNodeVersion, nodeVersionProblem } from "../../runtime/process/node-version.ts";
+import { nodeVersionProblem } from "../../runtime/process/node-version.ts";
 
-const problem = nodeVersionProblem(process.versions.node, libraryNodeVersion);
+const problem = nodeVersionProblem(process.versions.node);
 if (problem !== undefined) throw new Error(problem);

@@ -186,7 +186,7 @@ export class HandshakeThrottle {
   #take(queue: FairQueue<Handshake>, maxSlots: number): readonly Handshake[] {
     const batch: Handshake[] = [];
     const deferred: Handshake[] = [];
-    for (let slots = maxSlots; slots > 0; ) {
+    for (let slots = maxSlots; slots > 0;) {
       const next = queue.next();
       if (next === undefined) break;
       if (next.socket.destroyed) continue;

@@ -7,6 +7,7 @@ import { Server as HttpServer } from "node:http";
 import type { Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { createSecureContext, type Server as TlsServer, TLSSocket } from "node:tls";
+import { nodeVersion } from "../process/node-version.ts";
 import { propertyOf } from "../pure/unknown-value.ts";
 import { RuntimeError } from "../runtime-error.ts";
 
@@ -72,7 +73,7 @@ function requireField(isPresent: boolean, field: string): void {
   throw new RuntimeError(
     "NODE_UNSUPPORTED",
     `Node ${process.version} has no ${field}, which Spillway needs to protect its ports. ` +
-      "Use Node 24, and report this as a bug.",
+      `Use Node ${nodeVersion}, and report this as a bug.`,
   );
 }
 

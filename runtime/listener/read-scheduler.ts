@@ -107,7 +107,7 @@ function wrapSockets(server: TlsServer): WeakMap<Socket, SocketStream> {
   server.on("connection", (socket: Socket) => {
     const stream = new SocketStream(socket);
     streams.set(socket, stream);
-    for (const handler of handlers) handler.call(server, stream);
+    for (const handler of handlers) Reflect.apply(handler, server, [stream]);
   });
   server.prependListener("secureConnection", (secured) => {
     const stream = underlyingStream(secured);

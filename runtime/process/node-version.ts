@@ -3,22 +3,17 @@
  * anything.
  */
 
-/** The command runs TypeScript programs, and is tested with this version only. */
-export const commandNodeVersion = "24";
-
-/** It is the first version with `process.threadCpuUsage`. */
-export const libraryNodeVersion = "22.19";
+/** The major version that the library, the command and the sidecar need. */
+export const nodeVersion = 26;
 
 /**
  * @param version in the format of `process.versions.node`.
- * @returns an error message, or undefined if the version is at least `oldest`.
+ * @returns an error message, or undefined if the version is new enough.
  */
-export function nodeVersionProblem(version: string, oldest: string): string | undefined {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  const [oldestMajor = 0, oldestMinor = 0] = oldest.split(".").map(Number);
-  if (major > oldestMajor || (major === oldestMajor && minor >= oldestMinor)) return undefined;
+export function nodeVersionProblem(version: string): string | undefined {
+  if (Number.parseInt(version, 10) >= nodeVersion) return undefined;
   return (
-    `Spillway needs Node ${oldest} or later, but this is ${version}. Install it. For npx and ` +
-    `npm scripts in this folder, this is enough: npm install node@${commandNodeVersion}`
+    `Spillway needs Node ${nodeVersion} or later, but this is ${version}. Install it. For npx ` +
+    `and npm scripts in this folder, this is enough: npm install node@${nodeVersion}`
   );
 }

@@ -1,7 +1,7 @@
 /**
  * All V8 settings that a process changes. `setFlagsFromString` is documented as unsafe for flags
  * that the running VM relies on, but V8 reads these flags again each time it uses them.
- * Source: V8 13.6, `src/heap/heap.cc` and `src/heap/heap-controller.cc`.
+ * Source: V8's `src/heap/heap.cc` and `src/heap/heap-controller.cc`.
  */
 import { executionAsyncResource } from "node:async_hooks";
 import { setFlagsFromString } from "node:v8";

@@ -78,7 +78,7 @@ export class PayloadReader {
     const found: FoundField[] = [];
     for (let span = 0; span < message.length; span += 2) {
       const messageEnd = message[span + 1] ?? 0;
-      for (cursor.at = message[span] ?? 0; cursor.at < messageEnd; ) {
+      for (cursor.at = message[span] ?? 0; cursor.at < messageEnd;) {
         const tagAt = cursor.at;
         cursor.nextField(messageEnd);
         const { start, number, wireType } = cursor;
@@ -192,7 +192,7 @@ export class PayloadReader {
   #skipGroup(messageEnd: number): number {
     const cursor = this.#cursor;
     let end = cursor.at;
-    for (let open = 1; open > 0; ) {
+    for (let open = 1; open > 0;) {
       end = cursor.at;
       cursor.nextField(messageEnd);
       if (cursor.wireType === WireType.StartGroup) open += 1;
@@ -220,7 +220,7 @@ export class PayloadReader {
     const cursor = this.#cursor;
     const end = entries[2 * index + 1] ?? 0;
     let part: number[] | undefined;
-    for (cursor.at = entries[2 * index] ?? 0; cursor.at < end; ) {
+    for (cursor.at = entries[2 * index] ?? 0; cursor.at < end;) {
       cursor.nextField(end);
       if (cursor.wireType === WireType.StartGroup) this.#skipGroup(end);
       else if (cursor.number !== number) continue;
@@ -244,7 +244,7 @@ export class PayloadReader {
     const compare = (a: number, b: number): number => this.#compare(field, keyAt(a), keyAt(b));
     const hashAt = (at: number): number => Math.floor((sorted[at] ?? -1) / count);
     const last: number[] = [];
-    for (let at = 0; at < count; ) {
+    for (let at = 0; at < count;) {
       const hash = hashAt(at);
       const sameHash: number[] = [];
       while (hashAt(at) === hash) sameHash.push((sorted[at++] ?? 0) - hash * count);

@@ -7,7 +7,6 @@ import {
   chmodSync,
   closeSync,
   existsSync,
-  lstatSync,
   mkdirSync,
   mkdtempSync,
   openSync,
@@ -15,7 +14,6 @@ import {
   realpathSync,
   rmSync,
   symlinkSync,
-  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -140,8 +138,7 @@ function memoryFolderOf(folder: string): string {
   const known = existsSync(link) ? realpathSync(link) : undefined;
   if (known?.includes("/spillway-") === true && whyNotPrivate(known) === undefined) return known;
   const made = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "spillway-"));
-  // In early versions of Node 24, `rmSync` leaves a link whose target is gone.
-  if (lstatSync(link, { throwIfNoEntry: false }) !== undefined) unlinkSync(link);
+  rmSync(link, { force: true });
   symlinkSync(made, link);
   return realpathSync(made);
 }

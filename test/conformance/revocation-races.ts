@@ -4,7 +4,7 @@
  * at a time, and the order is chosen before each call that the store makes.
  */
 import { randomUUID } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { SessionCacheManager } from "../../clients/typescript/index.ts";
 import { Interleaving } from "./interleaving.ts";
@@ -97,7 +97,7 @@ export function testRevocationRaces(
       maxLength: 2,
     });
     const order = fc.array(fc.nat(1), { maxLength: 40 });
-    const property = fc.asyncProperty(tabs, order, fc.nat(16), async (tabs, order, revokeAt) => {
+    const property = fc.property(tabs, order, fc.nat(16), async (tabs, order, revokeAt) => {
       const user = randomUUID();
       const thief = new Browser();
       await thief.get(`${url}/sign-in?${user}`);

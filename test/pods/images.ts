@@ -64,10 +64,10 @@ export function buildImage(
     ...(target === undefined ? [] : ["--target", target]),
     ...(fresh ? ["--no-cache"] : []),
   ];
-  if (existsSync(join(clusterCache, "images/node-24.tar"))) {
+  if (existsSync(join(clusterCache, "images/node-26.tar"))) {
     const script = join(clusterScripts, "build-image.sh");
     // Without a registry, the scripts make a base image with this name.
-    const base = ["--from", "node:24-trixie-slim"];
+    const base = ["--from", "node:26-trixie-slim"];
     const args = [context, name, archive, ...flags, ...base, "--timestamp", "0"];
     runProgram(script, args, { timeoutMs: buildTimeoutMs });
   } else {

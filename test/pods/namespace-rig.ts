@@ -59,7 +59,7 @@ export class NamespaceRig implements Rig {
   /** Builds what is not built yet, and brings the cluster up. */
   static up(tell: (line: string) => void): NamespaceRig {
     buildPrograms(tell);
-    const images = ["coredns", "node-24", "pause"].map((it) =>
+    const images = ["coredns", "node-26", "pause"].map((it) =>
       join(clusterCache, "images", `${it}.tar`),
     );
     if (!images.every((it) => existsSync(it))) {

@@ -132,7 +132,7 @@ export function commandFindings(page: SourceFile, known: Known): Finding[] {
         findings.push({ path: page.path, line, message, remedy });
       }
     };
-    for (const command of page.text.includes("needs Node 24") ? [] : bareNode(text)) {
+    for (const command of page.text.includes("needs Node 26") ? [] : bareNode(text)) {
       const message = `command: "${command}" fails under a Node that runs no TypeScript`;
       const remedy = "add an npm script to package.json and name that";
       findings.push({ path: page.path, line, message, remedy });

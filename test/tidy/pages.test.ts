@@ -168,7 +168,7 @@ describe("the checks of documentation pages", () => {
     expect(wrong("```sh\nspillway gone folder\n```")).toBe(1);
     expect(wrong("```sh\nnode examples/draw.ts samples\n```")).toBe(1);
     expect(wrong("`npm ci && node --no-warnings draw.ts`")).toBe(1);
-    expect(wrong("It needs Node 24: `node draw.ts`")).toBe(0);
+    expect(wrong("It needs Node 26: `node draw.ts`")).toBe(0);
     expect(wrong("`node dist/main.js`, `node`, or a node of `frame.ts`")).toBe(0);
   });
 

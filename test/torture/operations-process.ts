@@ -69,7 +69,7 @@ function held(): string {
 
 let attachments = 0;
 let first: string | undefined;
-for (let done = 0; done < role.operations; ) {
+for (let done = 0; done < role.operations;) {
   const table = await SharedTable.open({ file: role.file });
   attachments += 1;
   const last = Math.min(role.operations, done + operationsOfAttachment);
@@ -84,4 +84,4 @@ for (let done = 0; done < role.operations; ) {
 const last = held();
 if (first !== last) faults.push(`after one attachment ${String(first)}, at last ${last}`);
 process.send?.({ operations: role.operations, attachments, counts, faults: faults.slice(0, 20) });
-process.disconnect();
+process.disconnect?.();

@@ -197,7 +197,7 @@ function startUp(folder: string, plan: StreamsPlan): ChildProcess {
 async function listEnds(queues: readonly Queue[]): Promise<Map<string, string>> {
   const ends = new Map<string, string>();
   for (const [socketPath, demand] of queues) {
-    for (let query: string | undefined = ""; query !== undefined; ) {
+    for (let query: string | undefined = ""; query !== undefined;) {
       const page = await get(socketPath, `/v1/demands/${demand}/jobs?limit=1000${query}`);
       for (const job of page.jobs) ends.set(job.id, endOfJob(job));
       query = page.next && `&cursor=${encodeURIComponent(page.next)}`;

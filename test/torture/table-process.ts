@@ -71,7 +71,7 @@ async function write({ file, keys, seed }: TableRole): Promise<never> {
 async function read({ file, keys, seed }: TableRole): Promise<never> {
   const table = await SharedTable.open({ file });
   const random = new SeededRandom(seed);
-  for (let began = process.cpuUsage(); ; ) {
+  for (let began = process.cpuUsage(); ;) {
     const faults: string[] = [];
     for (let reads = 0; reads < operationsOfTurn; reads += 1) {
       const key = `key-${String(Math.floor(random.next() * keys))}`;

@@ -10,7 +10,7 @@ import { basename, dirname, join } from "node:path";
 import { build } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
 import manifest from "../../package.json" with { type: "json" };
-import { commandNodeVersion, libraryNodeVersion } from "../../runtime/process/node-version.ts";
+import { nodeVersion } from "../../runtime/process/node-version.ts";
 import { repository } from "./destination.ts";
 
 const top = join(import.meta.dirname, "../..");
@@ -144,7 +144,7 @@ async function stageLibrary(folder: string): Promise<object> {
   await addCommonJs(join(folder, "dist"));
   return {
     description: manifest.description,
-    engines: { node: `>=${libraryNodeVersion}` },
+    engines: { node: `>=${nodeVersion}` },
     exports: Object.fromEntries(
       entries.map(({ path, name }) => [path, conditionsOf(`./dist/${name}`)]),
     ),
@@ -171,7 +171,7 @@ async function stageCommand(folder: string): Promise<object> {
   return {
     description:
       "The command of Spillway: run queues and sessions on one machine, and operate them",
-    engines: { node: `>=${commandNodeVersion}` },
+    engines: { node: `>=${nodeVersion}` },
     bin: manifest.bin,
     imports: { ...manifest.imports, "#lua": "./dist/lua.wasm", "#spillway/*": undefined },
     ...stageDependencies(folder, [], [...nativePackages, "@bufbuild/buf"]),

@@ -262,7 +262,7 @@ export class TestRuntime implements TestMode {
   async #settle(waitsForTasks = false): Promise<void> {
     const { timeoutMs } = this.node;
     const deadlineMs = performance.now() + timeoutMs;
-    for (let quiet = 0, idle = 0; quiet < quietTurns; ) {
+    for (let quiet = 0, idle = 0; quiet < quietTurns;) {
       const before = this.#activity;
       await nextTurn();
       const task = waitsForTasks && [...this.#tasks].find((it) => it.awaitedCount === 0);

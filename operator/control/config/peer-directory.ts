@@ -216,7 +216,7 @@ export class PeerDirectory {
   #nodeIdsOf(routes: ReadonlySet<bigint>, quota: number): ReadonlySet<string> {
     const nodeIds = new Set<string>();
     let iterators = [...routes].map((route) => this.#sortedServersOf(route).values());
-    for (let seen = 0; iterators.length > 0 && seen < quota + controlLimits.maxPeers; ) {
+    for (let seen = 0; iterators.length > 0 && seen < quota + controlLimits.maxPeers;) {
       iterators = iterators.filter((iterator) => {
         const { done = false, value } = iterator.next();
         if (value !== undefined) nodeIds.add(value);

@@ -122,7 +122,7 @@ export class SearchRun {
   async #scan(quorums: Quorums, first: Assignment): Promise<void> {
     const { front, clock } = this.#components;
     const { source } = this.#plan;
-    for (let next: Assignment | undefined = first; next !== undefined && !this.#refusal; ) {
+    for (let next: Assignment | undefined = first; next !== undefined && !this.#refusal;) {
       const ageMs = clock.nowMs() - this.#beganAtMs;
       const request = encodeScanRequest({ ...next, source, epoch: quorums.epoch.number, ageMs });
       const result = await front.call({ type: "scan", pod: next.pod, request });

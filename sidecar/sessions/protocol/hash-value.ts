@@ -33,7 +33,7 @@ export function decodeHash(bytes: Uint8Array): Map<string, Uint8Array> {
   const endOf = (at: number): number =>
     at + lengthBytes > bytes.length ? Infinity : at + lengthBytes + view.getUint32(at, true);
   const fields = new Map<string, Uint8Array>();
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const nameEnd = endOf(at);
     const end = endOf(nameEnd);
     if (end > bytes.length) break;

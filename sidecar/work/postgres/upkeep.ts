@@ -253,7 +253,7 @@ export class Upkeep {
   async list(filter: RowFilter, range: RowRange, limit: number): Promise<number[]> {
     const read = { ...filter, isRead: true } as const;
     const rowIds: number[] = [];
-    for (let rest = range; ; ) {
+    for (let rest = range; ;) {
       const { rowIds: found, last, through } = await this.find(read, rest, limit - rowIds.length);
       rowIds.push(...found);
       if (last === null || rowIds.length >= limit) return rowIds;
@@ -333,7 +333,7 @@ export class Upkeep {
   /** A Demand that shows no sign of a change is counted less often. */
   async #keepCounting(count: (share: number) => Promise<Counted<unknown> | undefined>) {
     const { clock } = this.#components;
-    for (let last: Counted<unknown> | undefined; !this.#isClosed; ) {
+    for (let last: Counted<unknown> | undefined; !this.#isClosed;) {
       const changes = this.#changes;
       const earlierMs = last?.tookMs;
       last = await count((earlierMs ?? Infinity) < slowCountMs ? 0 : 1).catch(() => undefined);
@@ -350,7 +350,7 @@ export class Upkeep {
 
   async #keepSweeping(): Promise<void> {
     const { clock, options } = this.#components;
-    for (let swept: number | undefined; !this.#isClosed; ) {
+    for (let swept: number | undefined; !this.#isClosed;) {
       const startMs = clock.nowMs();
       const { retention, deadLetter } = options();
       const ages = {

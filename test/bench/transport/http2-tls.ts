@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { connect, createSecureServer } from "node:http2";
+import { connect, createSecureServer, type ServerHttp2Stream } from "node:http2";
 import type { BenchPems } from "./bench-credentials.ts";
 import { FrameReader, FrameWriter } from "./length-frames.ts";
 import type { EchoSystem } from "./system.ts";
@@ -25,7 +25,7 @@ export function http2System(pems: BenchPems): EchoSystem {
       server.on("session", (session) => {
         session.setLocalWindowSize(windowBytes);
       });
-      server.on("stream", (stream) => {
+      server.on("stream", (stream: ServerHttp2Stream) => {
         stream.respond({ ":status": 200 });
         const writer = new FrameWriter((bytes) => {
           stream.write(bytes);

@@ -91,7 +91,7 @@ const commands = {
   /** Adds jobs as fast as the queue takes them. A refused page counts no job. */
   async saturate({ durationMs, hasKeys }: { durationMs: number; hasKeys: boolean }) {
     const pages = { added: 0, refused: 0 };
-    for (const untilMs = nowMs() + durationMs; nowMs() < untilMs; ) {
+    for (const untilMs = nowMs() + durationMs; nowMs() < untilMs;) {
       try {
         await commands.fill({ count: page.jobs, sizeBytes: 128, hasKeys });
         pages.added += 1;

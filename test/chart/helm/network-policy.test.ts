@@ -1,5 +1,5 @@
 /** Checks which clients can reach which ports under the chart's NetworkPolicies. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { Json } from "../../support/manifests.ts";
@@ -73,9 +73,9 @@ describe("the operator is reachable", () => {
     expect(isAllowed(of("plain"), connection)).toBe(false);
   });
 
-  test("on no port except those of the control stream and the webhook, from any source", () => {
+  test("on no port except those of the control stream and the webhook, from any source", async () => {
     const ends = fc.constantFrom(appPod, prometheus, stranger, noPod);
-    fc.assert(
+    await fc.assert(
       fc.property(ends, fc.integer({ min: 1, max: 65_535 }), (from, port) => {
         fc.pre(port !== 17_079 && port !== 9_443);
         return !isAllowed(of("plain"), { from, to: operator, port });
@@ -109,10 +109,10 @@ describe("the operator can reach", () => {
 });
 
 describe("application pods", () => {
-  test("are not isolated by any policy of the chart", () => {
+  test("are not isolated by any policy of the chart", async () => {
     const ends = fc.constantFrom(appPod, prometheus, stranger, noPod);
     const port = fc.integer({ min: 1, max: 65_535 });
-    fc.assert(
+    await fc.assert(
       fc.property(ends, ends, port, (from, to, at) =>
         isAllowed(of("plain"), { from, to, port: at }),
       ),

@@ -5,7 +5,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd); . "$here/env.sh"
 ctx=$1 name=$2 out=$3; shift 3
 B=(buildah --root "$KI/storage" --runroot "$KI/storage-run" --storage-driver overlay)
-"${B[@]}" inspect --type image localhost/node:24-trixie-slim >/dev/null 2>&1 || "${B[@]}" pull -q "oci-archive:$KI/node-24.tar" >/dev/null
+"${B[@]}" inspect --type image localhost/node:26-trixie-slim >/dev/null 2>&1 || "${B[@]}" pull -q "oci-archive:$KI/node-26.tar" >/dev/null
 trap '"${B[@]}" rm -a >/dev/null 2>&1' EXIT            # a failed build leaves its container mounted
 v=(); ca=${NODE_EXTRA_CA_CERTS:-${SSL_CERT_FILE:-}}   # where this machine wants a CA file of its own for npm: for the RUNs only,
 if [ -f "$ca" ]; then                                   # mounted, so not in the image

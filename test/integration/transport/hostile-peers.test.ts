@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { connect as connectTcp, createServer } from "node:net";
 import { connect as connectTls } from "node:tls";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import {
   capsuleType,
@@ -62,7 +62,7 @@ describe("a client that does not speak TLS", () => {
 
   it("is disconnected, whatever bytes it sends", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 600 }), async (bytes) => {
+      fc.property(fc.uint8Array({ minLength: 1, maxLength: 600 }), async (bytes) => {
         const socket = connectTcp(pair.listener.address.port, "127.0.0.1");
         socket.on("error", () => undefined);
         await once(socket, "connect");
@@ -78,7 +78,7 @@ describe("a client that does not speak HTTP/2", () => {
   it("is disconnected, whatever bytes it sends", async () => {
     const { leaf, port } = await pair.rawOptions();
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 600 }), async (bytes) => {
+      fc.property(fc.uint8Array({ minLength: 1, maxLength: 600 }), async (bytes) => {
         const socket = connectTls({
           port,
           host: "127.0.0.1",
@@ -147,7 +147,7 @@ describe("raw capsule input", () => {
   it("random bytes either close the WebTransport session or are tolerated", async () => {
     const options = await pair.rawOptions();
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.oneof(
             fc.uint8Array({ maxLength: 80 }),

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
-import { libraryNodeVersion } from "../../../runtime/process/node-version.ts";
+import { nodeVersion } from "../../../runtime/process/node-version.ts";
 import { checkNpmArchives, releaseFiles } from "../../../tools/release/files.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
 import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
@@ -83,7 +83,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
 
   test("have types that compile without skipLibCheck", { timeout }, async () => {
     const user = terminal();
-    const peers = "@types/node@24 @types/express-session @fastify/session fastify @fastify/cookie";
+    const peers = "@types/node@26 @types/express-session @fastify/session fastify @fastify/cookie";
     await runIn(user, `npm install ${library} typescript@5 ${peers}`);
     const imports = entries.map((entry, index) => `export * as entry${index} from "${entry}";`);
     writeFileSync(join(user.folder, "all.mts"), imports.join("\n"));
@@ -99,18 +99,6 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     await runIn(user, installStep(path));
     await followPage(path, user);
   });
-
-  test.for(["docs/start/tutorial-typescript.md", "docs/clients/sdk.md"])(
-    "let the user follow %s with the SDK, the command and its sidecars on Node 26",
-    { timeout },
-    async (path) => {
-      const user = terminal();
-      await runIn(user, installStep(path));
-      await runIn(user, installNode("26"));
-      expect(await runIn(user, "node --version")).toMatch("v26.");
-      await followPage(path, user);
-    },
-  );
 
   test("let the user follow docs/jobs/postgres.md", { timeout }, async () => {
     const user = terminal();
@@ -167,11 +155,11 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     },
   );
 
-  test("run jobs, sessions and relief nodes on the library's oldest Node", {
+  test("run jobs, sessions and relief nodes on the first release of the Node that they need", {
     timeout,
   }, async () => {
     const user = terminal();
-    await runIn(user, `npm install ${library} express-session; ${installNode(libraryNodeVersion)}`);
+    await runIn(user, `npm install ${library} express-session; ${installNode(`${nodeVersion}.0`)}`);
     const nodes = await StandaloneNodes.create();
     rmSync(nodes.path("node_modules"), { recursive: true });
     symlinkSync(join(user.folder, "node_modules"), nodes.path("node_modules"));
@@ -185,7 +173,7 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
       writeFileSync(join(user.folder, name), readFileSync(nodes.path(name)));
     }
     expect(await runIn(user, `node program.mjs ${nodes.ports.get("r1")}`)).toMatch(
-      new RegExp(`^${libraryNodeVersion}.\\d+ HELLO signed in$`, "m"),
+      new RegExp(`^${nodeVersion}.0.\\d+ HELLO signed in$`, "m"),
     );
   });
 });

@@ -8,7 +8,7 @@ import { TierProcesses } from "../../support/tier-processes.ts";
 import { WriteLoad } from "../../support/write-load.ts";
 
 async function storing(load: WriteLoad, count: number): Promise<void> {
-  for (const goal = load.stored + count; load.stored < goal; ) {
+  for (const goal = load.stored + count; load.stored < goal;) {
     const step = Math.min(goal, load.stored + 1_000);
     await eventually(() => load.stored >= step, { what: `${step} stored writes` });
   }

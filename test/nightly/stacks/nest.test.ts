@@ -89,7 +89,7 @@ const { folder, run } = application(
     "ts-jest@29.4.16",
     "typescript@6.0.3",
     "@types/jest@30.0.0",
-    "@types/node@24.19.2",
+    "@types/node@26.6.13",
   ],
   {
     ...filesOfPage("src/mails.service.ts", "src/mails.service.spec.ts"),

@@ -24,7 +24,7 @@ const { folder, run } = application(
     "react@19.3.1",
     "react-dom@19.3.1",
     "typescript@6.0.3",
-    "@types/node@24.19.2",
+    "@types/node@26.6.13",
     "@types/react@19.3.4",
   ],
   {

@@ -133,7 +133,7 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
 
     test("and accepts new jobs when a worker rejects many large ones", async () => {
       const { fill, settle } = await rig();
-      for (let deadMib = 0; deadMib < 240; ) {
+      for (let deadMib = 0; deadMib < 240;) {
         const { length } = await fill("first", payload(2 * mib), 20);
         await settle(length, "reject", "{}");
         deadMib += 2 * length;

@@ -31,7 +31,7 @@ async function addMany(demand: string, length: number): Promise<readonly Entry[]
 }
 
 async function add(demand: string): Promise<void> {
-  for (let left = Number(count), refusedCalls = 0; left > 0; ) {
+  for (let left = Number(count), refusedCalls = 0; left > 0;) {
     const entries = await addMany(demand, Math.min(left, jobsPerCall));
     const ids = entries.flatMap(({ id }) => id ?? []);
     process.stdout.write(ids.map((it) => `${it}\n`).join(""));

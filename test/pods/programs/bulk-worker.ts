@@ -5,7 +5,7 @@ import { call } from "./call.ts";
 const path = `/v1/capabilities/${process.argv[2] ?? ""}/pull`;
 
 process.once("SIGTERM", () => process.exit(0));
-for (let leases: { readonly lease: string }[] = []; ; ) {
+for (let leases: { readonly lease: string }[] = []; ;) {
   const settle = leases.map(({ lease }) => ({ lease, complete: {} }));
   const body = { max: 100, wait: "10s", ...(settle.length > 0 && { settle }) };
   const pulled = await call({ method: "POST", path, body }).catch(() => undefined);

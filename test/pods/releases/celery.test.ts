@@ -23,7 +23,7 @@ import { apply } from "../program-pods.ts";
 const namespace = "celery";
 
 /** All packages but pycurl are pure Python, so those of this machine work in the image. */
-const dockerfile = `FROM node:24-trixie-slim
+const dockerfile = `FROM node:26-trixie-slim
 RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-pycurl
 COPY . /shop/
 ENV PYTHONPATH=/shop:/shop/django-packages:/shop/sqs-python-packages

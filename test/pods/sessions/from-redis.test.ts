@@ -38,7 +38,7 @@ SESSION_ENGINE = "django.contrib.sessions.backends.cache"
 `;
 
 /** The packages are pure Python, so those of this machine work in the image. */
-const dockerfile = `FROM node:24-trixie-slim
+const dockerfile = `FROM node:26-trixie-slim
 RUN apt-get update && apt-get install -y --no-install-recommends python3 redis-server
 COPY packages /packages
 COPY shop.py settings.py /shop/

@@ -161,7 +161,7 @@ export class Programs {
     yield* this.#pause(client);
     yield* this.#checkChildren(client, id, children.slice(0, 2), Infinity);
     yield* this.#addPage(client, { id, number: 1 }, children.slice(2));
-    for (let hasSaved = false; !hasSaved; ) {
+    for (let hasSaved = false; !hasSaved;) {
       yield* this.#pause(client);
       const { pages, open } = yield* this.#callBatch(client, { id });
       client.expect(pages === 2, "batch-age", `its unsaved record has ${pages} pages`);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteBudget } from "../../../runtime/byte-budget.ts";
 
@@ -79,7 +79,7 @@ describe("a byte budget", () => {
   test("lets any number of partial uploads finish, using at most one upload over budget", async () => {
     const chunks = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(fc.array(chunks, { maxLength: 30 }), async (uploads) => {
+      fc.property(fc.array(chunks, { maxLength: 30 }), async (uploads) => {
         const budget = new ByteBudget(100);
         await Promise.all(
           uploads.map(async (sizes) => {

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { nextCronEpochMs, validateCronRule } from "../../../runtime/calendar.ts";
 
@@ -59,7 +59,7 @@ test("a schedule with a step in the hour that DST repeats goes on through both",
   ]);
 });
 
-test("around a DST change, the next cron time is the same from any moment before it", () => {
+test("around a DST change, the next cron time is the same from any moment before it", async () => {
   const changes = fc.constantFrom(
     ["Europe/Berlin", "2027-03-28T01:00Z"],
     ["Europe/Berlin", "2027-10-31T01:00Z"],
@@ -81,7 +81,7 @@ test("around a DST change, the next cron time is the same from any moment before
       expect(nextCronEpochMs(rule, fromMs + ((nextMs - fromMs) * part) / 100)).toBe(nextMs);
     },
   );
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
 test("each example of the cron dialect in the docs first comes at the time shown", () => {

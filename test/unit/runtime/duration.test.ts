@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatDuration, maxDurationMs, parseDuration } from "../../../runtime/duration.ts";
 
@@ -68,8 +68,8 @@ describe("formatDuration", () => {
     expect(formatDuration(durationMs)).toBe(text);
   });
 
-  test("round-trips through parseDuration", () => {
-    fc.assert(
+  test("round-trips through parseDuration", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: maxDurationMs }), (durationMs) => {
         expect(valueOf(formatDuration(durationMs))).toBe(durationMs);
       }),

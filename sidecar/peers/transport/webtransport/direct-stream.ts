@@ -116,7 +116,7 @@ export class DirectStream implements ByteStream {
 
   /** Queues a copy, because even a tiny view would pin its whole slab while the peer stalls. */
   #queueCopy(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       let last = this.#queue.at(-1);
       if (last === undefined || this.#freeBytes === 0) {
         const empty = new Uint8Array(blockBytes).subarray(0, 0);

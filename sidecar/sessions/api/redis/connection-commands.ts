@@ -96,7 +96,7 @@ function hello([version, ...options]: readonly Buffer[], client: Client): Reply 
     return { error: "ERR Protocol version is not an integer or out of range" };
   }
   if (protocol !== 2n && protocol !== 3n) return { error: "NOPROTO unsupported protocol version" };
-  for (let at = 0; at < options.length; ) {
+  for (let at = 0; at < options.length;) {
     const option = options[at];
     const word = wordOf(option);
     at += word === "AUTH" ? 3 : word === "SETNAME" ? 2 : Infinity;

@@ -20,8 +20,9 @@ export type LuaValue = undefined | null | boolean | number | string | Map<LuaVal
 /** Answers the calls of the function `host`. */
 export type LuaHost = (args: readonly LuaValue[]) => LuaValue;
 
-/** The memory of Lua itself is fixed by the WebAssembly, at 16 MiB. */
 const luaLimits = {
+  /** The WebAssembly fixes it, beside a stack of 4 MiB. */
+  heapMiB: 16,
   steps: 1_000_000,
   cpuMs: 250,
   /** Of all that Lua passes to the host in one run. Each value counts 64 bytes more. */
@@ -32,9 +33,8 @@ const luaLimits = {
 type CFunction = (...args: number[]) => number;
 type CName =
   | "__wasm_call_ctors"
-  | `emscripten_stack_${"init" | "get_end"}`
-  | "stackSave"
-  | "stackRestore"
+  | `emscripten_stack_${"init" | "get_end" | "get_current"}`
+  | "_emscripten_stack_restore"
   | "setThrew"
   | "malloc"
   | "free"
@@ -98,7 +98,7 @@ export class Lua {
     if (c.lua_pcall(state, 1, 1, 0) !== 0) throw new Error("the Lua prelude has failed");
     const stop = () => exceeded(`${luaLimits.steps} steps`);
     c.lua_sethook(state, this.#pointerTo(stop, [2, 0x7f, 0x7f, 0]), countMask, luaLimits.steps);
-    this.#stackPointer = c.stackSave();
+    this.#stackPointer = c.emscripten_stack_get_current();
     const heapEnd = this.#stackPointer + startHeapBytes;
     this.#snapshot = [
       [Buffer.from(this.#memory.subarray(0, c.emscripten_stack_get_end())), 0],
@@ -133,7 +133,7 @@ export class Lua {
 
   #call(args: readonly LuaValue[]): LuaValue {
     for (const [bytes, at] of this.#snapshot) this.#memory.set(bytes, at);
-    this.#c.stackRestore(this.#stackPointer);
+    this.#c._emscripten_stack_restore(this.#stackPointer);
     this.#passedBytes = 0;
     for (const arg of args) this.#push(arg, 0);
     if (this.#c.lua_pcall(this.#state, args.length, 1, 0) !== 0) exceeded("the stack");
@@ -142,20 +142,18 @@ export class Lua {
 
   #instantiate(): Exports {
     const env: Record<string | symbol, CFunction> = {
-      emscripten_resize_heap: () => exceeded(`${this.#memory.length / 1_048_576} MiB of memory`),
-      emscripten_memcpy_js: (to, from, bytes) =>
-        this.#memory.copy(this.#memory, to, from, from + bytes),
+      emscripten_resize_heap: () => exceeded(`${luaLimits.heapMiB} MiB of memory`),
       // These two are `longjmp` and `setjmp`, by which Lua raises and catches its errors.
       _emscripten_throw_longjmp: () => {
         throw longJump;
       },
       invoke_vii: (pointer, first, second) => {
-        const stackPointer = this.#c.stackSave();
+        const stackPointer = this.#c.emscripten_stack_get_current();
         try {
           return this.#c.__indirect_function_table.get(pointer)(first, second);
         } catch (error) {
           if (error !== longJump) throw error;
-          this.#c.stackRestore(stackPointer);
+          this.#c._emscripten_stack_restore(stackPointer);
           return this.#c.setThrew(1, 0);
         }
       },

@@ -145,7 +145,7 @@ export class KeySet {
   /** Deletes the `most` oldest keys of a tenant, or without a tag those of all. */
   deleteOldest(tenantTag: number | undefined, most: number): void {
     let left = Math.min(most, tenantTag === undefined ? this.#size : this.countOf(tenantTag));
-    for (let block = this.#byAge.peek(); block !== undefined && left > 0; ) {
+    for (let block = this.#byAge.peek(); block !== undefined && left > 0;) {
       const { newer, size } = block;
       const indexes: number[] = [];
       for (let index = 0; index < size && indexes.length < left; index++) {
@@ -160,7 +160,7 @@ export class KeySet {
   }
 
   expire(maxAgeMs: number, nowMs: number): void {
-    for (let it = this.#byAge.peek(); it && it.newestAtMs + maxAgeMs <= nowMs; ) {
+    for (let it = this.#byAge.peek(); it && it.newestAtMs + maxAgeMs <= nowMs;) {
       this.#remove(it, [...Array(it.size).keys()]);
       it = this.#byAge.peek();
     }

@@ -6,7 +6,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema, ValueSchema } from "@bufbuild/protobuf/wkt";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { countValues, jsonExcess } from "../../../../runtime/pure/value-count.ts";
 import { WireLayouts } from "../../../../runtime/pure/wire-layout.ts";
@@ -72,7 +72,7 @@ describe("counting protobuf values", () => {
     expect(count(bytes).excess).toBeDefined();
   });
 
-  test("any accepted input decodes with protobuf-es, with no uncounted values", () => {
+  test("any accepted input decodes with protobuf-es, with no uncounted values", async () => {
     const tag = fc.tuple(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 0, max: 5 }));
     const piece = fc.oneof(
       tag.map(([number, wireType]) => [(number << 3) | wireType]),
@@ -84,7 +84,7 @@ describe("counting protobuf values", () => {
       if (excess !== undefined) return true;
       return (Reflect.get(fromBinary(tree, bytes), "more") as unknown[]).length < values;
     });
-    fc.assert(hidesNothing, { numRuns: 20_000 });
+    await fc.assert(hidesNothing, { numRuns: 20_000 });
   });
 });
 
@@ -95,8 +95,8 @@ const valuesOf = (json: unknown): number =>
 const depthOf = (json: unknown): number =>
   typeof json === "object" && json !== null ? 1 + Math.max(0, ...partsOf(json).map(depthOf)) : 0;
 
-test("JSON values are counted as jq counts them, and the same as a google.protobuf.Value", () => {
-  fc.assert(
+test("JSON values are counted as jq counts them, and the same as a google.protobuf.Value", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 5 }), fc.nat(2), (value, indent) => {
       const json = Buffer.from(JSON.stringify(value, undefined, indent));
       const binary = toBinary(ValueSchema, fromJson(ValueSchema, value as never));

@@ -15,7 +15,7 @@ import {
   FieldDescriptorProto_Type as Type,
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { WorkContract } from "../../../../sidecar/contract/work-contract.ts";
 import { compareContracts } from "../../../../sidecar/contract/contract-difference.ts";
@@ -94,8 +94,8 @@ test("a descriptor set that does not match the contract hash is reported as unve
   });
 });
 
-test("compareContracts never throws, whatever descriptor set a peer sends", () => {
-  fc.assert(
+test("compareContracts never throws, whatever descriptor set a peer sends", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (descriptorSet) => {
       const result = compareContracts(base, { ...base, descriptorSet });
       expect(result.isVerified).toBe(false);
@@ -169,9 +169,9 @@ test("compareContracts gives up after 100,000 pairs of fields", () => {
   expect(compareContracts(demand, capability)).toEqual({ difference, isVerified: true });
 });
 
-test("a message round-trips intact through a peer with a compatible contract", () => {
+test("a message round-trips intact through a peer with a compatible contract", async () => {
   let fitting = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(someFields, someFields, (ours, theirs) => {
       const demand = orderOf(ours);
       const capability = orderOf(theirs);

@@ -12,7 +12,7 @@ import {
 } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   createPayloadCodec,
@@ -171,7 +171,7 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
     toJson(schema, fromBinary(schema, binary), { registry });
   const runs = { numRuns: 500 };
 
-  test("is converted as protobuf-es converts it, with its extensions and each Any", () => {
+  test("is converted as protobuf-es converts it, with its extensions and each Any", async () => {
     const property = fc.property(messages, fc.nat(1), (json, indent) => {
       const ours = binaryOf(codec, JSON.stringify(json, undefined, indent));
       const theirs = theirBinary(json);
@@ -179,10 +179,10 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
       expect(jsonOf(codec, theirs)).toEqual(theirJson(theirs));
       expect(codec.digest(ours)).toBe(codec.digest(theirs));
     });
-    fc.assert(property, runs);
+    await fc.assert(property, runs);
   });
 
-  test("can be concatenated with another, and the two are read as one merged message", () => {
+  test("can be concatenated with another, and the two are read as one merged message", async () => {
     const property = fc.property(messages, messages, (first, second) => {
       // Two different Any may merge into the type of one and the bytes of the other.
       fc.pre(![first, second].every((json) => JSON.stringify(json).includes("@type")));
@@ -191,19 +191,19 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
       expect(jsonOf(codec, binary)).toEqual(theirJson(binary));
       expect(codec.digest(binary)).toBe(codec.digest(toBinary(schema, fromBinary(schema, binary))));
     });
-    fc.assert(property, runs);
+    await fc.assert(property, runs);
   });
 
-  test("has the same digest as another only if they are equal", () => {
+  test("has the same digest as another only if they are equal", async () => {
     const property = fc.property(messages, messages, (first, second) => {
       const a = binaryOf(codec, first);
       const b = binaryOf(codec, second);
       if (codec.digest(a) === codec.digest(b)) expect(theirJson(a)).toEqual(theirJson(b));
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
-  test("with one byte changed is refused, or decodes as it does in protobuf-es", () => {
+  test("with one byte changed is refused, or decodes as it does in protobuf-es", async () => {
     const changed = (bytes: Uint8Array, at: number, byte: number) =>
       bytes.map((it, index) => (index === at % bytes.length ? byte : it));
     const property = fc.property(messages, fc.nat(), fc.nat(127), (json, at, byte) => {
@@ -213,7 +213,7 @@ describe.each(["t.All", "old.Open"])("every message of %s", (name) => {
       const encoded = codec.encodeJsonText(text);
       if (encoded.ok) expect(() => JSON.parse(text.toString())).not.toThrow();
     });
-    fc.assert(property, runs);
+    await fc.assert(property, runs);
   });
 });
 

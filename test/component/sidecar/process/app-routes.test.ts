@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { LightMyRequestResponse } from "fastify";
 import { describe, expect, test } from "vitest";
 import { apiFixture } from "../api-fixture.ts";
@@ -158,7 +158,7 @@ test("no body, header or path causes a 5xx, and every refusal has a problem body
   const id = await node.add();
   const fuzzed = routes.filter(([, url]) => !/presence|openapi/.test(url));
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(...fuzzed),
       headers,
       body,

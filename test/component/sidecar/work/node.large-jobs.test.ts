@@ -7,7 +7,7 @@ const mib = 1_048_576;
 /** An `Ask` or `Answer` with a body of so many bytes. */
 function message(bodyBytes: number): Uint8Array {
   const length: number[] = [];
-  for (let rest = bodyBytes; length.push(rest > 127 ? (rest & 127) | 128 : rest), rest > 127; )
+  for (let rest = bodyBytes; length.push(rest > 127 ? (rest & 127) | 128 : rest), rest > 127;)
     rest >>>= 7;
   const bytes = new Uint8Array(1 + length.length + bodyBytes);
   bytes.set([0x0a, ...length]);

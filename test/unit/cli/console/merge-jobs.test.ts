@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   type ListPosition,
@@ -52,7 +52,7 @@ function readAll(
   between: (pageCount: number, position: ListPosition) => void = () => {},
 ): number[][] {
   const pages: number[][] = [];
-  for (let from: ListPosition | undefined = listStart; from !== undefined; ) {
+  for (let from: ListPosition | undefined = listStart; from !== undefined;) {
     const { cursors } = from;
     const responses = Object.entries(pods).map(([id, all]) =>
       pageOf(id, all, cursors.get(id), sizes),
@@ -94,8 +94,8 @@ function expectEachOnceInOrder(pages: number[][], jobs: readonly Job[]): void {
   expect(listed.map((id) => jobs[id]?.createdAtMs)).toEqual(matching.map((it) => it.createdAtMs));
 }
 
-test("each job is listed once and in order, also if pods stop early or two have it", () => {
-  fc.assert(
+test("each job is listed once and in order, also if pods stop early or two have it", async () => {
+  await fc.assert(
     fc.property(placedJobs, sizes, (jobs, size) => {
       const pages = readAll(podsOf(jobs), size);
       expectEachOnceInOrder(pages, jobs);
@@ -104,8 +104,8 @@ test("each job is listed once and in order, also if pods stop early or two have 
   );
 });
 
-test("a pod that restarts and forgets its cursor repeats nothing", () => {
-  fc.assert(
+test("a pod that restarts and forgets its cursor repeats nothing", async () => {
+  await fc.assert(
     fc.property(placedJobs, sizes, fc.nat(5), (jobs, size, restartsAfter) => {
       const pages = readAll(podsOf(jobs), size, (pageCount, { cursors }) => {
         if (pageCount === restartsAfter) (cursors as Map<string, string>).delete("a");
@@ -115,9 +115,9 @@ test("a pod that restarts and forgets its cursor repeats nothing", () => {
   );
 });
 
-test("a queue that gets another primary between two pages is neither skipped nor doubled", () => {
+test("a queue that gets another primary between two pages is neither skipped nor doubled", async () => {
   const failover = fc.record({ afterPage: fc.nat(5), shiftMs: fc.nat(3), isGone: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(placedJobs, sizes, failover, (all, size, { afterPage, shiftMs, isGone }) => {
       const jobs = all.map((it) => ({ ...it, pods: it.pods.slice(0, 1) }));
       const pods = podsOf(jobs);

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { payloadText } from "../../../../cli/console/payload-text.ts";
 
 const json = (text: string): string => payloadText({ encoding: "json", text, isTruncated: false });
 
-test("JSON is indented as JSON.stringify would", () => {
-  fc.assert(
+test("JSON is indented as JSON.stringify would", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
       expect(json(JSON.stringify(value))).toBe(JSON.stringify(value, undefined, 2));
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ApiError, type WatchEvent } from "../../../../operator/kubernetes/index.ts";
 import { maxLineBytes, WatchLines } from "../../../../operator/kubernetes/watch-lines.ts";
@@ -24,9 +24,9 @@ function thrown(text: string): unknown {
 }
 
 describe("the lines of a watch stream", () => {
-  it("give the same events however the bytes are split", () => {
+  it("give the same events however the bytes are split", async () => {
     const text = Buffer.from(["ä", "b", "日本"].map(added).join(""));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(text.length)), (cuts) => {
         const events: WatchEvent<Widget>[] = [];
         const lines = new WatchLines<Widget>(widgets, (event) => events.push(event));

@@ -1,8 +1,8 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DelayQueue, type DelayQueueMember } from "../../../../operator/reconcile/delay-queue.ts";
 
-test("a delay queue returns ready members in rank order, like a sorted list", () => {
+test("a delay queue returns ready members in rank order, like a sorted list", async () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "remove", "take"),
     which: fc.nat({ max: 9 }),
@@ -10,7 +10,7 @@ test("a delay queue returns ready members in rank order, like a sorted list", ()
     rank: fc.nat({ max: 1_000_000 }),
     passMs: fc.nat({ max: 20 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: "max" }), (steps) => {
       const line = new DelayQueue<DelayQueueMember>();
       const members = Array.from({ length: 10 }, () => ({ readyAtMs: 0, rank: 0, heapIndex: -1 }));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type MissingPod, MissingSidecars } from "../../../../operator/reconcile/index.ts";
 import { missingLimits } from "../../../../operator/reconcile/missing-sidecars.ts";
@@ -96,10 +96,10 @@ describe("the limits on reports of missing sidecars", () => {
   });
 });
 
-test("a pod is never reported twice within an hour, and counts are exact, for any scans", () => {
+test("a pod is never reported twice within an hour, and counts are exact, for any scans", async () => {
   const uids = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"));
   const looks = fc.array(fc.record({ uids, afterMs: fc.nat({ max: 2 * hourMs }) }));
-  fc.assert(
+  await fc.assert(
     fc.property(looks, (all) => {
       const missing = new MissingSidecars(true);
       const toldAtMs = new Map<string, number>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   deepEqual,
@@ -140,7 +140,7 @@ describe("the status schedule with many objects", () => {
     expect(due).toHaveLength(50);
   });
 
-  test("matches a reference model for any inputs", () => {
+  test("matches a reference model for any inputs", async () => {
     const key = fc.constantFrom(..."abcdef");
     const counted = fc
       .record({ ready: fc.nat({ max: 4 }), ok: fc.boolean() })
@@ -152,7 +152,7 @@ describe("the status schedule with many objects", () => {
       limit: fc.nat({ max: 3 }),
       passMs: fc.oneof(fc.constant(0), fc.nat({ max: 2_000 }), fc.nat({ max: 40_000 })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 150, size: "max" }), (steps) => {
         const schedule = new StatusSchedule<Counted>({ countsPerSecond: 2 });
         const plain = new ReferenceStatusSchedule<Counted>(2);
@@ -212,7 +212,7 @@ describe("the status schedule with many objects", () => {
     expect((user + system) / 1_000).toBeLessThan(1_000);
   });
 
-  test("eventually writes the last desired status of each object", () => {
+  test("eventually writes the last desired status of each object", async () => {
     const change = fc.record({
       key: fc.constantFrom("a", "b", "c"),
       ready: fc.integer({ min: 0, max: 4 }),
@@ -220,7 +220,7 @@ describe("the status schedule with many objects", () => {
       passMs: fc.integer({ min: 0, max: 20_000 }),
       fails: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 60, size: "max" }), (changes) => {
         const schedule = new StatusSchedule<Counted>({ countsPerSecond: 2 });
         const stands = new Map<string, Counted>();

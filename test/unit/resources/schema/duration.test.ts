@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { durationMs, quantityBytes } from "../../../../resources/index.ts";
 import { formatDuration, parseDuration } from "../../../../runtime/index.ts";
 
@@ -20,8 +20,8 @@ test.each(["", "5", "5 s", "-5s", "s", "5d", "1e3s", "5s ", "1h1h1h1h1h"])(
   },
 );
 
-test("a duration parses to the same value in a manifest and in the sidecar", () => {
-  fc.assert(
+test("a duration parses to the same value in a manifest and in the sidecar", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 30 * 24 * 3_600_000 }), (ms) => {
       const text = formatDuration(ms);
       expect([durationMs(text), parseDuration(text)]).toEqual([ms, { ok: true, valueMs: ms }]);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   certificateUri,
@@ -10,8 +10,8 @@ const name = { clusterId: "c.x", namespace: "shop", nodeId: "Node-1.a" };
 const uri = "spiffe://c.x/ns/shop/node/Node-1.a";
 
 describe("certificateUri", () => {
-  it("round-trips through parseCertificateUri", () => {
-    fc.assert(
+  it("round-trips through parseCertificateUri", async () => {
+    await fc.assert(
       fc.property(
         fc.stringMatching(/^[-a-z0-9.]{1,63}$/),
         fc.stringMatching(/^[-a-z0-9]{1,63}$/),

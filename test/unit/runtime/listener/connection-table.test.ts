@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ConnectionTable } from "../../../../runtime/listener/connection-table.ts";
 
@@ -67,13 +67,13 @@ test.each([
   expect(table.add("new", one, own)).toBe(together ? "one" : "honest 1");
 });
 
-test("for any inputs, the limit holds and an address within its share loses no connection", () => {
+test("for any inputs, the limit holds and an address within its share loses no connection", async () => {
   const step = fc.record({
     does: fc.constantFrom("opens", "opens", "opens", "uses", "ends"),
     address: fc.constantFrom("A", "B", "C"),
     at: fc.nat(5),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const table = new ConnectionTable<string>(max);
       const held = new Map<string, string[]>([

@@ -8,7 +8,7 @@ import {
   ScalarType,
   toBinary,
 } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import * as appSessions from "../../../../proto/gen/codecs/app-sessions.ts";
 import * as appWork from "../../../../proto/gen/codecs/app-work.ts";
@@ -108,8 +108,8 @@ test("every codec of buf.gen.yaml is compared with protobuf-es", () => {
 describe.each(compiled)("$typeName", ({ schema, codec }) => {
   const message = initOf(schema).map((it) => create(schema, it));
 
-  test("is encoded and decoded exactly as by protobuf-es", () => {
-    fc.assert(
+  test("is encoded and decoded exactly as by protobuf-es", async () => {
+    await fc.assert(
       fc.property(message, (it) => {
         const bytes = toBinary(schema, it);
         const decoded = codec.decode(bytes);
@@ -124,9 +124,9 @@ describe.each(compiled)("$typeName", ({ schema, codec }) => {
     );
   });
 
-  test("is refused if it is damaged, or read as a valid message", () => {
+  test("is refused if it is damaged, or read as a valid message", async () => {
     const damages = fc.array(fc.tuple(fc.nat(300), fc.nat(255)), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(message, damages, (it, changes) => {
         const bytes = toBinary(schema, it);
         for (const [at, byte] of changes) bytes[at % bytes.length] = byte;

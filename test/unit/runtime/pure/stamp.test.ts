@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareStamps, noStamp, stampAfter, stampMs } from "../../../../runtime/pure/stamp.ts";
 
 const times = fc.integer({ min: 1, max: 2 ** 47 });
 
-test("a version follows the clock and is later than the previous one, even if the clock goes back", () => {
-  fc.assert(
+test("a version follows the clock and is later than the previous one, even if the clock goes back", async () => {
+  await fc.assert(
     fc.property(fc.array(times, { minLength: 1, maxLength: 30 }), (clock) => {
       let last = noStamp;
       for (const nowMs of clock) {

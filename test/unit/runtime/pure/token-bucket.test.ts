@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TokenBucket } from "../../../../runtime/pure/token-bucket.ts";
 
@@ -27,9 +27,9 @@ test("tokens can be reserved ahead, in order, up to the caller's maximum wait", 
   ]);
 });
 
-test("a token bucket never grants more than burst plus rate in one second", () => {
+test("a token bucket never grants more than burst plus rate in one second", async () => {
   const gaps = fc.array(fc.nat({ max: 300 }), { maxLength: 200, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(
       gaps,
       fc.integer({ min: 1, max: 50 }),

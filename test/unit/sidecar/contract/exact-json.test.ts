@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatExactJson, parseExactJson } from "../../../../sidecar/contract/exact-json.ts";
 
@@ -9,7 +9,7 @@ test("exact JSON round-trips large integers without losing digits", () => {
   expect(formatExactJson(parseExactJson(text))).toBe(text);
 });
 
-test("parseExactJson matches JSON.parse, except for large integers", () => {
+test("parseExactJson matches JSON.parse, except for large integers", async () => {
   const numbers = fc
     .tuple(fc.bigInt(), fc.constantFrom("", ".5", "e2", "E-3", ".25e+1"))
     .map(([whole, rest]) => `${whole}${rest}`);
@@ -32,7 +32,7 @@ test("parseExactJson matches JSON.parse, except for large integers", () => {
     JSON.parse(
       JSON.stringify(value, (_, it: unknown) => (typeof it === "bigint" ? Number(it) : it)),
     );
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       expect(rounded(parseExactJson(text))).toEqual(rounded(JSON.parse(text)));
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { createJsonCodec } from "../../../../sidecar/contract/json-payload.ts";
 import { scanJson } from "../../../../sidecar/contract/json-scan.ts";
@@ -26,7 +26,7 @@ function agrees(text: string): boolean {
 }
 
 describe("a payload of a JSON contract", () => {
-  test("is accepted exactly when JSON.parse accepts it", () => {
+  test("is accepted exactly when JSON.parse accepts it", async () => {
     const junk = fc.constantFrom(...'"\\{}[],:0-.eux \n\u0001\ufeffé', "\\u12", "\\ud800", "");
     const damaged = fc
       .tuple(
@@ -43,7 +43,7 @@ describe("a payload of a JSON contract", () => {
       .tuple(fc.jsonValue({ maxDepth: 3 }), fc.constantFrom(" ", "\t", "\r", "\f", "\u00a0"))
       .map(([value, space]) => JSON.stringify(value).replace(/[[\]{},:]/g, `${space}$&${space}`));
     const examples = ["", " ", '"\\x"', '{"\\u12":1}', '{"\\ud800":1}', "01", "NaN", "1 2"];
-    fc.assert(fc.property(fc.oneof(damaged, damaged, spaced), agrees), {
+    await fc.assert(fc.property(fc.oneof(damaged, damaged, spaced), agrees), {
       numRuns: 3_000,
       examples: examples.map((it) => [it]),
     });

@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   formatLosslessJson,
@@ -56,10 +56,10 @@ test.each([
   expect(parse(text)).toEqual(JSON.parse(text));
 });
 
-test("every number that JavaScript has written is read", () => {
+test("every number that JavaScript has written is read", async () => {
   const numbers = fc.oneof(
     fc.double({ noNaN: true, noDefaultInfinity: true }),
     fc.bigInt({ min: 0n, max: 2n ** 70n }).map(Number),
   );
-  fc.assert(fc.property(numbers, (it) => parse(JSON.stringify(it)) === it));
+  await fc.assert(fc.property(numbers, (it) => parse(JSON.stringify(it)) === it));
 });

@@ -1,6 +1,6 @@
 import { createHmac } from "node:crypto";
 import { create, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   AnnouncementSchema,
@@ -112,8 +112,8 @@ describe("signed announcements with random input", () => {
   const intake = (): AnnouncementIntake =>
     new AnnouncementIntake({ nodeId: "a", incarnation: 1, replayWindowMs: 60_000 });
 
-  test("random bytes are refused without throwing", () => {
-    fc.assert(
+  test("random bytes are refused without throwing", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 1_300 }), (bytes) => {
         expect(verifyAnnouncement(bytes, key).ok).toBe(false);
       }),
@@ -121,10 +121,10 @@ describe("signed announcements with random input", () => {
     );
   });
 
-  test("a packet with changed, removed or added bytes is refused or decodes the same", () => {
+  test("a packet with changed, removed or added bytes is refused or decodes the same", async () => {
     const original = verifyAnnouncement(packet, key);
     const edit = fc.tuple(fc.constantFrom("set", "cut", "add"), fc.nat(), fc.nat({ max: 255 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(edit, { minLength: 1, maxLength: 4 }), (edits) => {
         const bytes = [...packet];
         for (const [kind, at, byte] of edits) {
@@ -139,7 +139,7 @@ describe("signed announcements with random input", () => {
     );
   });
 
-  test("a signed announcement with any fields is accepted or refused without throwing", () => {
+  test("a signed announcement with any fields is accepted or refused without throwing", async () => {
     const names = fc.string({ maxLength: 80 });
     const u64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
     const u32 = fc.nat({ max: 0xffff_ffff });
@@ -157,7 +157,7 @@ describe("signed announcements with random input", () => {
       packetIndex: u32,
       packetCount: u32,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (any) => {
         const opened = verifyAnnouncement(signAnnouncement(announcement(any), key), key);
         if (!opened.ok) return;
@@ -169,8 +169,8 @@ describe("signed announcements with random input", () => {
     );
   });
 
-  test("signing and verifying round-trips", () => {
-    fc.assert(
+  test("signing and verifying round-trips", async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), fc.string(), (sequence, name) => {
         const value = announcement({ sequence, demands: [demand(name)] });
         const opened = verifyAnnouncement(signAnnouncement(value, key), key);

@@ -1,5 +1,5 @@
 /** Random histories of one queue with one worker, for properties that are checked from outside. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { recordCodec } from "../../../../proto/gen/codecs/queues-queues.ts";
 import type { Delivery, Lease } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { nextCronEpochMs } from "../../../../runtime/calendar.ts";

@@ -114,7 +114,7 @@ function forward(
     const errorMessage = `an error occurred forwarding ${port} -> ${port}: error forwarding port ${port} to pod ${pod}: ${why}`;
     if (socket.readyState === socket.OPEN) socket.send(frame(1, Buffer.from(errorMessage)));
   });
-  target.on("data", (data) => {
+  target.on("data", (data: Buffer) => {
     socket.send(frame(0, data));
   });
   target.on("close", (hadError) => {

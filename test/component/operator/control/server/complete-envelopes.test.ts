@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import {
   joinUnread,
@@ -36,7 +36,7 @@ async function joined(bytes: Uint8Array, cuts: readonly number[]): Promise<Buffe
 test("messages are passed on complete, however the bytes were split", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: maxBytes }), { maxLength: 10 });
   await fc.assert(
-    fc.asyncProperty(messages, fc.array(fc.nat()), async (all, cuts) => {
+    fc.property(messages, fc.array(fc.nat()), async (all, cuts) => {
       const envelopes = all.map(envelope);
       const pieces = await joined(Buffer.concat(envelopes), cuts);
       expect(Buffer.concat(pieces)).toEqual(Buffer.concat(envelopes));

@@ -1,5 +1,11 @@
 import { once } from "node:events";
-import { connect, createServer, type Http2Server, type Http2Session } from "node:http2";
+import {
+  connect,
+  createServer,
+  type Http2Server,
+  type Http2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { ControlConnections } from "../../../../../operator/control/server/control-connections.ts";
@@ -19,7 +25,7 @@ async function rig() {
   const connections = new ControlConnections(server, { timers: time, log: silentLogger });
   const accepted: Http2Session[] = [];
   server.on("session", (session) => accepted.push(session));
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream.respond();
     stream.end(connections.addressOf(stream.session));
   });

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { WebhookServer } from "../../../../../operator/injection/webhook/index.ts";
 import {
@@ -80,7 +80,7 @@ test("any body gets a response, and the listener keeps serving", async () => {
     });
   const bodies = fc.oneof(fc.uint8Array({ maxLength: 200 }), mutated);
   await fc.assert(
-    fc.asyncProperty(bodies, async (body) => {
+    fc.property(bodies, async (body) => {
       expect([200, 400]).toContain((await rig.send(body)).status);
     }),
     { numRuns: 200 },

@@ -1,6 +1,6 @@
 /** A stream of numbers between the SDK and the server. Neither can encode a negative one. */
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import { createConnection } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -42,7 +42,7 @@ async function exchange(command: number, respond: (stream: ServerStream<number>)
     timers: new FakeTime(),
     budget: new ByteBudget(2 ** 30),
   };
-  const server = createServer().on("stream", (stream) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
     route.serve(
       stream.on("error", () => undefined),
       components as CallComponents,

@@ -67,7 +67,7 @@ describe("a session that pods share", () => {
     await rig.after(Promise.all([...over, ...live.map((id) => write(id, 600_000))]));
     const listed = async () => {
       const found: ListedSession[] = [];
-      for (let cursor: string | undefined; ; ) {
+      for (let cursor: string | undefined; ;) {
         const list = { tag: "ann", limit: 3, withValues: true, cursor };
         const page = await rig.after(rig.sessionsOf("web-1").list(list));
         if (!page.ok) return expect.fail(page.refusal.detail);

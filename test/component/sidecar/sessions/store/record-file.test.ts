@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { UnknownFormatError } from "../../../../../runtime/pure/unknown-format.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   partitionCount,
@@ -47,8 +47,8 @@ function openFile(folder: string, options = {}): RecordFile<unknown> {
   return file;
 }
 
-test("a record round-trips through encoding and decoding", () => {
-  fc.assert(
+test("a record round-trips through encoding and decoding", async () => {
+  await fc.assert(
     fc.property(records, (record) => {
       expect(decodeRecord(encodeRecord(record))).toEqual(record);
     }),
@@ -64,8 +64,8 @@ test("a record with the maximum version is rejected, since no write could supers
   }
 });
 
-test("arbitrary bytes never decode to an invalid record", () => {
-  fc.assert(
+test("arbitrary bytes never decode to an invalid record", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       if (bytes.length > 2) bytes[0] = 2;
       const record = decodeRecord(bytes);
@@ -76,9 +76,9 @@ test("arbitrary bytes never decode to an invalid record", () => {
   );
 });
 
-test("a file stores records and finds them by partition and tag, like a Map", () => {
+test("a file stores records and finds them by partition and tag, like a Map", async () => {
   const step = fc.tuple(keys, fc.option(records, { nil: undefined }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const file = openFile(temporaryFolder());
       const model = new Map<string, SessionRecord>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { counts, durations, rates } from "../../../../../cli/console/page/ticks.ts";
 
@@ -19,9 +19,9 @@ test.each([
   ).toBe(labels);
 });
 
-test("a few ticks cover every value", () => {
+test("a few ticks cover every value", async () => {
   const values = fc.double({ min: 0, max: 1e20, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(counts, rates, durations), values, (quantity, highest) => {
       const ticks = quantity.ticks(highest);
       expect(ticks.length).toBeLessThanOrEqual(6);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LineSplitter, maxLineLength } from "../../../../../cli/up/supervise/line-splitter.ts";
 
@@ -27,9 +27,9 @@ test.each([
   expect(split(text)).toEqual(lines);
 });
 
-test("chunk boundaries do not change the lines, even inside a character", () => {
+test("chunk boundaries do not change the lines, even inside a character", async () => {
   const text = fc.array(fc.constantFrom("a", "ä", "😀", "\n", " "), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.array(fc.nat(160), { maxLength: 8 }), (parts, cuts) => {
       expect(split(parts.join(""), cuts)).toEqual(split(parts.join("")));
     }),

@@ -1,5 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PeerDirectory } from "../../../../../operator/control/config/peer-directory.ts";
 import { controlLimits } from "../../../../../operator/control/control-limits.ts";
@@ -142,7 +142,7 @@ test("a namespace with many distinct peer sets is limited without affecting othe
   expect(told("other")).toBeGreaterThan(4_000);
 });
 
-test("a refreshed directory matches a naive search after any sequence of changes", () => {
+test("a refreshed directory matches a naive search after any sequence of changes", async () => {
   const pods = ["p", "q", "r"];
   const names = ["h", "i", "p"];
   const some = fc.subarray([0, 1, 2]);
@@ -152,7 +152,7 @@ test("a refreshed directory matches a naive search after any sequence of changes
     fc.constantFrom(...names, ...pods).map((gone) => ({ gone })),
     fc.constant("refresh" as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
       const directory = new PeerDirectory();
       const hosts = new Map<string, readonly number[]>();

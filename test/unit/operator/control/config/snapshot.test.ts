@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   difference,
@@ -14,16 +14,16 @@ const part = fc
   .map(({ key, digest }): Part<string> => ({ key, digest, value: `${key}=${digest}` }));
 const parts = fc.uniqueArray(part, { selector: (it) => it.key });
 
-test("the digest does not depend on the order of the parts", () => {
-  fc.assert(
+test("the digest does not depend on the order of the parts", async () => {
+  await fc.assert(
     fc.property(parts, (all) => {
       expect(snapshotOf(all.toReversed()).digest).toBe(snapshotOf(all).digest);
     }),
   );
 });
 
-test("two sets share a digest only when they are the same", () => {
-  fc.assert(
+test("two sets share a digest only when they are the same", async () => {
+  await fc.assert(
     fc.property(parts, parts, (one, other) => {
       const text = (all: readonly Part<string>[]) =>
         all
@@ -36,8 +36,8 @@ test("two sets share a digest only when they are the same", () => {
   );
 });
 
-test("applying a delta to its base gives the target snapshot", () => {
-  fc.assert(
+test("applying a delta to its base gives the target snapshot", async () => {
+  await fc.assert(
     fc.property(fc.option(parts, { nil: undefined }), parts, (before, after) => {
       const from = before === undefined ? undefined : snapshotOf(before);
       const { changed, removed } = difference(from, snapshotOf(after));

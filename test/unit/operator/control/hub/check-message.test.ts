@@ -4,7 +4,7 @@
  * pod.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   frontReport,
@@ -135,8 +135,8 @@ const report: fc.Arbitrary<ReportInit> = fc
     multicast: { finding: MulticastFinding.SOME_HEARD, ...multicast },
   }));
 
-test("every status is writable, whatever numbers a sidecar reports", () => {
-  fc.assert(
+test("every status is writable, whatever numbers a sidecar reports", async () => {
+  await fc.assert(
     fc.property(report, (value) => {
       expectWritable(statusesOf(value, 1));
     }),

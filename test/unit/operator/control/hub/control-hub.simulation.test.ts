@@ -3,7 +3,7 @@
  * cuts streams at any message, restarts operators, delivers messages of closed streams, and
  * advances time. After a quiet period, each sidecar's state is compared with the desired state.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ResponseKind } from "../../../../../operator/control/hub/attachment.ts";
 import type { Version } from "../../../../../proto/gen/spillway/control/v1/control_pb.ts";
@@ -263,8 +263,8 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.nat({ max: 5_000 }).map((ms) => (w: World) => w.rig.elapse(ms)) },
 );
 
-test("sidecars converge on the same configuration after a reconnect at any step", () => {
-  fc.assert(
+test("sidecars converge on the same configuration after a reconnect at any step", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const world = new World();
       for (const take of steps) take(world);

@@ -1,5 +1,5 @@
 /** Checks the hub's responses against the sidecar's code that receives them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { DesiredDemand } from "../../../../../operator/control/index.ts";
 import { ConfigCache } from "../../../../../sidecar/control/protocol/config-cache.ts";
@@ -73,7 +73,7 @@ test("a descriptor set that stays in use is not sent again", () => {
   expect(pair.read()).toEqual(["configDelta"]);
 });
 
-test("every contract has its descriptor set, in any order of assignments and reads", () => {
+test("every contract has its descriptor set, in any order of assignments and reads", async () => {
   const contracts = fc.array(fc.constantFrom("a", "b", "c", undefined), { maxLength: 3 });
   const step = fc.oneof(
     contracts.map((chosen) => (pair: Pair) => {
@@ -85,7 +85,7 @@ test("every contract has its descriptor set, in any order of assignments and rea
       pair.reconnect();
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20, size: "max" }), (steps) => {
       const pair = new Pair();
       for (const take of steps) {

@@ -1,5 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { responseBytes, responseLabel } from "../../../../../operator/control/hub/response-size.ts";
 import type { ResponseKind } from "../../../../../operator/control/hub/attachment.ts";
@@ -32,8 +32,8 @@ const version = create(VersionSchema, { number: 3n, digest: new Uint8Array(32) }
 const key = fc.uint8Array({ maxLength: 40 });
 
 describe("the computed size of a response", () => {
-  test("equals the encoded size for a configuration delta, also when measured again", () => {
-    fc.assert(
+  test("equals the encoded size for a configuration delta, also when measured again", async () => {
+    await fc.assert(
       fc.property(resources, uids, key, (changed, removed, announcementKey) => {
         const value = create(ConfigDeltaSchema, {
           version,
@@ -48,8 +48,8 @@ describe("the computed size of a response", () => {
     );
   });
 
-  test("equals the encoded size for a peers delta", () => {
-    fc.assert(
+  test("equals the encoded size for a peers delta", async () => {
+    await fc.assert(
       fc.property(peers, uids, (all, removed) => {
         const value = create(PeersDeltaSchema, { base: version, version, peers: all, removed });
         const kind = { case: "peersDelta", value } as const;

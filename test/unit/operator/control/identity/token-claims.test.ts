@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseToken } from "../../../../../operator/control/identity/token-claims.ts";
 import { testPod, tokenOf } from "../control-rig.ts";
@@ -69,9 +69,9 @@ test.each([
   expect(parseToken(shown, nowMs)).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });
 
-test("arbitrary input is refused without an exception", () => {
+test("arbitrary input is refused without an exception", async () => {
   const claims = fc.json().map((json) => `a.${Buffer.from(json).toString("base64url")}.b`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.string(), claims), (shown) => {
       expect(parseToken(shown, nowMs).ok).toBe(false);
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Serialized, StringPool } from "../../../../../operator/controller/cache/serialized.ts";
 import { collectGarbage } from "../../../../support/collect-garbage.ts";
@@ -35,8 +35,8 @@ test("interning returns an equal string, however many came before it", () => {
   expect(pool.intern("shop/1")).toBe("shop/1");
 });
 
-test("a serialized value is read as it was written", () => {
-  fc.assert(
+test("a serialized value is read as it was written", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ stringUnit: "binary" }), (value) => {
       expect(JSON.stringify(Serialized.of(value).read())).toBe(JSON.stringify(value));
     }),

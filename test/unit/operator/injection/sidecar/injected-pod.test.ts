@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   at,
@@ -53,8 +53,8 @@ const pods = fc
   .map((pod) => JSON.parse(JSON.stringify(pod)) as Json);
 
 describe("injection", () => {
-  test("is idempotent for any pod", () => {
-    fc.assert(
+  test("is idempotent for any pod", async () => {
+    await fc.assert(
       fc.property(pods, (pod) => {
         const once = injectedPod(pod, settings);
         expect(injectionPatch(once, settings)).toEqual([]);
@@ -63,8 +63,8 @@ describe("injection", () => {
     );
   });
 
-  test("only adds to a pod, and removes nothing", () => {
-    fc.assert(
+  test("only adds to a pod, and removes nothing", async () => {
+    await fc.assert(
       fc.property(pods, (pod) => {
         expect(contains(injectedPod(pod, settings), pod)).toBe(true);
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   parseReview,
@@ -69,13 +69,13 @@ describe("an admission request", () => {
     expect(parseReview(bytesOf(podReview({}, pod)))).toMatchObject({ type: "pod" });
   });
 
-  test("of arbitrary bytes never makes the parser throw", () => {
-    fc.assert(
+  test("of arbitrary bytes never makes the parser throw", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (body) => {
         expect(parseReview(body).type).toBe("malformed");
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(fc.constantFrom("uid", "kind", "object"), fc.jsonValue()), (it) => {
         expect(["pod", "other", "malformed"]).toContain(parseReview(bytesOf(podReview(it))).type);
       }),

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { isNotNewer } from "../../../../../operator/kubernetes/core/object-store.ts";
 
 describe("resource versions", () => {
-  it("compare as numbers, of any size", () => {
+  it("compare as numbers, of any size", async () => {
     const version = fc.bigInt({ min: 1n, max: 2n ** 80n });
-    fc.assert(
+    await fc.assert(
       fc.property(version, version, (a, b) => {
         expect(isNotNewer(String(a), String(b))).toBe(a <= b);
       }),

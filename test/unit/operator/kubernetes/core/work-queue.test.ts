@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type QueueEffect,
@@ -49,7 +49,7 @@ describe("a work queue", () => {
     const begun = keysOf(queue.handle({ type: "add", key: "large/0" }, 0));
     for (let at = 1; at < 5; at++) queue.handle({ type: "add", key: `large/${String(at)}` }, 0);
     for (const key of ["small/a", "small/b"]) queue.handle({ type: "add", key }, 0);
-    for (let key = begun[0]; key !== undefined; ) {
+    for (let key = begun[0]; key !== undefined;) {
       const [next] = done(queue, key, settled, 1);
       if (next !== undefined) begun.push(next);
       key = next;
@@ -200,8 +200,8 @@ const step: fc.Arbitrary<Step> = fc.record({
 });
 
 describe("a work queue under any inputs", () => {
-  it("never runs a key twice at once, exceeds its concurrency or loses a key", () => {
-    fc.assert(
+  it("never runs a key twice at once, exceeds its concurrency or loses a key", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 200, size: "max" }),
         fc.integer({ min: 1, max: 3 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   initialState,
@@ -139,12 +139,12 @@ describe("the desired replica count", () => {
     expect(wish.desired).toBe(0);
   });
 
-  test("matches a reference model for any workload", () => {
+  test("matches a reference model for any workload", async () => {
     const step = fc.record({
       passMs: fc.integer({ min: 1, max: 40_000 }),
       jobs: fc.integer({ min: 0, max: 120 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => {
         let state = initialState(3, undefined, 0);
         let current = 3;

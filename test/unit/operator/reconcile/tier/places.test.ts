@@ -1,5 +1,5 @@
 /** Compares what the operator infers from pod placement with the owners that relief pods choose. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   domainsOf,
@@ -25,21 +25,21 @@ function ownersAt(places: Places): number[][] {
   return Array.from({ length: partitionCount }, (_, it) => ring.ownersOf(it).current.map(Number));
 }
 
-test("two members are said to share no partition exactly if they share none", () => {
+test("two members are said to share no partition exactly if they share none", async () => {
   const agree = fc.property(anyPlaces, (places) => {
     const share = ownersAt(places).some((owners) => owners.includes(0) && owners.includes(1));
     expect(shareNoPartition(places, [0, 1])).toBe(!share);
   });
-  fc.assert(agree);
+  await fc.assert(agree);
 });
 
-test("the estimate of the fullest member's share is never much too low", () => {
+test("the estimate of the fullest member's share is never much too low", async () => {
   const agree = fc.property(anyPlaces, (places) => {
     const owned = Map.groupBy(ownersAt(places).flat(), (it) => it);
     const fullest = Math.max(...[...owned.values()].map(({ length }) => length / partitionCount));
     expect(fullest).toBeLessThan((1.25 * 3) / effectiveMembers(places));
   });
-  fc.assert(agree);
+  await fc.assert(agree);
 });
 
 test.for([

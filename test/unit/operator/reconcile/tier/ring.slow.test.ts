@@ -156,7 +156,7 @@ describe("the places of relief pods", () => {
     const lettersOf = (places: Ring["places"], length: number) =>
       Array.from({ length }, (_, at) => places?.[at]?.at(-1) ?? "-").join("");
     const epochs: string[] = [];
-    for (let ring = from; epochs.length < 20; ) {
+    for (let ring = from; epochs.length < 20;) {
       const reliefPods = onNodes(ring, letters, (share * from.members) / ring.members);
       const next = nextRing(ring, { ...limits, reliefPods });
       if (next === ring) break;

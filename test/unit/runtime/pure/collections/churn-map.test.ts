@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ChurnMap } from "../../../../../runtime/pure/collections/churn-map.ts";
 
 describe("ChurnMap", () => {
-  test("behaves like a Map for any sets and deletes", () => {
+  test("behaves like a Map for any sets and deletes", async () => {
     const step = fc.record({ key: fc.nat(12), value: fc.nat(), remove: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const churn = new ChurnMap<number, number>();
         const map = new Map<number, number>();

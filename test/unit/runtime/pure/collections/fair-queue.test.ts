@@ -1,13 +1,13 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { FairQueue } from "../../../../../runtime/pure/collections/fair-queue.ts";
 
-test("a fair queue serves its keys round-robin, and each key in FIFO order", () => {
+test("a fair queue serves its keys round-robin, and each key in FIFO order", async () => {
   const steps = fc.array(fc.option(fc.constantFrom("a", "b", "c")), {
     maxLength: 300,
     size: "max",
   });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (each) => {
       const lines = new FairQueue<string>();
       // The plain definition: lines in the order of their turns.

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { IndexedHeap } from "../../../../../runtime/pure/collections/indexed-heap.ts";
 
@@ -7,13 +7,13 @@ interface Member {
   index: number;
 }
 
-test("an indexed heap matches a sorted list for any puts, moves and removals", () => {
+test("an indexed heap matches a sorted list for any puts, moves and removals", async () => {
   const step = fc.record({
     kind: fc.constantFrom("put", "move", "remove", "pop"),
     which: fc.nat(20),
     key: fc.integer({ min: 0, max: 50 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = new IndexedHeap<Member>({
         before: (left, right) => left.key < right.key,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SequenceMap } from "../../../../../runtime/pure/collections/sequence-map.ts";
 
@@ -13,8 +13,8 @@ const key = fc.oneof(
 );
 const step = fc.record({ what: fc.constantFrom("set", "delete", "get"), key });
 
-test("SequenceMap behaves like a Map", () => {
-  fc.assert(
+test("SequenceMap behaves like a Map", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
       const subject = new SequenceMap<Member>();
       const model = new Map<number, Member>();

@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SlabAllocator } from "../../../../../runtime/pure/collections/slab-allocator.ts";
 import { segmentBufferBytes } from "../../../../../sidecar/peers/transport/frames/wire-limits.ts";
 
 describe("SlabAllocator", () => {
-  test("returns copies that are independent of the source and of each other", () => {
+  test("returns copies that are independent of the source and of each other", async () => {
     const sizes = fc.array(fc.oneof(fc.nat(200), fc.constantFrom(1_023, 1_024, 1_025, 9_000)));
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, (each) => {
         const room = new SlabAllocator();
         const copies = each.map((size, index) => {

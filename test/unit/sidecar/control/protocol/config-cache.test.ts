@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type ConfigDelta,
@@ -139,12 +139,12 @@ describe("the cache of the operator's configuration", () => {
     expect(uids(held)).toEqual(["b"]);
   });
 
-  it("matches a model after any deltas, and is restored from its snapshot", () => {
+  it("matches a model after any deltas, and is restored from its snapshot", async () => {
     const step = fc.record({
       put: fc.array(fc.tuple(fc.constantFrom("a", "b", "c", "d"), fc.integer({ min: 1, max: 9 }))),
       removed: fc.array(fc.constantFrom("a", "b", "c", "d")),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
         const held = new ConfigCache();
         const model = new Map<string, number>();

@@ -1,9 +1,9 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeJson } from "../../../../../sidecar/http/bodies/json-bytes.ts";
 
-test("plain data is written as JSON.stringify writes it", () => {
-  fc.assert(
+test("plain data is written as JSON.stringify writes it", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       expect(encodeJson(value).toString()).toBe(JSON.stringify(value));
     }),

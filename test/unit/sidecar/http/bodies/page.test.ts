@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { paginate } from "../../../../../sidecar/http/bodies/page.ts";
 
 const itself = (entry: string): string => entry;
 
-test("pagination returns every remaining entry once, in order, despite changes between pages", () => {
+test("pagination returns every remaining entry once, in order, despite changes between pages", async () => {
   const strings = fc.uniqueArray(fc.string(), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       strings,
       fc.array(strings, { minLength: 1, maxLength: 9 }),

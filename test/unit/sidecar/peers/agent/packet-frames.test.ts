@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   packetFrame,
@@ -18,9 +18,9 @@ function reader() {
   return { engine, packets, signs: () => signs };
 }
 
-test("packet frames round-trip however the bytes are split", () => {
+test("packet frames round-trip however the bytes are split", async () => {
   const packet = fc.uint8Array({ minLength: 1, maxLength: 1_200 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(packet, { maxLength: 5 }),
       fc.integer({ min: 1, max: 700 }),
@@ -49,8 +49,8 @@ test("a frame of another type is skipped", () => {
   expect(packets).toEqual([]);
 });
 
-test("the packet reader never throws or delivers an oversized packet, for any input", () => {
-  fc.assert(
+test("the packet reader never throws or delivers an oversized packet, for any input", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 3_000 }), { maxLength: 5 }), (chunks) => {
       const { engine, packets } = reader();
       for (const chunk of chunks) engine.push(chunk);

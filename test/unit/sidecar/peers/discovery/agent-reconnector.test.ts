@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   AgentReconnector,
@@ -80,9 +80,9 @@ describe("the connection to the discovery agent", () => {
   });
 });
 
-test("at most one connection to the agent is open or opening, for any events", () => {
+test("at most one connection to the agent is open or opening, for any events", async () => {
   const input = fc.constantFrom("start", "opened", "heard", "ended", "stop", "time" as const);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(input, fc.nat(40_000)), { maxLength: 60 }), (steps) => {
       const engine = link();
       let nowMs = 0;

@@ -1,5 +1,5 @@
 import { toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { AnnouncementSchema } from "../../../../../proto/gen/spillway/discovery/v1/announcement_pb.ts";
 import {
@@ -79,10 +79,10 @@ describe("an announcement round", () => {
     expect(makePackets(announcedNode({ addresses }), [], 1)[0]?.addresses).toHaveLength(8);
   });
 
-  test("packs any demands without loss into well-filled packets of at most 1,200 bytes", () => {
+  test("packs any demands without loss into well-filled packets of at most 1,200 bytes", async () => {
     const name = fc.stringMatching(/^[a-z][-a-z0-9]{0,62}$/);
     const any = fc.array(fc.tuple(name, fc.nat({ max: 0xffff_ffff })), { maxLength: 120 });
-    fc.assert(
+    await fc.assert(
       fc.property(any, (list) => {
         const demands = list.map(([n, count]) => demand(n, { connectedWorkers: count }));
         const packets = makePackets(greatest, demands, 1);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   Dialler,
@@ -243,7 +243,7 @@ describe("idle connections", () => {
   });
 });
 
-test("dials are limited, one per node, and never to this or a connected node, for any events", () => {
+test("dials are limited, one per node, and never to this or a connected node, for any events", async () => {
   const nodeId = fc.constantFrom("a", "b", "c", "d", "e");
   const hosts = fc.uniqueArray(fc.constantFrom("h1", "h2", "h3"), { maxLength: 3 });
   const input: fc.Arbitrary<DiallerInput> = fc.oneof(
@@ -255,7 +255,7 @@ test("dials are limited, one per node, and never to this or a connected node, fo
     nodeId.map(closed),
   );
   const step = fc.tuple(input, fc.nat({ max: 3_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const engine = dialler({ maxConcurrentDials: 2, dialTimeoutMs: Infinity }, 0.7);
       const open = new Set<string>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type KnownNode,
@@ -119,13 +119,13 @@ describe("the grace period of the multicast measurement", () => {
   });
 });
 
-test("heard nodes never exceed known nodes, and each finding matches its counts", () => {
+test("heard nodes never exceed known nodes, and each finding matches its counts", async () => {
   const node = fc.record({
     nodeId: fc.stringMatching(/^(here|there|\?)-[0-9]$/),
     sources: fc.constantFrom(["control"], ["multicast"], ["control", "multicast"] as const),
   });
   const neighbours = fc.uniqueArray(node, { selector: ({ nodeId }) => nodeId, maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(neighbours, fc.nat(20_000)), { maxLength: 8 }), (looks) => {
       const look = measure();
       let nowMs = 0;

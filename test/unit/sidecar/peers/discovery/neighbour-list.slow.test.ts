@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type NeighbourEffect,
@@ -323,7 +323,7 @@ describe("goodbyes and connections", () => {
   });
 });
 
-test("the effects match the neighbour list and no entry outlives its TTL, for any inputs", () => {
+test("the effects match the neighbour list and no entry outlives its TTL, for any inputs", async () => {
   const nodeId = fc.constantFrom("a", "b", "c");
   const incarnation = fc.integer({ min: 1, max: 3 });
   const source = fc.constantFrom(...discoverySources);
@@ -338,7 +338,7 @@ test("the effects match the neighbour list and no entry outlives its TTL, for an
     fc.record({ type: fc.constant("connectionOpened" as const), nodeId, incarnation }),
     fc.record({ type: fc.constant("connectionClosed" as const), nodeId }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(input, fc.nat({ max: 20 })), { maxLength: 60 }), (steps) => {
       const list = new NeighbourList("a");
       const told = new Map<string, unknown>();

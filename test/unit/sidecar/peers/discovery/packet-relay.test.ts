@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   PacketRelay,
@@ -150,14 +150,14 @@ describe("a connection to the packet relay", () => {
   });
 });
 
-test("no packet returns to its sender, crosses namespaces or is multicast twice, for any inputs", () => {
+test("no packet returns to its sender, crosses namespaces or is multicast twice, for any inputs", async () => {
   const input = fc.oneof(
     fc.record({ what: fc.constant("open" as const), id: fc.nat(20), ns: fc.nat(1) }),
     fc.record({ what: fc.constant("packet" as const), id: fc.nat(20), size: fc.nat(1_300) }),
     fc.record({ what: fc.constant("heard" as const), size: fc.nat(1_300) }),
     fc.record({ what: fc.constant("close" as const), id: fc.nat(20) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(input, { maxLength: 60 }), (inputs) => {
       const engine = new PacketRelay();
       const namespaces = new Map<number, string>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ReplayWindow } from "../../../../../sidecar/peers/discovery/replay-window.ts";
 
@@ -23,8 +23,8 @@ describe("a replay window", () => {
     expect(window.accept(100_000 - 255)).toBe("new");
   });
 
-  test("agrees with a set of all numbers seen", () => {
-    fc.assert(
+  test("agrees with a set of all numbers seen", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 900 }), { maxLength: 400 }), (numbers) => {
         const window = new ReplayWindow();
         const seen = new Set<number>();

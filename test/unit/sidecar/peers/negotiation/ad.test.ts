@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type AdDecodeError,
@@ -171,16 +171,16 @@ describe("the advertisement encoder", () => {
 });
 
 describe("for any advertisement", () => {
-  test("encoding and decoding round-trips", () => {
-    fc.assert(
+  test("encoding and decoding round-trips", async () => {
+    await fc.assert(
       fc.property(ad, (value) => {
         expect(decodeAd(encodeAd(value))).toEqual({ ok: true, ad: value });
       }),
     );
   });
 
-  test("every proper prefix is TRUNCATED", () => {
-    fc.assert(
+  test("every proper prefix is TRUNCATED", async () => {
+    await fc.assert(
       fc.property(ad, fc.nat(), (value, cut) => {
         const whole = encodeAd(value);
         expect(errorOf(whole.subarray(0, cut % whole.length))).toEqual({ code: "TRUNCATED" });
@@ -188,9 +188,9 @@ describe("for any advertisement", () => {
     );
   });
 
-  test("a mutated encoding is decoded or refused without throwing", () => {
+  test("a mutated encoding is decoded or refused without throwing", async () => {
     const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
-    fc.assert(
+    await fc.assert(
       fc.property(ad, fc.array(mutation, { minLength: 1, maxLength: 8 }), (value, mutations) => {
         const whole = encodeAd(value);
         for (const [at, byte] of mutations) whole[at % whole.length] = byte;
@@ -205,8 +205,8 @@ describe("for any advertisement", () => {
     );
   });
 
-  test("any bytes after the header are decoded or refused without throwing", () => {
-    fc.assert(
+  test("any bytes after the header are decoded or refused without throwing", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat({ max: 1030 }), (tail, count) => {
         const result = decodeAd(bytes(header(count), [...tail]));
         expect(typeof result.ok).toBe("boolean");

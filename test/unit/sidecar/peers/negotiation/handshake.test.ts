@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   decodeHandshake,
@@ -44,8 +44,8 @@ describe("the handshake message", () => {
     }
   });
 
-  test("with any byte changed is decoded or refused without throwing", () => {
-    fc.assert(
+  test("with any byte changed is decoded or refused without throwing", async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: golden.length - 1 }), fc.nat({ max: 255 }), (at, byte) => {
         expect(typeof decodeHandshake(changed(at, byte)).ok).toBe("boolean");
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { FeatureAd } from "../../../../../sidecar/peers/negotiation/ad.ts";
 import {
@@ -183,9 +183,9 @@ describe("the symmetry of negotiation", () => {
       ),
     );
 
-  test("any two sides compute the same result, which is the highest common value", () => {
-    fc.assert(
-      fc.property(side, side, (left, right) => {
+  test("any two sides compute the same result, which is the highest common value", async () => {
+    await fc.assert(
+      fc.property(side, side, (left: Record<string, number[]>, right: typeof left) => {
         const one = build(left).negotiate(build(right).advertisement());
         const two = build(right).negotiate(build(left).advertisement());
         expect(one.ok).toBe(two.ok);

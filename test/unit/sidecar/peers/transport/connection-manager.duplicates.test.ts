@@ -1,9 +1,9 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { resolveDuplicate } from "../../../../../sidecar/peers/transport/connection-manager.ts";
 
-test("of two duplicate connections the newer incarnation wins, in any order and direction", () => {
-  fc.assert(
+test("of two duplicate connections the newer incarnation wins, in any order and direction", async () => {
+  await fc.assert(
     fc.property(fc.boolean(), fc.boolean(), fc.boolean(), (first, second, candidateIsNewer) => {
       const result = resolveDuplicate(
         { localId: "a", peerId: "b" },
@@ -16,8 +16,8 @@ test("of two duplicate connections the newer incarnation wins, in any order and 
   );
 });
 
-test("if both nodes dial, both keep the connection from the lower node id, in either order", () => {
-  fc.assert(
+test("if both nodes dial, both keep the connection from the lower node id, in either order", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.string(), { minLength: 2, maxLength: 2 }), ([x, y]) => {
       const names = [x ?? "", y ?? ""];
       const lower = names[0] !== undefined && names[1] !== undefined && names[0] < names[1];

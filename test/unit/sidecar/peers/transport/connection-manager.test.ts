@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, type MockInstance, test, vi } from "vitest";
 import { silentLogger } from "../../../../../runtime/index.ts";
 import {
@@ -30,7 +30,7 @@ describe("ConnectionManager", () => {
   test("keeps the same connection on both nodes when both dial, whatever the timing", async () => {
     const delay = fc.nat(40);
     await fc.assert(
-      fc.asyncProperty(delay, delay, delay, delay, async (there, back, startA, startB) => {
+      fc.property(delay, delay, delay, delay, async (there, back, startA, startB) => {
         const time = new FakeTime();
         const network = new MemoryNetwork({
           timers: time,
@@ -105,7 +105,7 @@ describe("ConnectionManager", () => {
 
   test("connects or fails with a code, and leaks nothing, wherever the handshake is cut", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(14), fc.boolean(), async (cutAtMs, freeze) => {
+      fc.property(fc.nat(14), fc.boolean(), async (cutAtMs, freeze) => {
         const time = new FakeTime();
         const network = new MemoryNetwork({ timers: time, delayMs: () => 2 });
         const a = node(network, time, "a");

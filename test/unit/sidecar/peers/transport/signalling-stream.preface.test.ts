@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PrefaceReader } from "../../../../../sidecar/peers/transport/signalling-stream.ts";
 import { maxPrefaceBytes } from "../../../../../sidecar/peers/transport/frames/feature-offer.ts";
@@ -10,9 +10,9 @@ function prefixed(blob: Uint8Array): Uint8Array {
   return bytes;
 }
 
-test("PrefaceReader returns the preface and the offset of the frames, for any chunk size", () => {
+test("PrefaceReader returns the preface and the offset of the frames, for any chunk size", async () => {
   const input = fc.tuple(fc.uint8Array({ maxLength: 50 }), fc.uint8Array({ maxLength: 9 }));
-  fc.assert(
+  await fc.assert(
     fc.property(input, fc.integer({ min: 1, max: 60 }), ([blob, after], size) => {
       const reader = new PrefaceReader();
       const bytes = Buffer.concat([prefixed(blob), after]);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { noStamp } from "../../../../../runtime/pure/stamp.ts";
 import type { FrontHost } from "../../../../../sidecar/sessions/front/front-host.ts";
@@ -79,7 +79,7 @@ class Tier {
 test("in any order of their calls, no successor has the tag once a revocation has returned", async () => {
   const keys = fc.shuffledSubarray(["a", "b", "c", "x", "y"], { minLength: 1 });
   const delays = fc.array(fc.nat(12), { minLength: 1, maxLength: 2 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.record({ scheduler: fc.scheduler(), keys, delays, savesFirst: fc.boolean() }),
     async ({ scheduler, keys, delays, savesFirst }) => {
       const tier = new Tier();

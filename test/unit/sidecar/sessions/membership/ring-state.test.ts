@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { create, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RingStateSchema } from "../../../../../proto/gen/spillway/ring/v1/ring_pb.ts";
 import type { RingEpoch } from "../../../../../sidecar/sessions/ring/index.ts";
@@ -55,6 +55,6 @@ test("an invalid epoch is refused", () => {
   for (const change of changes) expect(decode({ ...epoch, ...change })).toBeUndefined();
 });
 
-test("the decoder never throws on random bytes", () => {
-  fc.assert(fc.property(fc.uint8Array(), (bytes) => void decodeRingState(bytes)));
+test("the decoder never throws on random bytes", async () => {
+  await fc.assert(fc.property(fc.uint8Array(), (bytes) => void decodeRingState(bytes)));
 });

@@ -2,7 +2,7 @@
  * Tests tags that derive from values, and tags that a revocation has barred. Each record passes
  * through its binary format, as it does at an owner.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyStamp, noStamp } from "../../../../../runtime/pure/stamp.ts";
 import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
@@ -278,7 +278,7 @@ test("a change says whether it has dropped a write", () => {
   expect(results).toMatchObject([true, undefined, true].map((isDropped) => ({ isDropped })));
 });
 
-test("whatever a thief does with a key, no write brings back a revoked tag", () => {
+test("whatever a thief does with a key, no write brings back a revoked tag", async () => {
   const ttlMs = fc.constantFrom(1, 1_000, undefined, 10 * hourMs);
   const thieves = fc.nat(20).map((index) => `eve ${index}`);
   const user = fc.oneof(fc.constantFrom(undefined, "ann"), thieves, thieves);
@@ -307,7 +307,7 @@ test("whatever a thief does with a key, no write brings back a revoked tag", () 
     fc.constantFrom(2, 40_000).map((ms) => (it: Key) => (it.nowMs += ms)),
   );
   const acts = fc.array(act, { maxLength: 30, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(acts, acts, (before, after) => {
       const it = new Key();
       it.set({ user: "ann" });

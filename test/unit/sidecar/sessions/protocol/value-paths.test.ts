@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
 import { tagAt } from "../../../../../sidecar/sessions/protocol/value-paths.ts";
@@ -45,15 +45,18 @@ const other = fc.oneof(
   fc.dictionary(fc.oneof(typed, fc.constant("user")), typed),
 );
 
-test.for(Object.entries(formats))("in %s, no other field forges or hides a tag", ([, write]) => {
-  const user = fc.option(fc.string({ unit: "grapheme", minLength: 1, maxLength: 5 }));
-  fc.assert(
-    fc.property(other, user, other, (before, name, after) => {
-      const session = { before, ...(name === null ? {} : { user: name }), after };
-      expect(tagIn(write(session))).toBe(name ?? undefined);
-    }),
-  );
-});
+test.for(Object.entries(formats))(
+  "in %s, no other field forges or hides a tag",
+  async ([, write]) => {
+    const user = fc.option(fc.string({ unit: "grapheme", minLength: 1, maxLength: 5 }));
+    await fc.assert(
+      fc.property(other, user, other, (before, name, after) => {
+        const session = { before, ...(name === null ? {} : { user: name }), after };
+        expect(tagIn(write(session))).toBe(name ?? undefined);
+      }),
+    );
+  },
+);
 
 test.for(Object.entries(formats))("in %s, a path leads through names and indexes", ([, write]) => {
   const text = write({ passport: { user: 7 }, "warden.user.key": [[42], "salt"], no: null });
@@ -128,10 +131,10 @@ test("a name with half of a surrogate pair has the tag that a client sends for i
   expect(tagIn(JSON.stringify({ user }))).toBe(Buffer.from(user).toString());
 });
 
-test("no damaged value makes the path lookup throw or hang", () => {
+test("no damaged value makes the path lookup throw or hang", async () => {
   const whole = Object.values(formats).map((write) => write({ a: [{ b: 1 }], user: { id: "7" } }));
   const edits = fc.array(fc.tuple(fc.nat(), fc.constantFrom(...Buffer.from('"{}[]:;|,9saOC\xff'))));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...whole), edits, fc.nat(120), fc.boolean(), (...input) => {
       const [text, changes, length, isHash] = input;
       const bytes = Buffer.from(text);

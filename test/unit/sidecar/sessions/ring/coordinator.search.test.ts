@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Entry, partitionOf } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { mergeSearchResults } from "../../../../../sidecar/sessions/ring/index.ts";
@@ -21,8 +21,8 @@ const owner = fc.record({
   most: fc.integer({ min: 1, max: keys.length }),
 });
 
-test("merging the owners' search pages yields each key once, in its newest version", () => {
-  fc.assert(
+test("merging the owners' search pages yields each key once, in its newest version", async () => {
+  await fc.assert(
     fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
       const found: Entry[] = [];
       let after = -1;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../../sidecar/sessions/store/records/index.ts";
 import {
@@ -39,11 +39,11 @@ test.each([
   },
 );
 
-test("a digest diff selects every changed record, and few others", () => {
+test("a digest diff selects every changed record, and few others", async () => {
   // As long as keys are: a hash is behind the name.
   const key = fc.string({ minLength: 1, maxLength: 3 });
   const keys = fc.uniqueArray(key, { maxLength: 200, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(keys, fc.func(fc.integer({ min: 0, max: 19 })), (all, pick) => {
       const entry = (it: string, low: number): Entry => {
         const times = { expiresAtMs: 9, hardExpiresAtMs: 9 };

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { partitionCount } from "../../../../../sidecar/sessions/store/records/index.ts";
 import { areEnough, type Member, Ring } from "../../../../../sidecar/sessions/ring/owners.ts";
@@ -56,7 +56,7 @@ const anyHost = fc.integer({ min: 1, max: 5 });
 const anyHosts = fc.array(anyHost, { minLength: 4, maxLength: 9, size: "max" });
 const anyZones = fc.constantFrom("", "aaaaa", "aaabb", "aabbc", "aa");
 
-test("replicas are on different hosts and in different zones, as far as there are enough", () => {
+test("replicas are on different hosts and in different zones, as far as there are enough", async () => {
   const apart = fc.property(anyHosts, anyZones, (hosts, zones) => {
     const members = onHosts(hosts, zones);
     const countsOf = (some: readonly Member[]) =>
@@ -69,10 +69,10 @@ test("replicas are on different hosts and in different zones, as far as there ar
     );
     expect(new Set(counts)).toEqual(new Set([countsOf(members)]));
   });
-  fc.assert(apart, { numRuns: 50 });
+  await fc.assert(apart, { numRuns: 50 });
 });
 
-test("a partition gets at most one new owner when one member joins or leaves", () => {
+test("a partition gets at most one new owner when one member joins or leaves", async () => {
   const change = fc.property(anyHosts, anyHost, anyZones, (before, added, zones) => {
     for (const after of [[...before, added], before.slice(0, -1)]) {
       const members = onHosts(before, zones);
@@ -85,7 +85,7 @@ test("a partition gets at most one new owner when one member joins or leaves", (
       expect(Math.max(...newOwners)).toBeLessThanOrEqual(1);
     }
   });
-  fc.assert(change, { numRuns: 50 });
+  await fc.assert(change, { numRuns: 50 });
 });
 
 test("a partition keeps its first owner wherever the members move", () => {

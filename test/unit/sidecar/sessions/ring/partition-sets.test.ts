@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   PartitionMap,
@@ -19,9 +19,9 @@ const rules = {
   (isNamed: boolean, before: number | undefined, value: number) => number | undefined
 >;
 
-test("a PartitionMap behaves like one value for each partition, and stores each value once", () => {
+test("a PartitionMap behaves like one value for each partition, and stores each value once", async () => {
   const method = fc.constantFrom("set", "raise", "retain", "delete");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(method, fc.subarray(all), fc.nat(3))), (calls) => {
       const map = new PartitionMap();
       const model = new Map<number, number | undefined>();

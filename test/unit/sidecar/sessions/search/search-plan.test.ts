@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeHash } from "../../../../../sidecar/sessions/protocol/hash-value.ts";
 import { documentOf } from "../../../../../sidecar/sessions/search/documents.ts";
@@ -154,7 +154,7 @@ describe("search validation", () => {
     expect(problemOf(args.split(" "), hashes, "aggregate")).toContain(problem);
   });
 
-  test("no query throws, and none takes quadratic time", () => {
+  test("no query throws, and none takes quadratic time", async () => {
     const parts = String.raw`@user: @a: @n: @v { } [ ] ( ) | - * \ " $p $ => KNN AS 1 . e é`.split(
       " ",
     );
@@ -162,7 +162,7 @@ describe("search validation", () => {
       .array(fc.constantFrom(...parts, " "), { maxLength: 6 })
       .map((it) => it.join(""));
     const starts = fc.constantFrom("", "@n:[", "@user:{", '@user:{"', "*=>[KNN ");
-    fc.assert(
+    await fc.assert(
       fc.property(starts, text, text, fc.boolean(), (start, middle, end, isLong) => {
         const count = isLong ? Math.floor(50_000 / Math.max(1, middle.length)) : 1;
         const before = process.cpuUsage();

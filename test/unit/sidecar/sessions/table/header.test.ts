@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { geometryOf, layoutOf } from "../../../../../sidecar/sessions/table/geometry.ts";
 import {
@@ -66,8 +66,8 @@ describe("an invalid header", () => {
   });
 });
 
-test("a corrupted header is either refused or consistent with the file's length", () => {
-  fc.assert(
+test("a corrupted header is either refused or consistent with the file's length", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(17), fc.integer()), { maxLength: 4 }),
       fc.nat(2 ** 31),

@@ -1,5 +1,5 @@
 /** A table with spare capacity behaves like a Map whose entries expire. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { conflict, revoked } from "../../../../../sidecar/sessions/table/session-table.ts";
 import { noStamp, type Stamp } from "../../../../../runtime/pure/stamp.ts";
@@ -178,8 +178,8 @@ const steps = fc.oneof(
   },
 );
 
-test("the table behaves like a Map with expiry, versions, tags and revoked ids", () => {
-  fc.assert(
+test("the table behaves like a Map with expiry, versions, tags and revoked ids", async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { minLength: 40, maxLength: 80 }), (all) => {
       const both = new Both();
       for (const step of all) step(both);

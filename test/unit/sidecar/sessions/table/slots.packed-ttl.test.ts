@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { packTtl, unpackTtl } from "../../../../../sidecar/sessions/table/slots.ts";
 
 const minuteMs = 60_000;
 const dayMs = 1_440 * minuteMs;
 
-test("a TTL packs into 18 bits and unpacks at most 2.5 percent longer", () => {
-  fc.assert(
+test("a TTL packs into 18 bits and unpacks at most 2.5 percent longer", async () => {
+  await fc.assert(
     fc.property(fc.double({ min: 1, max: 36_500 * dayMs, noNaN: true }), (ttlMs) => {
       const packed = packTtl(ttlMs);
       expect(packed).toBeLessThan(2 ** 18);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { TableKey } from "../../../../../sidecar/sessions/table/table-key.ts";
 
@@ -12,8 +12,8 @@ const bytesOf = ({ words, byteLength }: TableKey): Uint8Array =>
   new Uint8Array(words.buffer).slice(0, byteLength);
 
 describe("a key", () => {
-  test("is encoded as UTF-8 for any string", () => {
-    fc.assert(
+  test("is encoded as UTF-8 for any string", async () => {
+    await fc.assert(
       fc.property(fc.string({ minLength: 1, maxLength: 60, unit: "grapheme" }), (text) => {
         const expected = new TextEncoder().encode(text);
         fc.pre(expected.length <= 255);

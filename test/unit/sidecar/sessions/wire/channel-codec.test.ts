@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type {
   Call,
@@ -157,16 +157,16 @@ function describeCodec<T>(
   decode: (bytes: Uint8Array) => T[] | undefined,
 ): void {
   describe(name, () => {
-    it("are decoded as they were encoded", () => {
-      fc.assert(
+    it("are decoded as they were encoded", async () => {
+      await fc.assert(
         fc.property(fc.array(message), (messages) => {
           expect(decode(encode(messages))).toEqual(messages);
         }),
       );
     });
 
-    it("are rejected when they are truncated", () => {
-      fc.assert(
+    it("are rejected when they are truncated", async () => {
+      await fc.assert(
         fc.property(message, fc.nat(), (one, cut) => {
           const bytes = encode([one]);
           fc.pre(bytes.length > 1);
@@ -175,9 +175,9 @@ function describeCodec<T>(
       );
     });
 
-    it("are rejected when corrupted, or read as messages that can be passed on", () => {
+    it("are rejected when corrupted, or read as messages that can be passed on", async () => {
       const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1 });
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(message, { minLength: 1 }), damage, (messages, changes) => {
           const bytes = encode(messages);
           for (const [at, byte] of changes) bytes[at % bytes.length] = byte;

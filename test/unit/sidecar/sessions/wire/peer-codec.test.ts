@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { digestBytes, partitionSet } from "../../../../../sidecar/sessions/ring/index.ts";
 import {
@@ -102,16 +102,16 @@ const message = fc.oneof(
   ].map((response) => record<unknown>({ type: is("response"), by, response })),
 ) as fc.Arbitrary<WireMessage>;
 
-test("peer messages round-trip through encoding and decoding", () => {
-  fc.assert(
+test("peer messages round-trip through encoding and decoding", async () => {
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
       expect(decodePeerMessages(encodePeerMessages(messages))).toEqual(messages);
     }),
   );
 });
 
-test("a truncated message is refused, and a corrupted one never makes the decoder throw", () => {
-  fc.assert(
+test("a truncated message is refused, and a corrupted one never makes the decoder throw", async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), fc.nat({ max: 255 }), (one, at, byte) => {
       const encoded = encodePeerMessages([one]);
       expect(decodePeerMessages(encoded.subarray(0, 1 + (at % (encoded.length - 1))))).toBe(
@@ -137,8 +137,8 @@ test("an epoch with so many members that its ring would stall the pod is refused
   expect([9, 1_000].map(isRead)).toEqual([true, false]);
 });
 
-test("a heartbeat that claims a partition twice, or one that does not exist, is refused", () => {
-  fc.assert(
+test("a heartbeat that claims a partition twice, or one that does not exist, is refused", async () => {
+  await fc.assert(
     fc.property(view, status, (view, status) => {
       const isRead = (claimed: readonly bigint[]): boolean => {
         const claims = claimed.map((partitions, term) => ({ partitions, term, isWon: true }));

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { mixedAdds, QueuePlayer, type SeenJob, stepsOf, unblockedJobs } from "../queue-steps.ts";
 
 const tenantOf = ({ options }: SeenJob): string => options.tenant ?? "";
 
-test("a free slot goes to a tenant with the fewest running jobs, also after a failover", () => {
+test("a free slot goes to a tenant with the fewest running jobs, also after a failover", async () => {
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer();
     for (const step of steps) {
@@ -19,7 +19,7 @@ test("a free slot goes to a tenant with the fewest running jobs, also after a fa
       expect(running(job)).toBe(Math.min(...waiting.map(running)));
     }
   });
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });
 
 test("a small tenant's job is the second grant behind 10,000 of another", () => {

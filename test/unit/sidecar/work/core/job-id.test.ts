@@ -1,6 +1,6 @@
 /** Tests the encoding of job ids and lease tokens, and the responses to calls with a job id. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   LeaseTokenSchema,
@@ -34,8 +34,8 @@ function textOf({ demand, ...rest }: JobIdMessage): string {
   return Buffer.concat(parts.map((it) => toBinary(JobIdSchema, it))).toString("base64url");
 }
 
-test("a job id is base64url of work.v1.JobId, equal to the generated codec's", () => {
-  fc.assert(
+test("a job id is base64url of work.v1.JobId, equal to the generated codec's", async () => {
+  await fc.assert(
     fc.property(nodeId, incarnation, sequence, demandName, (id, start, number, demand) => {
       const text = rigIdIssuer(id, start).of(demand).write(number);
       const message = messageOf(text);
@@ -51,8 +51,8 @@ test("a job id is base64url of work.v1.JobId, equal to the generated codec's", (
   );
 });
 
-test("a lease token is the job id, a dot and base64url of work.v1.LeaseToken", () => {
-  fc.assert(
+test("a lease token is the job id, a dot and base64url of work.v1.LeaseToken", async () => {
+  await fc.assert(
     fc.property(nodeId, incarnation, sequence, delivery, (id, start, number, count) => {
       const jobId = rigIdIssuer(id, start).write(number);
       const text = new LeaseTokenWriter(7).write(jobId, count) ?? "";
@@ -64,8 +64,8 @@ test("a lease token is the job id, a dot and base64url of work.v1.LeaseToken", (
   );
 });
 
-test("parsing an arbitrary string as a job id or lease token never throws", () => {
-  fc.assert(
+test("parsing an arbitrary string as a job id or lease token never throws", async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(fc.string(), fc.base64String(), fc.stringMatching(/^[-_A-Za-z0-9]*$/)),
       (text) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { restoreQueue } from "../queue-steps.ts";
@@ -37,7 +37,7 @@ describe("the tenant that has most loses its oldest, if it has over a tenth of t
   test.for([
     { of: "outcomes", options: { retention: { maxJobs, keys: { maxJobs: 0, maxAgeMs: 1e9 } } } },
     { of: "keys", options: { retention: { maxJobs: 0, keys: { maxJobs, maxAgeMs: 1e9 } } } },
-  ])("of $of", ({ of, options }) => {
+  ])("of $of", async ({ of, options }) => {
     const property = fc.property(runs, (tenants) => {
       const rig = new DemandRig(options);
       const kept: { tenant: string; key: string }[] = [];
@@ -58,7 +58,7 @@ describe("the tenant that has most loses its oldest, if it has over a tenth of t
       });
       expect(countsOf(known)).toEqual(countsOf(kept.map((it) => it.tenant)));
     });
-    fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 20 });
   });
 });
 

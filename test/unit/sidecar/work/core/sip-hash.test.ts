@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SipHash } from "../../../../../sidecar/work/core/sip-hash.ts";
 
@@ -52,9 +52,9 @@ test("the hash of 8 bytes matches the reference vector", () => {
   expect(hashOf(referenceKey, Number(value))).toBe(0x93f5f5799a932462n);
 });
 
-test("the hash matches the paper's algorithm for any number and key", () => {
+test("the hash matches the paper's algorithm for any number and key", async () => {
   const keys = fc.uint8Array({ minLength: 16, maxLength: 16 });
-  fc.assert(
+  await fc.assert(
     fc.property(keys, fc.maxSafeNat(), (key, value) => {
       expect(hashOf(key, value)).toBe(slowHashOf(key, BigInt(value)));
     }),

@@ -1,14 +1,14 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Age, AgeIndex } from "../../../../../sidecar/work/jobs/age-index.ts";
 
-test("the index lists the same as a sorted list, from any age, after any adds and removes", () => {
+test("the index lists the same as a sorted list, from any age, after any adds and removes", async () => {
   const change = fc.record({ createdAtMs: fc.nat(60), removed: fc.option(fc.nat(), { freq: 2 }) });
   const changes = fc.array(change, { minLength: 300, maxLength: 900, size: "max" });
   const age = fc.record({ createdAtMs: fc.nat(61), sequence: fc.nat(900) });
   const compare = (one: Age, other: Age) =>
     one.createdAtMs - other.createdAtMs || one.sequence - other.sequence;
-  fc.assert(
+  await fc.assert(
     fc.property(changes, age, (all, from) => {
       const index = new AgeIndex<Age>();
       const members: Age[] = [];

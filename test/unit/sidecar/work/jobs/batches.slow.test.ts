@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { addCharges, chargeOf, noCharge } from "../../../../../sidecar/work/core/memory-charge.ts";
 import { mayNeedEviction } from "../../../../../sidecar/work/jobs/memory-pressure.ts";
@@ -92,7 +92,7 @@ describe("the counts", () => {
     expect(look(queue.rig)).toMatchObject({ ...counts, open: 2, dead: 1 });
   });
 
-  test("match the jobs after any history, and the memory returns to zero", () => {
+  test("match the jobs after any history, and the memory returns to zero", async () => {
     const actions: ((queue: FailingOver) => unknown)[] = [
       ({ rig }) =>
         addPage(rig, id, [{ kind: "k" }, { deadlineMs: 900 }], {
@@ -126,7 +126,7 @@ describe("the counts", () => {
         expect(queue.rig.queue.sequences()).toEqual([]);
       },
     );
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 
   test("change in the tick that changes a child, so a replica has both or neither", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { searchJobs } from "../../../../../sidecar/work/queue/views/job-search.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
@@ -51,7 +51,7 @@ class Failing {
 }
 
 describe("dead jobs by code", () => {
-  test("match a recount, the list and a redrive after any sequence of operations", () => {
+  test("match a recount, the list and a redrive after any sequence of operations", async () => {
     const code = fc.constantFrom("A", "Error", "", "ATTEMPTS_EXHAUSTED");
     const error = fc.tuple(code, fc.constantFrom("no order 1", "no order 22", "timeout"));
     const action = fc.constantFrom("redrive" as const, "discard" as const);
@@ -69,7 +69,7 @@ describe("dead jobs by code", () => {
       ),
       fc.constant(({ rig }: Failing) => rig.redrive(rig.queue.sequences().at(-1) ?? 0)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
         const queue = new Failing();
         for (const run of steps) {

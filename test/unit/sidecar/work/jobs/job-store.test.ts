@@ -2,7 +2,7 @@
  * Compares the job store with a naive model that scans a list. One worker is always connected, and
  * adds, credit, settlements, cancellations and clock advances come in any order.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Lease } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
@@ -153,8 +153,8 @@ const step = fc.oneof(
   },
 );
 
-test("the store matches a plain list model after any sequence of operations", () => {
-  fc.assert(
+test("the store matches a plain list model after any sequence of operations", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const rig = new DemandRig(
         {

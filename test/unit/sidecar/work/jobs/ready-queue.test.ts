@@ -1,5 +1,5 @@
 /** Tests priorities and ordering keys. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 
@@ -30,7 +30,7 @@ describe("priority", () => {
     }
   });
 
-  test("each of k lower priorities gets one of every 9 + k grants, as explain says", () => {
+  test("each of k lower priorities gets one of every 9 + k grants, as explain says", async () => {
     const property = fc.property(fc.uniqueArray(fc.nat(9), { minLength: 2 }), (priorities) => {
       const rig = new DemandRig();
       for (let count = 0; count < 30; count++)
@@ -45,7 +45,7 @@ describe("priority", () => {
       const granted = order(rig, 3 * oneIn).map((sequence) => rig.job(sequence).priority);
       expect(granted).toEqual([...round, ...round, ...round]);
     });
-    fc.assert(property, { numRuns: 30 });
+    await fc.assert(property, { numRuns: 30 });
   });
 
   test("a lower priority gets its share also if each grant blocks their common key", () => {

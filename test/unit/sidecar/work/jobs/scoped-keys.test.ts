@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   type KeyScope,
@@ -15,8 +15,8 @@ const steps = fc.array(
   { minLength: 30 },
 );
 
-test("the index behaves like one map of tenant, kind and key, and is empty at the end", () => {
-  fc.assert(
+test("the index behaves like one map of tenant, kind and key, and is empty at the end", async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const index = new KeysByTenantAndKind<KeyScope>((it) => it.tenant);
       const model = new Map<string, (typeof all)[number]>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { JobState } from "../../../../../sidecar/work/core/job.ts";
 import { DemandRig } from "../../../../support/demand-rig.ts";
@@ -72,14 +72,14 @@ function checkPromises(player: QueuePlayer, steps: readonly Step[]): void {
   }
 }
 
-test("a unique key runs one request at a time, never an older one, and at last the newest", () => {
+test("a unique key runs one request at a time, never an older one, and at last the newest", async () => {
   const property = fc.property(histories, fc.constantFrom(0, 100), (steps, maxJobs) => {
     checkPromises(new QueuePlayer({ retention: { maxJobs }, retry: { maxAttempts: 2 } }), steps);
   });
-  fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: 25 });
 });
 
-test("a debounced job starts one delay after the last add, and at most after ten delays", () => {
+test("a debounced job starts one delay after the last add, and at most after ten delays", async () => {
   const property = fc.property(
     fc.array(fc.nat(99), { maxLength: 40 }),
     fc.nat(40),
@@ -99,7 +99,7 @@ test("a debounced job starts one delay after the last add, and at most after ten
       }
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("an add that could overtake others of its ordering key is refused", () => {

@@ -1,5 +1,5 @@
 /** A queue that gets many inputs in one tick computes and emits their effects only once. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { DemandEffect } from "../../../../../sidecar/work/queue/demand-events.ts";
@@ -199,8 +199,8 @@ const steps = fc.array(
 const ends = fc.array(fc.boolean(), { minLength: 40, maxLength: 40 });
 
 describe("the grouping of inputs into ticks", () => {
-  test("does not affect jobs, outcomes, replies or messages while nothing is granted", () => {
-    fc.assert(
+  test("does not affect jobs, outcomes, replies or messages while nothing is granted", async () => {
+    await fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
         const oneByOne = playPaused(script, () => true);
         const inTurns = playPaused(script, (index) => endsTurn[index] === true);
@@ -224,7 +224,7 @@ function playPaused(script: readonly Step[], endsTurn: (index: number) => boolea
   rig.setPaused(true);
   const played: Played = { rig, workers, leases, homes: ["worker-0", "worker-1", "worker-2"] };
   const setUp = rig.effects.length;
-  for (let start = 0; start < script.length; ) {
+  for (let start = 0; start < script.length;) {
     let end = start;
     while (end < script.length - 1 && !endsTurn(end)) end += 1;
     rig.tick(() => {

@@ -1,5 +1,5 @@
 /** A named tenant may have eight times what it leaves free. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DemandRig } from "../../../../support/demand-rig.ts";
 import { mixedAdds, QueuePlayer, restoreQueue, stepsOf } from "../queue-steps.ts";
@@ -13,7 +13,7 @@ function fill(rig: DemandRig, tenant: string | undefined, sizeBytes = 1): number
   return count;
 }
 
-test("an add is refused exactly if the queue is full, or its tenant would have too much", () => {
+test("an add is refused exactly if the queue is full, or its tenant would have too much", async () => {
   const maxJobs = 5;
   const property = fc.property(stepsOf(mixedAdds), (steps) => {
     const player = new QueuePlayer({ queue: { maxJobs } });
@@ -28,7 +28,7 @@ test("an add is refused exactly if the queue is full, or its tenant would have t
       expect(player.adds.at(-1)?.id === undefined).toBe(isRefused);
     }
   });
-  fc.assert(property, { numRuns: 20 });
+  await fc.assert(property, { numRuns: 20 });
 });
 
 test.for([{ maxJobs: 90 }, { maxBytes: 900 }])("floods leave room under %o", (queue) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nextCronEpochMs } from "../../../../../runtime/calendar.ts";
 import type { Calendar } from "../../../../../sidecar/work/core/ports.ts";
@@ -36,7 +36,7 @@ function work(rig: DemandRig): number[] {
   return [minute];
 }
 
-test("through outages, changes and skewed clocks, each time that has come runs once", () => {
+test("through outages, changes and skewed clocks, each time that has come runs once", async () => {
   const step = fc.record({
     is: fc.constantFrom("pass", "add", "failover"),
     ms: fc.nat(4 * minuteMs),
@@ -66,7 +66,7 @@ test("through outages, changes and skewed clocks, each time that has come runs o
       expect(lastMinute).toBeGreaterThanOrEqual(minute - 2);
     }
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
 test("one tick adds the run and moves its schedule on, even in a full queue", () => {
@@ -82,7 +82,7 @@ test("one tick adds the run and moves its schedule on, even in a full queue", ()
   ]);
 });
 
-test("after a gap of any length, the last missed time is found in few steps", () => {
+test("after a gap of any length, the last missed time is found in few steps", async () => {
   // The times are uneven, as those of office hours: the first 200 of every 1,000 minutes.
   const uneven: Calendar["nextEpochMs"] = (rule, afterMs) => {
     const timeMs = periodic(rule, afterMs);
@@ -98,7 +98,7 @@ test("after a gap of any length, the last missed time is found in few steps", ()
     expect(work(rig)).toEqual([minutes - Math.max(0, (minutes % 1_000) - 199)]);
     expect(calls).toBeLessThan(100);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("a time that daylight saving time skips or repeats runs once", () => {

@@ -1,5 +1,5 @@
 /** The Demand decides which workers to admit, and never exceeds `maxProviders`. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ContractComparer } from "../../../../../sidecar/work/core/ports.ts";
 import type { ContractComparison } from "../../../../../sidecar/contract/work-contract.ts";
@@ -128,12 +128,12 @@ describe("maxProviders", () => {
     expect(rig.queue.workers().connected).toBe(1);
   });
 
-  test("is enforced exactly in any order of joins, leaves and reconnects", () => {
+  test("is enforced exactly in any order of joins, leaves and reconnects", async () => {
     const step = fc.record({
       kind: fc.constantFrom("join", "lose", "leave", "restart"),
       node: fc.integer({ min: 0, max: 5 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), fc.array(step), (maxProviders, steps) => {
         const rig = new DemandRig({ maxProviders });
         const living = new Map<number, RigWorker>();

@@ -1,5 +1,5 @@
 /** The watches of the pod `b` at the primary `a`. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { QueuePodInput } from "../../../../../sidecar/work/replication/pod-events.ts";
 import { PodsRig } from "./pods-rig.ts";
@@ -22,7 +22,7 @@ function rigWithJob() {
 
 const steps = fc.constantFrom("add", "watch", "leave", "tick", "deliver", "reconnect");
 
-test("an outcome is sent if and only if a waiter is left, however they came and went", () => {
+test("an outcome is sent if and only if a waiter is left, however they came and went", async () => {
   const property = fc.property(
     fc.array(steps, { maxLength: 16, size: "max" }),
     fc.constantFrom("a", "b"),
@@ -56,7 +56,7 @@ test("an outcome is sent if and only if a waiter is left, however they came and 
     },
   );
   // In the example, the end of a watch crosses the response to an add of the same job.
-  fc.assert(property, { numRuns: 400, examples: [[["watch", "add", "tick", "leave"], "b"]] });
+  await fc.assert(property, { numRuns: 400, examples: [[["watch", "add", "tick", "leave"], "b"]] });
 });
 
 test("a new round ends a watch whose end was lost", () => {

@@ -191,7 +191,7 @@ export class PodsRig {
   }
 
   wait(forMs: number): void {
-    for (const untilMs = this.nowMs + forMs; this.nowMs < untilMs; ) {
+    for (const untilMs = this.nowMs + forMs; this.nowMs < untilMs;) {
       this.nowMs += 100;
       for (const [nodeId, { engine }] of this.#pods) {
         const isDue = engine.nextDeadlineMs() <= this.nowMs;

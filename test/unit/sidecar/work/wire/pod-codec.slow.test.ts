@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BatchCallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { PodMessage } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
@@ -131,13 +131,13 @@ test("pods accept all messages of healthy pods", () => {
   );
 });
 
-test("no message that is accepted makes a pod throw, hang, or show an invalid job", () => {
+test("no message that is accepted makes a pod throw, hang, or show an invalid job", async () => {
   const damages = fc.array(fc.tuple(fc.nat(40), fc.nat(), fc.nat()), {
     minLength: 10,
     maxLength: 30,
   });
   const counts = { accepted: 0, refused: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(damages, (planned) => {
       const rig = new PodsRig({ retention: { maxJobs: 1 } });
       let index = -1;

@@ -1,5 +1,5 @@
 /** A pool that gets many inputs in one tick computes and emits their effects only once. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Lease, SettledStatus } from "../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type {
@@ -130,8 +130,8 @@ const steps = fc.array(
 const ends = fc.array(fc.boolean(), { minLength: 30, maxLength: 30 });
 
 describe("the grouping of inputs into ticks", () => {
-  test("does not affect leases, replies or messages while there are no new pulls", () => {
-    fc.assert(
+  test("does not affect leases, replies or messages while there are no new pulls", async () => {
+    await fc.assert(
       fc.property(steps, ends, (script, endsTurn) => {
         const oneByOne = playFull(script, () => true);
         const inTurns = playFull(script, (index) => endsTurn[index] === true);
@@ -154,7 +154,7 @@ function playFull(script: readonly Step[], endsTurn: (index: number) => boolean)
   for (const demand of demands) demand.deliver(1, 2, 3, 4);
   const leases = calls.flatMap((call) => rig.pulled(call).map(({ lease }) => lease));
   const setUp = rig.effects.length;
-  for (let start = 0; start < script.length; ) {
+  for (let start = 0; start < script.length;) {
     let end = start;
     while (end < script.length - 1 && !endsTurn(end)) end += 1;
     rig.tick(() => {

@@ -1,5 +1,5 @@
 /** A worker splits its credit; idle credit flows to whoever has work. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CreditSplit } from "../../../../../sidecar/work/worker/credit-split.ts";
 import { outstandingOf, type PoolChannel } from "../../../../../sidecar/work/worker/held-lease.ts";
@@ -61,13 +61,13 @@ interface FarEnd {
   readonly answers: { readonly kind: "job" | "taken" }[];
 }
 
-test("never allows more deliveries than free slots, in any order of messages", () => {
+test("never allows more deliveries than free slots, in any order of messages", async () => {
   const step = fc.record({
     kind: fc.constantFrom("free", "hear", "deliver", "answer", "backlog"),
     channel: fc.integer({ min: 0, max: 2 }),
     value: fc.integer({ min: 0, max: 6 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const slots = 6;
       const ends = [0, 1, 2].map(

@@ -156,7 +156,7 @@ test("a full pod hands back the oldest messages, but no last attempt and none wi
   const last = await rig.receiveOne(hidden);
   const touched = await rig.receiveOne(hidden);
   const oldest = await rig.receiveOne(hidden);
-  for (let count = 3; count < 1_000; ) {
+  for (let count = 3; count < 1_000;) {
     const MaxNumberOfMessages = Math.min(10, 1_000 - count);
     count += (await rig.receive({ ...hidden, MaxNumberOfMessages })).length;
   }

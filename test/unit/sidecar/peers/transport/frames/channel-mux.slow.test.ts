@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ChannelMux } from "../../../../../../sidecar/peers/transport/frames/channel-mux.ts";
 import { frameType } from "../../../../../../sidecar/peers/transport/frames/frame.ts";
@@ -86,7 +86,7 @@ class Side {
 
 /** Carries everything over until nothing is left; what was delivered is then spoiled. */
 function settle(a: Side, b: Side): void {
-  for (let moved = true; moved; ) {
+  for (let moved = true; moved;) {
     moved = false;
     for (const [from, to] of [
       [a, b],
@@ -122,7 +122,7 @@ function inParts(bytes: Uint8Array, partBytes: number): GatheredBytes {
 }
 
 describe("ChannelMux", () => {
-  test("delivers messages intact and in order under any sends, pauses and closes", () => {
+  test("delivers messages intact and in order under any sends, pauses and closes", async () => {
     const step = fc.record({
       what: fc.constantFrom(
         ...(["send", "send", "send", "open", "close", "travel"] as const),
@@ -132,7 +132,7 @@ describe("ChannelMux", () => {
       pick: fc.nat(20),
       size: fc.oneof(fc.nat(50), fc.nat(120), fc.nat(1_500)),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120, size: "max" }), (steps) => {
         const sides = pair();
         const sent = [new Map<number, number[][]>(), new Map<number, number[][]>()] as const;
@@ -355,13 +355,13 @@ describe("ChannelMux", () => {
     expect(b.budget.usedBytes).toBe(0);
   });
 
-  test("never throws or exceeds the budget on random frames, and reports at most one violation", () => {
+  test("never throws or exceeds the budget on random frames, and reports at most one violation", async () => {
     const frame = fc.tuple(
       fc.oneof(fc.integer({ min: 15, max: 22 }), fc.nat(255)),
       fc.oneof(fc.nat(6), fc.nat(0xffff_ffff)),
       fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 300 })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 60, size: "max" }),
         fc.boolean(),

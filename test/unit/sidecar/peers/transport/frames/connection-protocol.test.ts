@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { frameType } from "../../../../../../sidecar/peers/transport/frames/frame.ts";
 import { connectionTiming } from "../../../../../../sidecar/peers/transport/frames/liveness.ts";
@@ -198,7 +198,7 @@ describe("an open connection", () => {
   });
 });
 
-test("a connection closes at most once and never throws, for any inputs in any order", () => {
+test("a connection closes at most once and never throws, for any inputs in any order", async () => {
   const input = fc.oneof(
     fc.constant<ConnectionInput>({ type: "start" }),
     fc.constant<ConnectionInput>({ type: "preface", preface: offer.preface }),
@@ -211,7 +211,7 @@ test("a connection closes at most once and never throws, for any inputs in any o
       .tuple(fc.nat(6), fc.uint8Array({ maxLength: 8 }))
       .map(([type, body]): ConnectionInput => ({ type: "frame", frameType: type, body })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(input, fc.nat(2_000))), fc.boolean(), (steps, dialled) => {
       const subject = side("a", "b", dialled);
       let nowMs = 0;

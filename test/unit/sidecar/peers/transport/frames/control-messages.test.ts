@@ -1,5 +1,5 @@
 import { create, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   GoodbyeSchema,
@@ -42,8 +42,8 @@ describe("HELLO", () => {
     expect(decodeHello(toBinary(SessionHelloSchema, message))).toBeUndefined();
   });
 
-  test("and GOODBYE decoding never throw on random bytes", () => {
-    fc.assert(
+  test("and GOODBYE decoding never throw on random bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         decodeHello(bytes);
         decodeGoodbye(bytes);

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { FeatureOffer } from "../../../../../../sidecar/peers/transport/frames/feature-offer.ts";
 
-test("two sides agree on the same values or both fail, whatever they offer", () => {
+test("two sides agree on the same values or both fail, whatever they offer", async () => {
   const versions = fc.uniqueArray(fc.integer({ min: 1, max: 5 }), { minLength: 1 });
   const sorted = versions.map((list) => list.sort((a, b) => a - b));
-  fc.assert(
+  await fc.assert(
     fc.property(sorted, sorted, (ours, theirs) => {
       const here = new FeatureOffer({ framing: ours });
       const there = new FeatureOffer({ framing: theirs });
@@ -26,7 +26,7 @@ test("two sides agree on the same values or both fail, whatever they offer", () 
   );
 });
 
-test("random bytes result in an agreement or a violation, never an exception", () => {
+test("random bytes result in an agreement or a violation, never an exception", async () => {
   const offer = new FeatureOffer();
   const mutated = fc
     .array(fc.tuple(fc.nat(offer.preface.length - 1), fc.nat(255)), { maxLength: 6 })
@@ -35,7 +35,7 @@ test("random bytes result in an agreement or a violation, never an exception", (
       for (const [place, byte] of edits) bytes[place] = byte;
       return bytes;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array(), mutated), (bytes) => {
       const result = offer.agree(bytes);
       if (!result.ok) expect(["MALFORMED", "NO_COMMON_VALUE"]).toContain(result.violation.code);

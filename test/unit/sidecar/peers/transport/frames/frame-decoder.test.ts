@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FrameDecoder } from "../../../../../../sidecar/peers/transport/frames/frame-decoder.ts";
 import { FrameWriter } from "../../../../../../sidecar/peers/transport/frames/frame-writer.ts";
@@ -54,8 +54,8 @@ const frames = fc.array(
 );
 
 describe("FrameDecoder", () => {
-  test("decodes every frame, wherever the chunks are split", () => {
-    fc.assert(
+  test("decodes every frame, wherever the chunks are split", async () => {
+    await fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 30 }), (sent, places) => {
         const { subject, seen } = decoder();
         for (const chunk of cut(encode(sent), places)) {
@@ -76,9 +76,9 @@ describe("FrameDecoder", () => {
     expect(parts.views[0]?.buffer).not.toBe(bytes.buffer);
   });
 
-  test("never throws on random bytes, and gives each violation a code", () => {
+  test("never throws on random bytes, and gives each violation a code", async () => {
     const bytes = fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (chunks) => {
         const { subject } = decoder(1_000);
         for (const chunk of chunks) {
@@ -89,9 +89,9 @@ describe("FrameDecoder", () => {
     );
   });
 
-  test("never throws on valid frames with mutated bytes", () => {
+  test("never throws on valid frames with mutated bytes", async () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(frames, changes, fc.array(fc.nat(), { maxLength: 8 }), (sent, edits, places) => {
         const bytes = encode(sent);
         for (const [place, byte] of edits) if (bytes.length > 0) bytes[place % bytes.length] = byte;

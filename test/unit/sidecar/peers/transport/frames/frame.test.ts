@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   readU32,
@@ -11,8 +11,8 @@ import {
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });
 
 describe("varint", () => {
-  test("every 32-bit number round-trips in exactly varintSize bytes", () => {
-    fc.assert(
+  test("every 32-bit number round-trips in exactly varintSize bytes", async () => {
+    await fc.assert(
       fc.property(u32, fc.nat(5), (value, position) => {
         const bytes = new Uint8Array(12);
         const end = writeVarint(bytes, position, value);
@@ -34,8 +34,8 @@ describe("varint", () => {
   });
 });
 
-test("a u32 round-trips in little-endian order", () => {
-  fc.assert(
+test("a u32 round-trips in little-endian order", async () => {
+  await fc.assert(
     fc.property(u32, (value) => {
       const bytes = new Uint8Array(6);
       writeU32(bytes, 1, value);

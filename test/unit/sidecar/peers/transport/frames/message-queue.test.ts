@@ -1,9 +1,9 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MessageQueue } from "../../../../../../sidecar/peers/transport/frames/message-queue.ts";
 
-test("MessageQueue behaves like an array under any pushes and shifts", () => {
-  fc.assert(
+test("MessageQueue behaves like an array under any pushes and shifts", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.nat()), { maxLength: 5_000, size: "max" }), (steps) => {
       const queue = new MessageQueue<number>();
       const plain: number[] = [];

@@ -1,5 +1,5 @@
 import { findPackageJSON } from "node:module";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, describe, expect, it } from "vitest";
 import {
   type CapsuleHandler,
@@ -85,8 +85,8 @@ const integers = fc.oneof(
 );
 
 describe("writeVarint", () => {
-  it("writes the same bytes as the WebTransport package", () => {
-    fc.assert(
+  it("writes the same bytes as the WebTransport package", async () => {
+    await fc.assert(
       fc.property(integers, (value) => {
         const ours = Buffer.alloc(8);
         const theirs = Buffer.alloc(8);
@@ -99,7 +99,7 @@ describe("writeVarint", () => {
 });
 
 describe("CapsuleReader", () => {
-  it("emits the same events however the bytes are split", () => {
+  it("emits the same events however the bytes are split", async () => {
     const capsule = fc.oneof(
       fc
         .tuple(fc.nat(300), fc.uint8Array({ maxLength: 200 }))
@@ -116,7 +116,7 @@ describe("CapsuleReader", () => {
       fc.tuple(integers, fc.nat(500)).map(([type, length]) => skipped(type, length)),
       fc.string({ maxLength: 100 }).map((reason) => closeCapsule(7, reason)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(capsule, { maxLength: 12 }),
         fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 10 }),
@@ -156,8 +156,8 @@ describe("CapsuleReader", () => {
     ]);
   });
 
-  it("never throws, and emits nothing after `malformed`", () => {
-    fc.assert(
+  it("never throws, and emits nothing after `malformed`", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 10 }), (chunks) => {
         const events = read(...chunks);
         const broken = events.findIndex((event) => event.startsWith("malformed"));
@@ -200,8 +200,8 @@ describe("CapsuleReader", () => {
 });
 
 describe("dataHeaderBytes", () => {
-  it("returns the size of the header, which never exceeds maxDataHeaderBytes", () => {
-    fc.assert(
+  it("returns the size of the header, which never exceeds maxDataHeaderBytes", async () => {
+    await fc.assert(
       fc.property(fc.nat(16_383), fc.nat(2 ** 31 - 1), (id, payloadBytes) => {
         const target = new Uint8Array(32);
         const end = writeDataHeader(target, 0, { id, payloadBytes });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   type ParseFailure,
@@ -33,14 +33,14 @@ function parse(text: string, sizes: readonly number[] = [text.length]) {
 
 const encodeAll = (all: readonly string[][]): string => all.map((it) => encodeRequest(it)).join("");
 
-test("requests are parsed as they were sent, however they are cut into chunks", () => {
+test("requests are parsed as they were sent, however they are cut into chunks", async () => {
   const property = fc.property(requests, chunkSizes, (sent, sizes) => {
     expect(parse(encodeAll(sent), sizes)).toEqual({ found: sent, failure: undefined });
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
 });
 
-test("damaged input yields only complete requests, and the same ones for any chunking", () => {
+test("damaged input yields only complete requests, and the same ones for any chunking", async () => {
   const damage = fc.record({ at: fc.nat(), removed: fc.nat(3), added: word });
   const property = fc.property(
     requests,
@@ -57,7 +57,7 @@ test("damaged input yields only complete requests, and the same ones for any chu
       expect(withoutZeros(text).startsWith(withoutZeros(encodeAll(parsed.found)))).toBe(true);
     },
   );
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashOf } from "../../../../../../runtime/text-hash.ts";
 import { KeySet } from "../../../../../../sidecar/work/jobs/keys/key-set.ts";
@@ -44,7 +44,7 @@ function restored({ records }: ReturnType<typeof newSet>, nowMs: number) {
 test.for([
   ["real hashes", (key: number) => hashOf(String(key))],
   ["colliding hashes", crowdedHashOf],
-] as const)("a set has exactly the keys of a plain map, with %s", ([, hash]) => {
+] as const)("a set has exactly the keys of a plain map, with %s", async ([, hash]) => {
   const hashes = Array.from({ length: 371 }, (_, key) => hash(key));
   const property = fc.property(steps, (all) => {
     let own = newSet();
@@ -88,5 +88,5 @@ test.for([
       0, 0, 0,
     ]);
   });
-  fc.assert(property, { numRuns: 20 });
+  await fc.assert(property, { numRuns: 20 });
 });

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeyRecordSchema } from "../../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { DemandRig } from "../../../../../support/demand-rig.ts";
@@ -23,7 +23,7 @@ function idOf(rig: DemandRig, idempotencyKey: string): string | undefined {
   return reply.id;
 }
 
-test("a key gives one job id in each kind, through evictions, replacements and failovers", () => {
+test("a key gives one job id in each kind, through evictions, replacements and failovers", async () => {
   const adds = fc.record(
     {
       idempotencyKey: fc.nat(5).map(String),
@@ -46,7 +46,7 @@ test("a key gives one job id in each kind, through evictions, replacements and f
       expect(repeat).toMatchObject({ id, created: false });
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("a key lasts for maxAge from its add, also after a failover", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SettledStatus } from "../../../../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Rate } from "../../../../../../runtime/pure/token-bucket.ts";
@@ -35,7 +35,7 @@ function obeys(timesMs: readonly number[], rate: Rate | undefined): boolean {
   );
 }
 
-test("through failovers, a job is granted exactly if no limit forbids it", () => {
+test("through failovers, a job is granted exactly if no limit forbids it", async () => {
   const property = fc.property(anyLimits, stepsOf(mixedAdds), (limits, steps) => {
     const { maxRunning, rateLimit } = limits;
     const player = new QueuePlayer(limits);
@@ -86,10 +86,10 @@ test("through failovers, a job is granted exactly if no limit forbids it", () =>
       ),
     ).toBe(true);
   });
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });
 
-test("grants that wait for the backup obey the rate when they are sent, and all are sent", () => {
+test("grants that wait for the backup obey the rate when they are sent, and all are sent", async () => {
   const stalls = fc.array(fc.tuple(fc.nat(1_500), fc.nat(3)), { maxLength: 20 });
   const scopes = fc.constantFrom("demand", "perTenant");
   const property = fc.property(scopes, rates, stalls, (scope, rate, waits) => {
@@ -107,7 +107,7 @@ test("grants that wait for the backup obey the rate when they are sent, and all 
     expect(obeys(sentAtMs, rate)).toBe(true);
     expect(sentAtMs).toHaveLength(20);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each(["demand", "perTenant"])("a timer grants at the full rate of %s", (scope) => {
