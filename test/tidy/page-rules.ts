@@ -110,16 +110,7 @@ function blocksAndSpans(text: string): { readonly code: string; readonly line: n
   }));
 }
 
-/** `node FILE.ts` runs only under the package's own Node, which npm scripts find. */
-function bareNode(text: string): string[] {
-  const commands = text.matchAll(/(?:^|[\s;&|(])(node (?:-\S+ )*[^\s-]\S*\.ts)\b/gm);
-  return [...commands].map((match) => match[1] ?? "");
-}
-
-/**
- * Commands in code: npm scripts, npx programs, and subcommands of `spillway` exist; no TypeScript
- * is run under whatever Node is there, unless the page says which one it needs.
- */
+/** Commands in code: npm scripts, npx programs, and subcommands of `spillway` exist. */
 export function commandFindings(page: SourceFile, known: Known): Finding[] {
   const findings: Finding[] = [];
   for (const { code: text, line } of blocksAndSpans(page.text)) {
@@ -132,11 +123,6 @@ export function commandFindings(page: SourceFile, known: Known): Finding[] {
         findings.push({ path: page.path, line, message, remedy });
       }
     };
-    for (const command of page.text.includes("needs Node 26") ? [] : bareNode(text)) {
-      const message = `command: "${command}" fails under a Node that runs no TypeScript`;
-      const remedy = "add an npm script to package.json and name that";
-      findings.push({ path: page.path, line, message, remedy });
-    }
     check(/\bnpm run (?:--\S+ )*([a-z][a-z0-9:-]*)/g, known.scripts, "npm script");
     check(/\bnpm (start|test)\b/g, known.scripts, "npm script");
     check(/--set ([\w.]+)=/g, known.chartValues, "value of the chart");

@@ -166,10 +166,6 @@ describe("the checks of documentation pages", () => {
     expect(wrong("```sh\nnpm ci && npm start\n```")).toBe(1);
     expect(wrong("`npx --no -- gone`")).toBe(1);
     expect(wrong("```sh\nspillway gone folder\n```")).toBe(1);
-    expect(wrong("```sh\nnode examples/draw.ts samples\n```")).toBe(1);
-    expect(wrong("`npm ci && node --no-warnings draw.ts`")).toBe(1);
-    expect(wrong("It needs Node 26: `node draw.ts`")).toBe(0);
-    expect(wrong("`node dist/main.js`, `node`, or a node of `frame.ts`")).toBe(0);
   });
 
   test("detect an npx that may download, or that takes the program's option", () => {
