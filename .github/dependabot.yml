@@ -37,8 +37,6 @@ updates:
     groups:
       python:
         patterns: ["*"]
-    # These lists are old on purpose.
-    exclude-paths: [requirements-generator.txt, requirements-oldest.txt]
   - package-ecosystem: github-actions
     directory: /
     schedule:

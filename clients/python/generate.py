@@ -1,6 +1,6 @@
 """Generates spillway/app from the .proto files, below the folder that its argument names.
 
-`npm run generate:proto` runs it, in the environment of requirements-generator.txt.
+`npm run generate:proto` runs it, in the environment of requirements-dev.txt.
 """
 
 import subprocess

@@ -23,8 +23,7 @@ def test_the_generated_code_is_fresh(tmp_path: Path) -> None:
         files = [*folder.glob("spillway/app/**/*.py"), *folder.glob("spillway/app/**/*.pyi")]
         return {file.relative_to(folder): file.read_text() for file in files}
 
-    python = [REPOSITORY / "node_modules/.bin/node", REPOSITORY / "test/support/python.ts"]
-    subprocess.run([*python, "generator", CLIENT / "generate.py", tmp_path], check=True)
+    subprocess.run([sys.executable, CLIENT / "generate.py", tmp_path], check=True)
     assert contents(CLIENT / "src") == contents(tmp_path), "run npm run generate:proto"
 
 
@@ -38,6 +37,7 @@ def test_the_client_does_not_import_django() -> None:
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-def test_the_backend_refuses_a_django_without_tasks() -> None:
+def test_the_backend_refuses_a_django_without_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("django.VERSION", (5, 2, 0, "final", 0))
     with pytest.raises(ImportError, match=r"needs Django 6\.0 or later, but this is 5"):
         importlib.import_module("spillway.django")

@@ -15,7 +15,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import { PostgresNodes } from "../../integration/postgres/postgres-nodes.ts";
 import { PostgresServer, postgresPassword } from "../../support/postgres-server.ts";
-import { djangoPythonPath } from "../../support/python.ts";
+import { pythonPath } from "../../support/python.ts";
 import { cpuTimeUs } from "../cpu-time.ts";
 import { benchOf } from "../parts.ts";
 import { ratio } from "../report.ts";
@@ -91,7 +91,7 @@ async function drain(plan: Plan, figures: Figures, progress: (line: string) => v
 }
 
 async function start(stack: AsyncDisposableStack) {
-  const python = djangoPythonPath();
+  const python = pythonPath();
   const server = stack.adopt(await PostgresServer.start({}), (it) => it.remove());
   const nodes = await PostgresNodes.start({
     nodes: { web: server.uriOf(await server.createDatabase("shop")), worker: undefined },
