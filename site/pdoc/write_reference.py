@@ -5,7 +5,6 @@ It fails if a public signature names a type of the client that no `__all__` has.
 
 import re
 import sys
-import typing
 from pathlib import Path
 
 import pdoc
@@ -42,9 +41,6 @@ def types_in(member: pdoc.doc.Doc) -> list[str]:
     text = member.signature if isinstance(member, pdoc.doc.Function) else member.annotation_str
     return re.findall(r"\bspillway\.[\w.]+", str(text))
 
-
-# Python 3.11 prints Unpack[AddOptions] as *<class 'AddOptions'>.
-type(typing.Unpack[dict]).__repr__ = lambda it: f"Unpack[{typing._type_repr(it.__args__[0])}]"
 
 # pdoc caches these objects, so it renders them with the changes.
 modules = [pdoc.doc.Module.from_name(name) for name in MODULES]

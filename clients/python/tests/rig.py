@@ -133,7 +133,7 @@ class Rig:
         draft.write_text("\n---\n".join(map(json.dumps, resources)))
         draft.replace(file)
 
-    def program(self, socket: str, source: str, without: str = "") -> "subprocess.Popen[str]":
+    def program(self, socket: str, source: str, without: str = "") -> subprocess.Popen[str]:
         """Runs a program that has `spillway`, `NAME` and `CONTRACT`, and lacks a module."""
         head = f"import spillway\nNAME = {self.name!r}\nCONTRACT = spillway.JsonContract(NAME)\n"
         if without:
@@ -160,6 +160,6 @@ class Rig:
         return subprocess.check_output(cli_command("explain", str(self.folder), handle), text=True)
 
 
-def next_line(process: "subprocess.Popen[str]") -> str:
+def next_line(process: subprocess.Popen[str]) -> str:
     assert process.stdout is not None
     return process.stdout.readline().strip()

@@ -1,4 +1,5 @@
 import importlib
+import inspect
 import json
 import subprocess
 import sys
@@ -7,6 +8,9 @@ from pathlib import Path
 
 import pytest
 from rig import REPOSITORY
+
+import spillway
+import spillway.testing
 
 CLIENT = REPOSITORY / "clients/python"
 
@@ -30,6 +34,14 @@ def test_the_generated_code_is_fresh(tmp_path: Path) -> None:
 def test_the_version_is_that_of_the_npm_package() -> None:
     project = tomllib.loads((CLIENT / "pyproject.toml").read_text())["project"]
     assert project["version"] == json.loads((REPOSITORY / "package.json").read_text())["version"]
+
+
+def test_every_public_signature_can_be_read() -> None:
+    """Annotations are evaluated late, when a method such as `list` already hides the builtin."""
+    for module in (spillway, spillway.testing):
+        for name in module.__all__:
+            for _, method in inspect.getmembers(getattr(module, name), inspect.isfunction):
+                inspect.signature(method)
 
 
 def test_the_client_does_not_import_django() -> None:

@@ -3,7 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterable, Iterator
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from spillway._errors import AcceptedAdd, AddManyError, FailedAdd, SpillwayError
 from spillway._producer import Entry, Producer
@@ -12,10 +12,8 @@ from spillway._producer import Entry, Producer
 _MAX_IN_FLIGHT = 1_000
 _MAX_IN_FLIGHT_BYTES = 8 * 2**20
 
-AnyHandle = TypeVar("AnyHandle")
 
-
-class ManyAdds(Generic[AnyHandle]):
+class ManyAdds[AnyHandle]:
     """Sends the requests, and yields each entry whose response the caller must wait for."""
 
     def __init__(
@@ -74,7 +72,7 @@ class ManyAdds(Generic[AnyHandle]):
         count = f"{len(self.handles)} of the {self.read_count} requests that were read are added."
         error = AddManyError(first.code, f"{count} {first.message}")
         indexes = (index for index in range(self.read_count) if index not in self._failed)
-        error.added = list(map(AcceptedAdd, indexes, self.handles))
+        error.added = list(map(AcceptedAdd, indexes, self.handles, strict=False))
         error.refused = [it for it in failed if not it.error.may_be_added]
         error.unknown = [it for it in failed if it.error.may_be_added]
         error.read_count = self.read_count

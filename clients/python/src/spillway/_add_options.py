@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Literal, TypedDict
 
-from spillway._contract import Contract, Request
+from spillway._contract import Contract
 from spillway._errors import SpillwayError, check_option, check_text, check_whole, to_ms
 from spillway._stream import MAX_COMMAND_BYTES
 from spillway.app.v1 import work_pb2 as pb
@@ -92,7 +92,7 @@ def pop_traceparent(options: AddOptions) -> str | None:
     return traceparent
 
 
-def encode_request(contract: Contract[Request], request: Request) -> bytes:
+def encode_request[Request](contract: Contract[Request], request: Request) -> bytes:
     """Raises `SpillwayError` if the request does not fit the contract."""
     try:
         return contract.encode_request(request)
@@ -100,7 +100,7 @@ def encode_request(contract: Contract[Request], request: Request) -> bytes:
         raise SpillwayError("INVALID_PAYLOAD", f"The job is not valid: {cause}.") from cause
 
 
-def encode_add(
+def encode_add[Request](
     contract: Contract[Request], request: Request, options: AddOptions, traceparent: str | None
 ) -> pb.Add:
     """Raises `SpillwayError` if no queue would accept the job."""

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Literal, TypedDict
 
-from spillway._contract import Contract, Request, Result
+from spillway._contract import Contract
 from spillway._errors import (
     SpillwayError,
     check_option,
@@ -86,7 +86,7 @@ class Admin:
                 return JobCounts(**totals)
             bulk.cursor = sent.next
 
-    def list(
+    def list[Request, Result](
         self,
         contract: Contract[Request, Result],
         filter: JobFilter,

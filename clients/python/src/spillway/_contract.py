@@ -1,27 +1,15 @@
 """Serializes requests and results."""
 
 import json
-import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Generic
+from typing import Any
 
 from google.protobuf import descriptor_pb2
 from google.protobuf.message import Message
 
 from spillway.app.v1 import work_pb2 as pb
-
-# Python 3.13 has defaults itself, and the oldest typing-extensions that we allow fails there.
-if sys.version_info >= (3, 13):
-    from typing import TypeVar
-else:
-    from typing_extensions import TypeVar
-
-Request = TypeVar("Request", default=Any)
-Result = TypeVar("Result", default=Any)
-RequestMessage = TypeVar("RequestMessage", bound=Message)
-ResultMessage = TypeVar("ResultMessage", bound=Message)
 
 _JSON_FORMAT: dict[str, Any] = {"ensure_ascii": False, "allow_nan": False, "separators": (",", ":")}
 _encoder = json.JSONEncoder(**_JSON_FORMAT)
@@ -34,7 +22,7 @@ def encode_json(value: object, encoder: json.JSONEncoder = _encoder) -> bytes:
 
 
 @dataclass(frozen=True)
-class Contract(Generic[Request, Result]):
+class Contract[Request = Any, Result = Any]:
     """The types of requests and results. Use `JsonContract` or `ProtobufContract`."""
 
     description: pb.Contract
@@ -45,7 +33,7 @@ class Contract(Generic[Request, Result]):
     decode_result: Callable[[bytes], Result]
 
 
-class JsonContract(Contract[Request, Result]):
+class JsonContract[Request = Any, Result = Any](Contract[Request, Result]):
     """Requests and results are JSON values. For type checks, write `JsonContract[Mail, Sent]`.
 
     Args:
@@ -67,7 +55,9 @@ class JsonContract(Contract[Request, Result]):
         super().__init__(pb.Contract(json=name), encode, json.loads, encode, json.loads)
 
 
-class ProtobufContract(Contract[RequestMessage, ResultMessage]):
+class ProtobufContract[RequestMessage: Message, ResultMessage: Message](
+    Contract[RequestMessage, ResultMessage]
+):
     """Requests and results are protobuf messages. The sidecar compares them with the manifest.
 
     Args:

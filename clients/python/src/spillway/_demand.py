@@ -1,12 +1,13 @@
 """The producer's API: Demands and job handles."""
 
 import asyncio
+import builtins
 import threading
 import time
 from collections.abc import AsyncIterable, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
-from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack, cast
+from typing import Any, ClassVar, Self, Unpack, cast
 
 from spillway._add_many import ManyAdds
 from spillway._add_options import (
@@ -18,7 +19,7 @@ from spillway._add_options import (
 )
 from spillway._admin import Admin, JobFilter, OnProgress
 from spillway._connections import Connection, select_id, select_id_async
-from spillway._contract import Contract, JsonContract, Request, Result
+from spillway._contract import Contract, JsonContract
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
 from spillway._flows import Flow, Wait, run, run_async
 from spillway._forks import is_loading_in_uwsgi, this_process
@@ -42,10 +43,10 @@ from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
 
 
-class _JobHandle(Generic[Result]):
+class _JobHandle[Result = Any]:
     def __init__(
         self,
-        demand: "_Demand[Any, Result]",
+        demand: _Demand[Any, Result],
         producer: Producer | None,
         id: str,
         entry: Entry | None = None,
@@ -91,7 +92,7 @@ class _JobHandle(Generic[Result]):
         return Outcome(self.id, 0, None, entry.end)
 
 
-class JobHandle(_JobHandle[Result]):
+class JobHandle[Result = Any](_JobHandle[Result]):
     """A job that the queue has accepted. You need not wait for it, and may drop the handle."""
 
     def result(self, timeout: float | None = None) -> Result:
@@ -125,7 +126,7 @@ class JobHandle(_JobHandle[Result]):
         return run(self._demand._cancel(self.id))
 
 
-class AsyncJobHandle(_JobHandle[Result]):
+class AsyncJobHandle[Result = Any](_JobHandle[Result]):
     """A `JobHandle` for asyncio. Limit waits with `asyncio.timeout`, which leaves the job alone."""
 
     async def result(self) -> Result:
@@ -167,11 +168,8 @@ def _check_timeout(timeout: float | None) -> None:
     check_option("timeout", timeout, is_valid, "a number of seconds, or None")
 
 
-_AnyHandle = TypeVar("_AnyHandle", bound=_JobHandle[Any])
-
-
-class _Demand(Generic[Request, Result]):
-    _stand_in: ClassVar[Callable[["_Demand[Any, Any]"], Producer] | None] = None
+class _Demand[Request = Any, Result = Any]:
+    _stand_in: ClassVar[Callable[[_Demand[Any, Any]], Producer] | None] = None
     """Makes the producers while a test environment is open (testing.py)."""
 
     def __init__(
@@ -323,13 +321,13 @@ class _Demand(Generic[Request, Result]):
             hints.send()
 
     @contextmanager
-    def _adding_many(
+    def _adding_many[Handle: _JobHandle[Any]](
         self,
         requests: object,
         each: Callable[[Request], AddOptions] | None,
         options: AddOptions,
-        handle_class: type[_AnyHandle],
-    ) -> Iterator[ManyAdds[_AnyHandle]]:
+        handle_class: type[Handle],
+    ) -> Iterator[ManyAdds[Handle]]:
         """The block sends the adds, and waits for their responses."""
         if isinstance(requests, str | Mapping):
             raise TypeError(f"requests must be a list of requests, not a {type(requests).__name__}")
@@ -375,7 +373,7 @@ class _Demand(Generic[Request, Result]):
         return Entry(add, len(add.request), options if _Demand._stand_in else None)
 
 
-class Demand(_Demand[Request, Result]):
+class Demand[Request = Any, Result = Any](_Demand[Request, Result]):
     """A queue, as a producer sees it: its jobs wait until a worker takes them.
 
     Create one for each queue, and share it between threads. In asyncio, use `AsyncDemand`.
@@ -459,7 +457,7 @@ class Demand(_Demand[Request, Result]):
         *,
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
-    ) -> list[JobHandle[Result]]:
+    ) -> builtins.list[JobHandle[Result]]:
         """Adds a job for each request, in order, and returns their handles in that order.
 
         It is several times faster than a loop of `add`, because the jobs travel together. It is
@@ -660,11 +658,12 @@ class Demand(_Demand[Request, Result]):
         self.close()
 
 
-class AsyncDemand(_Demand[Request, Result]):
+class AsyncDemand[Request = Any, Result = Any](_Demand[Request, Result]):
     """A `Demand` for asyncio. It is not bound to one event loop.
 
     ```python
     import asyncio
+    import builtins
 
     mails = spillway.AsyncDemand("mails")
 
@@ -705,7 +704,7 @@ class AsyncDemand(_Demand[Request, Result]):
         *,
         each: Callable[[Request], AddOptions] | None = None,
         **options: Unpack[AddOptions],
-    ) -> list[AsyncJobHandle[Result]]:
+    ) -> builtins.list[AsyncJobHandle[Result]]:
         """Adds jobs like `Demand.add_many`, also from an asynchronous iterable."""
         with self._adding_many(requests, each, options, AsyncJobHandle) as adds:
             async for entry in adds.send_async(requests):

@@ -321,7 +321,7 @@ def encode_error(error: BaseException) -> pb.ApplicationError:
     if isinstance(error, RejectError | RetryableError) and error.details is not None:
         try:
             details = encode_json(error.details)
-        except (TypeError, ValueError, RecursionError):
+        except TypeError, ValueError, RecursionError:
             note = " (The details were left out: they are not valid JSON.)"
         if len(details) > _MAX_DETAILS_BYTES:
             note = (
@@ -343,6 +343,6 @@ def decode_error(sent: pb.ApplicationError) -> WorkerError:
     error.retryable = sent.retryable
     try:
         error.details = json.loads(sent.details or "null")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         error.details = sent.details
     return error

@@ -6,11 +6,9 @@ block or be awaited, and the flow gets the result or the exception. `run` drives
 """
 
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from spillway._awaitables import resolve
-
-_T = TypeVar("_T")
 
 
 class Wait(NamedTuple):
@@ -20,7 +18,7 @@ class Wait(NamedTuple):
     suspend: Callable[[], Awaitable[Any]]
 
 
-Flow = Generator[Wait, Any, _T]
+type Flow[T] = Generator[Wait, Any, T]
 
 
 def invoke(function: Callable[[Any], Any], argument: object) -> Wait:
@@ -28,7 +26,7 @@ def invoke(function: Callable[[Any], Any], argument: object) -> Wait:
     return Wait(lambda: function(argument), lambda: resolve(function(argument)))
 
 
-def run(flow: Flow[_T]) -> _T:
+def run[T](flow: Flow[T]) -> T:
     """Blocks until the flow has ended."""
     resume: Callable[[Any], Wait] = flow.send
     value = None
@@ -36,7 +34,7 @@ def run(flow: Flow[_T]) -> _T:
         try:
             wait = resume(value)
         except StopIteration as end:
-            result: _T = end.value
+            result: T = end.value
             return result
         try:
             resume, value = flow.send, wait.block()
@@ -44,7 +42,7 @@ def run(flow: Flow[_T]) -> _T:
             resume, value = flow.throw, error
 
 
-async def run_async(flow: Flow[_T]) -> _T:
+async def run_async[T](flow: Flow[T]) -> T:
     """Awaits the end of the flow."""
     resume: Callable[[Any], Wait] = flow.send
     value = None
@@ -52,7 +50,7 @@ async def run_async(flow: Flow[_T]) -> _T:
         try:
             wait = resume(value)
         except StopIteration as end:
-            result: _T = end.value
+            result: T = end.value
             return result
         try:
             resume, value = flow.send, await wait.suspend()

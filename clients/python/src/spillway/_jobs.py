@@ -4,15 +4,15 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Generic, cast
+from typing import Any, cast
 
-from spillway._contract import Contract, Request, Result
+from spillway._contract import Contract
 from spillway._errors import SpillwayError, decode_error
 from spillway.app.v1 import work_pb2 as pb
 
 
 @dataclass(frozen=True)
-class Outcome(Generic[Result]):
+class Outcome[Result = Any]:
     """How a job ended.
 
     Attributes:
@@ -76,7 +76,7 @@ class Schedule:
 
 
 @dataclass(frozen=True)
-class JobStatus(Generic[Request, Result]):
+class JobStatus[Request = Any, Result = Any]:
     """A job at the moment of its lookup or its list.
 
     Attributes:
@@ -115,7 +115,7 @@ class JobStatus(Generic[Request, Result]):
 
 
 @dataclass(frozen=True)
-class JobPage(Generic[Request, Result]):
+class JobPage[Request = Any, Result = Any]:
     """A page of a list.
 
     Attributes:
@@ -196,7 +196,7 @@ class BatchStatus(BatchResult):
     is_sealed: bool
 
 
-def read_status(
+def read_status[Request, Result](
     job: pb.JobStatus, contract: Contract[Request, Result]
 ) -> JobStatus[Request, Result]:
     """Converts a job for the program."""
@@ -231,7 +231,7 @@ def _read_schedule(sent: pb.Schedule) -> Schedule:
     return Schedule(sent.unique_key, sent.cron, sent.time_zone, time)
 
 
-def read_outcome(sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome[Result]:
+def read_outcome[Result](sent: pb.Outcome, decode: Callable[[bytes], Result]) -> Outcome[Result]:
     """Converts an outcome for the program."""
     value: Result | None = None
     error: SpillwayError | None = None

@@ -298,7 +298,7 @@ class Parent:
         try:
             counts = {name: saved[name] for name in _COUNTS}
             return BatchResult(id=saved["id"], was_cancelled=saved["wasCancelled"], **counts)
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             raise self._reject("has saved no valid counts. Redrive the job with restart") from None
 
     def _update(self, **change: int) -> Flow[None]:

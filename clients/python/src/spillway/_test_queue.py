@@ -94,7 +94,7 @@ class AddedJob:
             return self._scope(options.unique_key)
         return (self._tenant(), options.ordering_key) if options.ordering_key else None
 
-    def _replace(self, new: "AddedJob") -> None:
+    def _replace(self, new: AddedJob) -> None:
         """Takes the request of an add. Source: sidecar/work/jobs/unique-keys.ts."""
         for name in ("priority", "idempotency_key"):
             if name in self.options and (name != "priority" or name not in new.options):
