@@ -81,7 +81,7 @@ async function build(name: ProgramName, say: (line: string) => void): Promise<st
   const [code] = (await once(child, "exit")) as [number | null];
   if (code === 0) return join(clusterPrograms, name);
   throw new Error(
-    `making ${name} failed. Install Go 1.21 or later for Kubernetes 1.36, or micromamba for ` +
+    `making ${name} failed. Install Go 1.27 for Kubernetes 1.36, or micromamba for ` +
       "1.34, or set KUBEBUILDER_ASSETS to a folder with the programs.",
   );
 }
