@@ -154,6 +154,28 @@ def test_greenlets_add_and_work_at_once_although_gevent_patches_late(rig: Rig) -
     assert program.wait() == 0
 
 
+def test_gevent_wakes_the_event_loop_after_a_step_and_a_close(rig: Rig) -> None:
+    program = rig.program(
+        rig.worker_socket,
+        f"""
+        {PATCHES["gevent"]}
+        import asyncio
+        worker = spillway.Worker()
+
+        @worker.capability(NAME, CONTRACT)
+        async def work(request):
+            async with spillway.AsyncDemand(NAME, socket={rig.producer_socket!r}) as demand:
+                await demand.lookup("none")
+            return await spillway.current_attempt().step_async("echo", lambda _: request)
+
+        worker.run()
+        """,
+    )
+    assert rig.demand().add(7).result() == 7
+    program.terminate()
+    assert program.wait() == 0
+
+
 def test_no_thread_is_left_while_uwsgi_loads_the_application(rig: Rig) -> None:
     rig.work(lambda request: request)
     program = rig.program(

@@ -8,6 +8,7 @@ import asyncio
 import inspect
 from collections.abc import Awaitable
 from concurrent import futures
+from contextlib import suppress
 from typing import Any
 
 from spillway._forks import leave_child, this_process
@@ -18,6 +19,22 @@ async def resolve(value: Any) -> Any:
     while inspect.isawaitable(value):
         value = await value
     return value
+
+
+async def await_future[T](future: futures.Future[T]) -> T:
+    """Waits for a thread's future. A cancellation leaves the future alone.
+
+    Under gevent, `asyncio.wrap_future` takes every greenlet for the event loop, and never wakes it.
+    """
+    loop, is_done = asyncio.get_running_loop(), asyncio.Event()
+
+    def wake(_: object) -> None:
+        with suppress(RuntimeError):  # The event loop is closed.
+            loop.call_soon_threadsafe(is_done.set)
+
+    future.add_done_callback(wake)
+    await is_done.wait()
+    return future.result()
 
 
 def await_in_thread(awaitable: Awaitable[Any], loop: asyncio.AbstractEventLoop | None) -> Any:

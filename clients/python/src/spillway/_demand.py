@@ -5,6 +5,7 @@ import builtins
 import threading
 import time
 from collections.abc import AsyncIterable, Callable, Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from typing import Any, ClassVar, Self, Unpack, cast
@@ -18,6 +19,7 @@ from spillway._add_options import (
     pop_traceparent,
 )
 from spillway._admin import Admin, JobFilter, OnProgress
+from spillway._awaitables import await_future
 from spillway._connections import Connection, select_id, select_id_async
 from spillway._contract import Contract, JsonContract
 from spillway._errors import SpillwayError, check_option, check_seconds, cut
@@ -792,7 +794,10 @@ class AsyncDemand[Request = Any, Result = Any](_Demand[Request, Result]):
 
     async def close(self, grace_seconds: float = 0) -> None:
         """Disconnects like `Demand.close`."""
-        await asyncio.to_thread(self._close, grace_seconds)
+        executor = ThreadPoolExecutor(1)
+        closed = executor.submit(self._close, grace_seconds)
+        executor.shutdown(wait=False)
+        await await_future(closed)
 
     async def __aenter__(self) -> Self:
         return self
