@@ -80,7 +80,7 @@ export const frameworks: readonly Framework[] = [
     app: "spring",
     install:
       "mvn --batch-mode --quiet dependency:copy-dependencies -DoutputDirectory=jars && " +
-      "javac -parameters -cp 'jars/*' -d classes shop.java",
+      "javac --release 25 -parameters -cp 'jars/*' -d classes shop.java",
     serve: "java -XX:TieredStopAtLevel=1 -cp 'classes:jars/*' shop.Shop",
     tagPath: "sessionAttr:user",
   },

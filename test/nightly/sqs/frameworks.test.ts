@@ -68,7 +68,7 @@ const frameworks: readonly Framework[] = [
     app: "sqs-spring",
     install:
       "mvn --batch-mode --quiet dependency:copy-dependencies -DoutputDirectory=jars && " +
-      "javac -parameters -cp 'jars/*' -d classes shop.java",
+      "javac --release 25 -parameters -cp 'jars/*' -d classes shop.java",
     send: "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp 'classes:jars/*' shop.Shop",
     file: "application.properties",
   },
