@@ -24,4 +24,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: pipx run pip-audit==2.9.0 --strict clients/python
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - run: pip install pip-audit==2.10.1
+      - run: pip-audit --strict clients/python

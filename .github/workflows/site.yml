@@ -26,6 +26,9 @@ jobs:
         with:
           node-version: 24
           package-manager-cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - id: pages
         uses: actions/configure-pages@v5
       - run: npm ci && npm run build:site -- --base "$BASE/"
