@@ -1,4 +1,5 @@
 import importlib
+import inspect
 import json
 import subprocess
 import sys
@@ -7,6 +8,9 @@ from pathlib import Path
 
 import pytest
 from rig import REPOSITORY
+
+import spillway
+import spillway.testing
 
 CLIENT = REPOSITORY / "clients/python"
 
@@ -23,8 +27,7 @@ def test_the_generated_code_is_fresh(tmp_path: Path) -> None:
         files = [*folder.glob("spillway/app/**/*.py"), *folder.glob("spillway/app/**/*.pyi")]
         return {file.relative_to(folder): file.read_text() for file in files}
 
-    python = [REPOSITORY / "node_modules/.bin/node", REPOSITORY / "test/support/python.ts"]
-    subprocess.run([*python, "generator", CLIENT / "generate.py", tmp_path], check=True)
+    subprocess.run([sys.executable, CLIENT / "generate.py", tmp_path], check=True)
     assert contents(CLIENT / "src") == contents(tmp_path), "run npm run generate:proto"
 
 
@@ -33,11 +36,20 @@ def test_the_version_is_that_of_the_npm_package() -> None:
     assert project["version"] == json.loads((REPOSITORY / "package.json").read_text())["version"]
 
 
+def test_every_public_signature_can_be_read() -> None:
+    """Annotations are evaluated late, when a method such as `list` already hides the builtin."""
+    for module in (spillway, spillway.testing):
+        for name in module.__all__:
+            for _, method in inspect.getmembers(getattr(module, name), inspect.isfunction):
+                inspect.signature(method)
+
+
 def test_the_client_does_not_import_django() -> None:
     program = "import sys, spillway, spillway.testing; assert 'django' not in sys.modules"
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-def test_the_backend_refuses_a_django_without_tasks() -> None:
+def test_the_backend_refuses_a_django_without_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("django.VERSION", (5, 2, 0, "final", 0))
     with pytest.raises(ImportError, match=r"needs Django 6\.0 or later, but this is 5"):
         importlib.import_module("spillway.django")
