@@ -22,7 +22,7 @@ const alone = { fileParallelism: false };
 export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
-    setupFiles: ["test/support/property-setup.ts"],
+    setupFiles: ["test/support/property-setup.ts", "test/support/state-home.ts"],
     // The tests are written for two cores. More workers make them time out.
     maxWorkers: 2,
     // These limits only stop tests that hang.

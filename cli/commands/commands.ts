@@ -51,6 +51,7 @@ function upCommand(program: Command, { host, onDone }: CommandContext): void {
     .argument("<folder>", folderHelp)
     .option("--json", "print one JSON object per line, also all logs of the sidecars")
     .option("--console", "also serve the console, and print its address")
+    .option("--empty", "delete the queues in memory and the sessions of earlier runs")
     .option("--watch", "restart a program when its source files change")
     .option(
       "--relief <count>",

@@ -25,11 +25,12 @@ export function runCommand(program: Command, { host, onDone }: CommandContext): 
         .choices(levels)
         .default("info"),
     )
-    .action(async (file: string, { logLevel }: { readonly logLevel: LogLevel }) => {
+    .option("--empty", "delete the queues that the last stop has saved")
+    .action(async (file: string, flags: { readonly logLevel: LogLevel; readonly empty?: true }) => {
       const code = await reportingErrors(async () => {
         // No other command needs the engines.
         const { runNode } = await import("../run/run-node.ts");
-        const isClean = await runNode(file, { environment: host.environment, logLevel });
+        const isClean = await runNode(file, { environment: host.environment, ...flags });
         return isClean ? exitCode.done : exitCode.bad;
       });
       onDone(code);

@@ -15,6 +15,7 @@ import type { HostEnvironment } from "../host-environment.ts";
 export interface UpFlags {
   readonly json?: true;
   readonly console?: true;
+  readonly empty?: true;
   readonly watch?: true;
   readonly relief: number;
 }
@@ -70,6 +71,7 @@ export async function runUp(
       ownCommand: host.ownCommand,
       reliefs: flags.relief,
       watchesSources: flags.watch,
+      startsEmpty: flags.empty,
       signal: starting.signal,
       nowEpochMs: Date.now,
       ...(flags.console && { serveConsole }),

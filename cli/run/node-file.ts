@@ -3,6 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import {
   check,
+  type Demand,
   type NodeFile,
   schemas,
   selects,
@@ -35,8 +36,8 @@ export interface LocatedNode {
 }
 
 export interface LoadedNode extends StandaloneNode {
-  /** The names of the Demands of which it has its own queues. */
-  readonly ownQueues: readonly string[];
+  /** The Demands that select it. */
+  readonly demands: readonly Demand[];
 }
 
 /** Whether the argument of a command names the file of a node, and not a folder. */
@@ -105,9 +106,7 @@ export async function loadNode(
     ...node,
     resources: [...work.resources, ...tiers],
     descriptorSets: work.descriptorSets,
-    ownQueues: work.demands.flatMap(({ resource: { metadata, spec } }) =>
-      spec.store === "Memory" ? metadata.name : [],
-    ),
+    demands: work.demands.map(({ resource }) => resource),
     sockets: isSidecar ? ["app", "redis", "ops"] : ["ops"],
   };
 }

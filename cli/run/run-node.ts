@@ -7,16 +7,16 @@ import { startStandalone } from "../../sidecar/process/standalone.ts";
 import { watchMemory } from "../../sidecar/process/watch-memory.ts";
 import type { HostEnvironment } from "../host-environment.ts";
 import { InputError } from "../input-error.ts";
+import { formatQueues, SavedQueues } from "../up/index.ts";
 import { loadNode } from "./node-file.ts";
 
 export interface RunOptions {
   readonly environment: HostEnvironment["environment"];
   readonly logLevel: LogLevel;
+  /** Deletes the saved queues first. @default false */
+  readonly empty?: boolean | undefined;
   readonly extras?: NodeExtras;
 }
-
-const endsWithProcess =
-  "the jobs of this Demand are only in this process, and end with it. `store: Postgres` keeps them";
 
 /**
  * Runs until SIGTERM or SIGINT, and reloads the file on SIGHUP.
@@ -24,8 +24,16 @@ const endsWithProcess =
  * @throws {LocalError | InputError} if the node cannot start, or another has its certificate.
  */
 export async function runNode(file: string, options: RunOptions): Promise<boolean> {
-  const reload = () => loadNode(file, options.environment);
-  const node = await reload();
+  const loaded = await loadNode(file, options.environment);
+  const saved = new SavedQueues(loaded.folder);
+  if (options.empty === true) saved.clear();
+  const restored = saved.check(loaded.demands);
+  const node = { ...loaded, queueFolder: saved.folder };
+  const reload = async (): Promise<typeof node> => {
+    const next = await loadNode(file, options.environment);
+    saved.check(next.demands);
+    return { ...next, queueFolder: saved.folder };
+  };
   const logger = createLogger({ level: options.logLevel });
   const memory = watchMemory(logger.forComponent("sidecar:main"));
   const duplicate = Promise.withResolvers<Error>();
@@ -35,7 +43,8 @@ export async function runNode(file: string, options: RunOptions): Promise<boolea
     const problem = `another node already runs in ${node.folder}. Stop it, or write another \`folder\`.`;
     throw new InputError("REFUSED", [problem]);
   }
-  for (const demand of node.ownQueues) sidecar.logger.warn({ demand }, endsWithProcess);
+  if (restored.size > 0) sidecar.logger.info({ queues: formatQueues(restored) }, "restored");
+  for (const reason of saved.unusedWarnings(restored)) sidecar.logger.warn({ reason }, "a saved queue is not used");
   const stopped = stopOnSignal(sidecar);
   await sidecar.ready();
   sidecar.logger.info({ name: node.name, addresses: sidecar.addresses }, "started");

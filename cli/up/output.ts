@@ -10,7 +10,6 @@
  * - {time, name, ready} when everything runs
  */
 import { isRecord } from "../../runtime/pure/unknown-value.ts";
-import { jobsLostWarning } from "../../sidecar/reports/demand-report.ts";
 import { styleText } from "node:util";
 
 export interface LineSource {
@@ -167,10 +166,7 @@ const belowWarning = ["trace", "debug", "info"];
 
 function isRoutineSidecarLog(name: string, text: string): boolean {
   const record = sidecarSuffix.test(name) ? jsonObject(text) : undefined;
-  if (record === undefined) return false;
-  // `up` reports lost jobs itself, once for all sidecars.
-  const isOfLostJobs = String(record["msg"]).startsWith(jobsLostWarning);
-  return isOfLostJobs || belowWarning.includes(levelName(record["level"]));
+  return record !== undefined && belowWarning.includes(levelName(record["level"]));
 }
 
 /** Formats a pino log record for people. Any other line is returned unchanged. */

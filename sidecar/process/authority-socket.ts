@@ -30,6 +30,10 @@ export class AuthoritySocket implements AuthorityLink {
     this.#path = path;
   }
 
+  get hasEnded(): boolean {
+    return this.#socket?.readable === false;
+  }
+
   /**
    * Call it when the node has its incarnation. Statuses wait until then. A sidecar without a Demand
    * connects too, so that it can be named a standby.

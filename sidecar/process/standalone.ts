@@ -48,6 +48,8 @@ export interface StandaloneNode extends Pick<NodeConfig, "resources" | "descript
   readonly advertise: readonly string[];
   readonly peers: readonly string[];
   readonly folder: string;
+  /** @default its queues in memory end with it */
+  readonly queueFolder?: string;
   readonly admin?: string | undefined;
   /** @default it does not serve SQS */
   readonly sqsPort?: number;
@@ -156,6 +158,7 @@ function nodeConfigOf(
   return create(NodeConfigSchema, {
     ...identityOf(node, suffix).name,
     stateFolder: folder,
+    queueFolder: node.queueFolder,
     sharedMemoryFolder: memoryFolder,
     identity: { certificateFile, privateKeyFile, caFile },
     listeners: {

@@ -16,8 +16,3 @@ export function needsRelief({ tiers }: Pick<LoadedManifests, "tiers">): boolean 
 export function needsDatabase({ demands }: Pick<LoadedManifests, "demands">): boolean {
   return demands.some(({ resource }) => resource.spec.store === "Postgres");
 }
-
-/** Whether any tier stores its sessions where the next run finds them. */
-export function outlivesRun({ tiers }: Pick<LoadedManifests, "tiers">): boolean {
-  return tiers.some(({ resource: { spec } }) => spec.relief?.aging ?? spec.relief?.valkey);
-}

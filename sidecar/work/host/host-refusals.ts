@@ -48,8 +48,8 @@ export const droppedEarly: Refusal = {
 const endedWithQueue: Refusal = {
   code: "OUTCOME_DROPPED",
   detail:
-    "The job has ended, and its outcome went with the last pod of its queue. With " +
-    "`store: Postgres`, outcomes outlive all pods.",
+    "The job has ended, and its outcome is no longer kept, or went with the last pod of its " +
+    "queue. With `store: Postgres`, outcomes outlive all pods.",
 };
 
 const neverAdded: Refusal = {

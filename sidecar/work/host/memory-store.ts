@@ -9,9 +9,11 @@ import { droppedChildren } from "../jobs/batch-lists.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import type { Bulk, BulkSlice } from "../queue/demand-events.ts";
+import type { SavedQueue } from "../replication/index.ts";
 import type { LocalCaller } from "../service/work-service.ts";
 import type { HostComponents } from "./host-components.ts";
 import { refusalOf } from "./pending-calls.ts";
+import { savedQueueOf } from "./saved-queue.ts";
 import type { Action, AddResult, StoreHost } from "./store.ts";
 
 /** A drain that takes longer warns of its jobs, because the process may be killed first. */
@@ -22,11 +24,13 @@ export abstract class MemoryStore {
   protected readonly components: HostComponents;
   protected readonly host: StoreHost;
   protected readonly name: string;
+  protected readonly saved: SavedQueue | undefined;
 
   constructor(components: HostComponents, host: StoreHost) {
     this.components = components;
     this.host = host;
     this.name = host.prepared().name;
+    this.saved = savedQueueOf(components, host);
   }
 
   add(request: Uint8Array, options: AddOptions, caller: LocalCaller, refusal?: WorkRefusal) {
@@ -103,7 +107,7 @@ export abstract class MemoryStore {
 
   /** The unfinished jobs that no pod which stays has. */
   protected abstract readonly endangeredJobs: number;
-  /** Whether a pod may still come that takes the queue over. */
+  /** Whether a pod may still come that takes the queue over, now or from its file. */
   protected abstract readonly hasSuccessor: boolean;
   /** The refusal of an add that got no reply. */
   protected abstract unansweredAdd(caller: LocalCaller): Refusal;

@@ -14,19 +14,31 @@ import { noReply, uncommitted } from "./host-refusals.ts";
 import { MemoryStore } from "./memory-store.ts";
 import type { Store, StoreHost } from "./store.ts";
 
+/** Workers elsewhere could keep a queue busy until the process is killed, before it has saved. */
+const maxSavingDrainMs = 4_000;
+
 export class OwnStore extends MemoryStore implements Store {
   readonly pod: OwnPod;
   readonly isShared = false;
   readonly sinceEpochMs = Math.round(this.components.wallClock.nowEpochMs());
-  protected readonly hasSuccessor = false;
   readonly #idIssuer: JobIdIssuer;
+  /** `Term.finishedSince` of the queue that was restored, if one was. */
+  readonly #restoredSince: number | undefined;
   #queues: OwnQueues | undefined;
 
   constructor(components: HostComponents, host: StoreHost) {
     super(components, host);
     this.#idIssuer = components.idIssuer.of(this.name);
     const queue = host.createQueue({ options: host.prepared().options, idIssuer: this.#idIssuer });
-    this.pod = new OwnPod(queue, () => host.ledger.memoryFor(this.name));
+    this.pod = new OwnPod(
+      queue,
+      () => host.ledger.memoryFor(this.name),
+      () => this.hasSuccessor,
+    );
+    const saved = this.saved?.read(components.clock.nowMs());
+    if (saved !== undefined) this.pod.restore(saved, components.clock.nowMs());
+    this.#restoredSince = saved?.finishedSince;
+    this.saved?.remove();
   }
 
   /** The queues of the Demand at all nodes. Undefined until the node has looked for others. */
@@ -102,18 +114,42 @@ export class OwnStore extends MemoryStore implements Store {
         "from here. If that node runs, ask there.";
       return { code: "UNKNOWN_JOB", detail };
     }
+    const isOfEarlierRun = parts.incarnation < this.components.self.incarnation;
+    if (isOfEarlierRun && parts.incarnation >= (this.#restoredSince ?? Infinity)) {
+      return droppedOutcome();
+    }
     const resolved = this.#idIssuer.resolve(id, parts);
     return resolved.ok ? droppedOutcome() : resolved.refusal;
   }
 
+  override async drain(podDrained: Promise<void>): Promise<void> {
+    const limit = Promise.withResolvers<void>();
+    const cancel = this.components.timers.after(maxSavingDrainMs, () => {
+      if (this.hasSuccessor) limit.resolve();
+    });
+    await super.drain(Promise.race([podDrained, limit.promise]));
+    cancel();
+  }
+
   close(code: SystemCode, reason: string): boolean {
+    const { self, clock } = this.components;
+    const term = { queueId: self.incarnation, finishedSince: this.#restoredSince };
+    const saved = code === "SHUTDOWN" && this.hasSuccessor ? this.saved : undefined;
+    if (saved?.write(this.pod.queue, term, clock.nowMs())) return true;
     if (code === "SHUTDOWN") this.warnOfLoss();
     this.host.handle({ type: "close", code, reason });
     return false;
   }
 
+  /** A restored queue would lose the times of its schedules while it looks for others. */
   get #isServed(): boolean {
-    return this.#queues !== undefined && this.#queues.notServed === undefined;
+    if (this.#queues === undefined) return this.#restoredSince !== undefined;
+    return this.#queues.notServed === undefined;
+  }
+
+  /** One of several queues is not saved: it would miss the erasures that the others get. */
+  protected get hasSuccessor(): boolean {
+    return this.saved !== undefined && (this.#queues?.all.length ?? 1) === 1;
   }
 
   protected get endangeredJobs(): number {

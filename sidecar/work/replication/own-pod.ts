@@ -1,12 +1,14 @@
 /**
  * A node with its *own queue*, as under `spillway run` and in a program without a sidecar. No
  * authority could name a primary there. So the queue has no terms and no backup, its effects leave
- * in the tick that causes them, and it ends with the process. own-queues.ts says what holds if
- * several nodes have one of the same Demand.
+ * in the tick that causes them, and it ends with the process unless it is saved
+ * (../host/queue-file.ts). own-queues.ts says what holds if several nodes have one of the same
+ * Demand.
  */
 import type { Charge, PodMemory } from "../core/memory-charge.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { QueuePodEffect, QueuePodInput } from "./pod-events.ts";
+import { Replica, type SavedRecords } from "./replica.ts";
 
 /** Driven like a `QueuePod`, whose members with the same names say what these mean. */
 export class OwnPod {
@@ -15,10 +17,18 @@ export class OwnPod {
   readonly term = undefined;
   readonly pendingBytes = 0;
   readonly #memory: () => PodMemory | undefined;
+  readonly #isSaved: () => boolean;
   #isStopping = false;
+  #isDraining = false;
   #isDrained = false;
 
-  constructor(queue: DemandQueue, memory: () => PodMemory | undefined = () => undefined) {
+  /** @param isSaved whether the queue outlasts the process. Its drain then ends when no job runs. */
+  constructor(
+    queue: DemandQueue,
+    memory: () => PodMemory | undefined = () => undefined,
+    isSaved = (): boolean => false,
+  ) {
+    this.#isSaved = isSaved;
     this.queue = queue;
     this.#memory = memory;
   }
@@ -47,6 +57,15 @@ export class OwnPod {
     return false;
   }
 
+  /** Call it before the first tick. */
+  restore(saved: SavedRecords, nowMs: number): void {
+    const replica = new Replica();
+    replica.load(saved);
+    replica.moveInto(this.queue, { queueId: saved.queueId + 1 }, nowMs);
+    replica.convert(Infinity);
+    this.queue.resume(nowMs);
+  }
+
   begin(nowMs: number): void {
     const memory = this.#memory();
     this.queue.setMemories(memory === undefined ? [] : [memory]);
@@ -67,6 +86,7 @@ export class OwnPod {
       case "unwatchJob":
         return;
       default:
+        this.#isDraining ||= input.type === "drain";
         this.queue.take(input, nowMs);
     }
   }
@@ -81,6 +101,7 @@ export class OwnPod {
       }
       if (effect.type === "drained") this.#isDrained = true;
     }
+    this.#isDrained ||= this.#isDraining && this.#isSaved() && this.queue.tally().running === 0;
     return effects;
   }
 

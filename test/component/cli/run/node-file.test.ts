@@ -18,8 +18,7 @@ test("a node accepts what `spillway init` writes, with its limit and schedule", 
     manifests: join(repository, "examples/welcome-mails"),
   };
   writeFileSync(file, stringify(node));
-  const { resources, ownQueues } = await loadNode(file, { PATH: "", HOME: "" });
-  expect(ownQueues).toEqual(["welcome-mails"]);
+  const { resources } = await loadNode(file, { PATH: "", HOME: "" });
   expect(resources.map(({ spec }) => JSON.parse(spec))).toMatchObject([
     { store: "Memory", rateLimit: { demand: { perSecond: 2 } }, schedules: [{}] },
   ]);
