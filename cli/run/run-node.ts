@@ -44,7 +44,8 @@ export async function runNode(file: string, options: RunOptions): Promise<boolea
     throw new InputError("REFUSED", [problem]);
   }
   if (restored.size > 0) sidecar.logger.info({ queues: formatQueues(restored) }, "restored");
-  for (const reason of saved.unusedWarnings(restored)) sidecar.logger.warn({ reason }, "a saved queue is not used");
+  for (const reason of saved.unusedWarnings(restored))
+    sidecar.logger.warn({ reason }, "a saved queue is not used");
   const stopped = stopOnSignal(sidecar);
   await sidecar.ready();
   sidecar.logger.info({ name: node.name, addresses: sidecar.addresses }, "started");

@@ -21,8 +21,8 @@ export type LocalErrorCode =
   | "STATE_FOLDER_UNSAFE"
   /** A socket's path is longer than the system allows. */
   | "SOCKET_PATH_TOO_LONG"
-  /** A saved queue is damaged, or does not fit its Demand. */
-  | "SAVED_QUEUE_UNUSABLE"
+  /** What an earlier run has saved is damaged, or does not fit this one. */
+  | "SAVED_STATE_UNUSABLE"
   /** A sidecar exited before it was ready. */
   | "SIDECAR_FAILED"
   /** The PostgreSQL that `up` needs is not installed, or has not started. */

@@ -129,7 +129,7 @@ const aging = z
   .meta({
     description:
       "Saves sessions on disks, and caches them in memory. They then survive when all these pods " +
-      "stop together, or when `spillway up` stops. Without it they are in memory only.",
+      "stop together. Without it they end with the last of these pods.",
   });
 
 /** Whether an object has a field, or one of `relief` such as `relief.aging`. */

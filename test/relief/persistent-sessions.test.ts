@@ -1,5 +1,5 @@
 /** Persistent sessions on a single host outlive the sidecars that store them. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { writeFolder } from "../support/example-folder.ts";
 import { type Json, tierManifest } from "../support/manifests.ts";
@@ -14,8 +14,6 @@ createServer((request, response) => response.end("fine")).listen(process.env.POR
 
 /** Two pods that share their sessions. */
 async function folderOf(relief: Json) {
-  vi.stubEnv("XDG_STATE_HOME", temporaryFolder());
-  onTestFinished(() => void vi.unstubAllEnvs());
   const port = await reservePort();
   const command = ["node", "program.mjs"];
   const folder = writeFolder(temporaryFolder(), {
@@ -49,8 +47,8 @@ async function sessionCall(
   });
 }
 
-test("with `aging`, sign-ins and sign-outs survive a restart of up", async () => {
-  const start = await folderOf({ aging: {} });
+test.each([{}, { aging: {} }])("with %j, sessions and sign-outs last until --empty", async (it) => {
+  const start = await folderOf(it);
   const first = await start();
   for (const path of ["ann", "bea"]) {
     const headers = { "spillway-tags": path };
@@ -69,6 +67,12 @@ test("with `aging`, sign-ins and sign-outs survive a restart of up", async () =>
   const second = await start();
   expect(await sessionCall(second, 1, { path: "ann" })).toMatchObject({ text: "cart of ann" });
   expect(await sessionCall(second, 1, { path: "bea" })).toMatchObject({ status: 410 });
+  expect(await second.end("SIGINT"), second.output()).toBe(0);
+  const refused = runCli(["up", first.folder, "--relief", "3"]);
+  expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining("need --relief 1") });
+  expect(await sessionCall(await start("--empty"), 1, { path: "ann" })).toMatchObject({
+    status: 404,
+  });
 });
 
 test("with --relief 3, another pod can read a session after one of its owners is killed", async () => {

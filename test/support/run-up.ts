@@ -1,7 +1,7 @@
 /**
  * `spillway up` as it ships, with a sidecar that the test names.
  *
- *     node run-up.ts FOLDER [--json] -- SIDECAR COMMAND
+ *     node run-up.ts FOLDER [--json] [--empty] -- SIDECAR COMMAND
  */
 import type { readHostEnvironment } from "../../cli/host-environment.ts";
 import type { runUp } from "../../cli/commands/up-command.ts";
@@ -21,5 +21,6 @@ const host = environment.readHostEnvironment({
   cwd: process.cwd(),
   isTerminal: false,
 });
-const flags = { relief: 1, ...(rest[0] === "--json" ? { json: true as const } : {}) };
+const has = (flag: string) => rest.slice(0, rest.indexOf("--")).includes(flag) || undefined;
+const flags = { relief: 1, json: has("--json"), empty: has("--empty") };
 process.exit(await up.runUp(folder, flags, host, { sidecarCommand: [program, ...args] }));

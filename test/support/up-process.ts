@@ -20,6 +20,7 @@ export interface UpProcessOptions {
   readonly runtimeFolder: string;
   readonly sidecar?: readonly string[];
   readonly json?: boolean;
+  readonly empty?: boolean;
   /** Registers the cleanup. Set it if several tests share the process. @default onTestFinished */
   readonly atEnd?: (end: () => Promise<void>) => void;
 }
@@ -38,7 +39,8 @@ export class UpProcess {
 
   constructor(options: UpProcessOptions) {
     const { folder, runtimeFolder, sidecar = fakeSidecar, json, atEnd = onTestFinished } = options;
-    const args = [folder, ...(json === true ? ["--json"] : []), "--", ...sidecar];
+    const flags = [...(json ? ["--json"] : []), ...(options.empty ? ["--empty"] : [])];
+    const args = [folder, ...flags, "--", ...sidecar];
     this.runtimeFolder = runtimeFolder;
     this.child = spawn(process.execPath, [here("run-up.ts"), ...args], {
       env: { ...process.env, XDG_RUNTIME_DIR: runtimeFolder },

@@ -98,8 +98,8 @@ files take effect without \`--watch\`.
 
 ## Where the state is
 
-The database that \`up\` starts, and sessions with \`aging\`, are stored below \`$XDG_STATE_HOME/spillway\`, by default
-\`~/.local/state/spillway\`. \`up\` prints the directory as \`state:\`. Without a \`name\` in \`apps.yaml\`, the directory depends on the real
+Saved queues, shared sessions and the database that \`up\` starts are stored below \`$XDG_STATE_HOME/spillway\`, by default
+\`~/.local/state/spillway\`. \`up\` prints the directory when it uses it. Without a \`name\` in \`apps.yaml\`, the directory depends on the real
 path of the folder, so a folder that has moved starts with nothing.
 
 Write \`name: shop\` above \`apps:\` before the first start if each release has its own folder, as with a link \`current\`. All folders with

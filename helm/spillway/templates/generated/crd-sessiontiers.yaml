@@ -254,7 +254,7 @@ spec:
                           default: 64Mi
                     aging:
                       type: object
-                      description: Saves sessions on disks, and caches them in memory. They then survive when all these pods stop together, or when `spillway up` stops. Without it they are in memory only.
+                      description: Saves sessions on disks, and caches them in memory. They then survive when all these pods stop together. Without it they end with the last of these pods.
                       properties:
                         storage:
                           type: string
