@@ -1,10 +1,10 @@
-import type { ClientHttp2Session, OutgoingHttpHeaders } from "node:http2";
+import { type ClientHttp2Session, constants, type OutgoingHttpHeaders } from "node:http2";
 
 const maxRequests = 20;
 
 /**
  * Sends up to 20 requests, one at a time.
- * @returns the number of responses before the connection closed.
+ * @returns the number of responses before the connection closed. The refusal of a stream is one.
  */
 export async function countResponses(
   connection: ClientHttp2Session,
@@ -18,11 +18,11 @@ export async function countResponses(
       stream.on("response", () => {
         resolve(true);
       });
-      for (const end of ["error", "close"]) {
-        stream.on(end, () => {
-          resolve(false);
-        });
-      }
+      stream.on("error", () => undefined);
+      stream.on("close", () => {
+        const isOpen = !connection.destroyed && !connection.closed;
+        resolve(isOpen && stream.rstCode === constants.NGHTTP2_REFUSED_STREAM);
+      });
     });
     if (!hasResponse) return count;
   }

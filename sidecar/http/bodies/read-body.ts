@@ -97,7 +97,8 @@ export async function readRequestBody(
     // need neither listeners nor a timer.
     await Promise.resolve();
     if (raw.readableLength === announcedBytes && !streaming.has(raw.socket)) {
-      const body: unknown = raw.read();
+      // Without a size, it would return only the first chunk.
+      const body: unknown = raw.read(announcedBytes);
       raw.resume();
       return Buffer.isBuffer(body) ? body : Buffer.alloc(0);
     }

@@ -386,10 +386,10 @@ describe("the control listener", () => {
   );
 
   test.each([
-    ["its fifth request", "operator", maxRequests],
-    ["a request for an impossible port, and the process does not", "a:99999", 0],
-    ["a request for an impossible host, and the process does not", "[", 0],
-  ])("closes a connection on %s", async (_what, host, answers) => {
+    ["its own name", "operator"],
+    ["an impossible port", "a:99999"],
+    ["an impossible host", "["],
+  ])("answers requests for %s, and closes the connection on the fifth", async (_what, host) => {
     const url = `https://127.0.0.1:${plane.port.toString()}`;
     const options = { ca: authority.bundlePem, servername: "control.spillway.dev" };
     const headers = {
@@ -398,7 +398,7 @@ describe("the control listener", () => {
       ":path": "/spillway.control.v1.ControlService/Attach",
       "content-type": "application/connect+proto",
     };
-    expect(await countResponses(connectHttp2(url, options), headers)).toBe(answers);
+    expect(await countResponses(connectHttp2(url, options), headers)).toBe(maxRequests);
   });
 
   test("allows each pod at most two connections", async () => {

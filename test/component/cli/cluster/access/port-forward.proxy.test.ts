@@ -110,9 +110,9 @@ test("a proxy that does not respond times out", async () => {
 
 test("an https proxy is verified with the system's CAs", async () => {
   const authority = await TinyCA.create("proxy");
-  const proxy = await proxyOf({ tls: await authority.newServingCert("127.0.0.1") });
+  const proxy = await proxyOf({ tls: await authority.newServingCert("localhost") });
   const { port } = await apiServer(false);
   await expect(
-    call({ server: `http://127.0.0.1:${port}`, proxy: `https://127.0.0.1:${proxy.port}` }),
+    call({ server: `http://127.0.0.1:${port}`, proxy: `https://localhost:${proxy.port}` }),
   ).rejects.toMatchObject({ message: expect.stringMatching(/proxy .*certificate/) });
 });

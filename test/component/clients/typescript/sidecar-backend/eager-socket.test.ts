@@ -49,5 +49,5 @@ test("bytes that wait for their reader are not overwritten by later reads", asyn
   const sent = Buffer.concat([1, 2, 3, 4].map((it) => Buffer.alloc(300_001, it)));
   far.end(sent);
   await eventually(() => near.readableLength === sent.length);
-  expect(sent.equals(near.read() as Buffer)).toBe(true);
+  expect(sent.equals(near.read(sent.length) as Buffer)).toBe(true);
 });

@@ -1,9 +1,12 @@
 /** Bodies that programs send, over a real socket. */
-import { connect } from "node:net";
+import { IncomingMessage } from "node:http";
+import { connect, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
+import type { FastifyRequest } from "fastify";
 import { expect, onTestFinished, test } from "vitest";
 import { ByteBudget } from "../../../../../runtime/byte-budget.ts";
+import { readRequestBody } from "../../../../../sidecar/http/bodies/read-body.ts";
 import { apiLimits } from "../../../../../sidecar/http/limits.ts";
 import { apiFixture } from "../../api-fixture.ts";
 import { eventually } from "../../../../support/eventually.ts";
@@ -38,6 +41,15 @@ async function sidecar() {
   };
   return { time, budget, node, socketPath, add, begin };
 }
+
+test("a body that has arrived in several chunks is read whole", async () => {
+  const raw = new IncomingMessage(new Socket());
+  for (const chunk of ["12", "345", null]) raw.push(chunk);
+  const request = { raw, headers: { "content-length": "5" }, routeOptions: { bodyLimit: 100 } };
+  const context = { budget: new ByteBudget(mebibyte), timers: new FakeTime() };
+  const body = await readRequestBody(request as unknown as FastifyRequest, context);
+  expect(body.toString()).toBe("12345");
+});
 
 test("many small bodies without a length are all accepted at once", async () => {
   const { begin, add } = await sidecar();
