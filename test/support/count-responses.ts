@@ -1,10 +1,11 @@
-import { type ClientHttp2Session, constants, type OutgoingHttpHeaders } from "node:http2";
+import type { ClientHttp2Session, OutgoingHttpHeaders } from "node:http2";
 
 const maxRequests = 20;
 
 /**
  * Sends up to 20 requests, one at a time.
- * @returns the number of responses before the connection closed. The refusal of a stream is one.
+ * @returns the number of responses before the connection closed. A reset counts as one, if the
+ *   connection outlasts it.
  */
 export async function countResponses(
   connection: ClientHttp2Session,
@@ -20,8 +21,8 @@ export async function countResponses(
       });
       stream.on("error", () => undefined);
       stream.on("close", () => {
-        const isOpen = !connection.destroyed && !connection.closed;
-        resolve(isOpen && stream.rstCode === constants.NGHTTP2_REFUSED_STREAM);
+        if (connection.destroyed || connection.closed) resolve(false);
+        else connection.ping((error) => resolve(error === null));
       });
     });
     if (!hasResponse) return count;
