@@ -4,7 +4,8 @@ const maxRequests = 20;
 
 /**
  * Sends up to 20 requests, one at a time.
- * @returns the number of responses before the connection closed.
+ * @returns the number of responses before the connection closed. A reset counts as one, if the
+ *   connection outlasts it.
  */
 export async function countResponses(
   connection: ClientHttp2Session,
@@ -18,11 +19,11 @@ export async function countResponses(
       stream.on("response", () => {
         resolve(true);
       });
-      for (const end of ["error", "close"]) {
-        stream.on(end, () => {
-          resolve(false);
-        });
-      }
+      stream.on("error", () => undefined);
+      stream.on("close", () => {
+        if (connection.destroyed || connection.closed) resolve(false);
+        else connection.ping((error) => resolve(error === null));
+      });
     });
     if (!hasResponse) return count;
   }
