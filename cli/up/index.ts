@@ -2,7 +2,7 @@
  * `spillway up`: one machine instead of a cluster. The head of `start-folder.ts` explains a run.
  *
  * Invariant: this module knows a sidecar only through its configuration file, its pipe, its ready
- * file and its HTTP API. Imported only by `cli`.
+ * file, its saved queues and its HTTP API. Imported only by `cli`.
  */
 export { configMapYaml } from "./load/config-map.ts";
 export { folderSections } from "./folder-status.ts";

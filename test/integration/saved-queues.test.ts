@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Record as QueueRecord } from "../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { readQueueFile, writeQueueFile } from "../../sidecar/work/host/queue-file.ts";
+import { readQueueFile, writeQueueFile } from "../../sidecar/work/saved/queue-file.ts";
 import { eventually } from "../support/eventually.ts";
 import { repository } from "../support/running-folder.ts";
 import { Mails, mailsCapability, mailsDemand } from "../support/saved-state.ts";

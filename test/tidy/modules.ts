@@ -58,6 +58,7 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
     "window",
     "service",
     "wire",
+    "saved",
     "postgres",
     "host",
     "pods",
@@ -363,6 +364,7 @@ export const modules: readonly Module[] = [
     "cli",
     [
       "sidecar/work/postgres/index.ts",
+      "sidecar/work/saved/queue-file.ts",
       "proto/gen",
       "runtime/pure",
       "runtime",

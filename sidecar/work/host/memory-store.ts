@@ -10,10 +10,10 @@ import type { FailureGroup } from "../jobs/failure-counts.ts";
 import type { JobFilter } from "../jobs/job-filter.ts";
 import type { Bulk, BulkSlice } from "../queue/demand-events.ts";
 import type { SavedQueue } from "../replication/index.ts";
+import { savedQueueOf } from "../saved/saved-queue.ts";
 import type { LocalCaller } from "../service/work-service.ts";
 import type { HostComponents } from "./host-components.ts";
 import { refusalOf } from "./pending-calls.ts";
-import { savedQueueOf } from "./saved-queue.ts";
 import type { Action, AddResult, StoreHost } from "./store.ts";
 
 /** A drain that takes longer warns of its jobs, because the process may be killed first. */
@@ -30,7 +30,7 @@ export abstract class MemoryStore {
     this.components = components;
     this.host = host;
     this.name = host.prepared().name;
-    this.saved = savedQueueOf(components, host);
+    this.saved = savedQueueOf(components, this.name, () => host.prepared().contract.work);
   }
 
   add(request: Uint8Array, options: AddOptions, caller: LocalCaller, refusal?: WorkRefusal) {

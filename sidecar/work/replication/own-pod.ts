@@ -2,7 +2,7 @@
  * A node with its *own queue*, as under `spillway run` and in a program without a sidecar. No
  * authority could name a primary there. So the queue has no terms and no backup, its effects leave
  * in the tick that causes them, and it ends with the process unless it is saved
- * (../host/queue-file.ts). own-queues.ts says what holds if several nodes have one of the same
+ * (../saved/queue-file.ts). own-queues.ts says what holds if several nodes have one of the same
  * Demand.
  */
 import type { Charge, PodMemory } from "../core/memory-charge.ts";
@@ -22,7 +22,7 @@ export class OwnPod {
   #isDraining = false;
   #isDrained = false;
 
-  /** @param isSaved whether the queue outlasts the process. Its drain then ends when no job runs. */
+  /** @param isSaved whether the queue outlasts the process. A drain then ends when no job runs. */
   constructor(
     queue: DemandQueue,
     memory: () => PodMemory | undefined = () => undefined,

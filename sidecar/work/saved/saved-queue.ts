@@ -1,16 +1,25 @@
 /** Connects a queue to its file. queue-file.ts explains it. */
+import type { Logger, WallClock } from "../../../runtime/index.ts";
+import type { ContractNames } from "../../../runtime/pure/contract-names.ts";
 import type { RestoredRecord } from "../jobs/state-records.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import type { SavedQueue } from "../replication/index.ts";
-import type { HostComponents } from "./host-components.ts";
 import { queueFileOf, readQueueFile, removeQueueFile, writeQueueFile } from "./queue-file.ts";
-import type { StoreHost } from "./store.ts";
+
+export interface SavedQueueComponents {
+  /** @default queues in memory end with their last node */
+  readonly queueFolder?: string | undefined;
+  readonly wallClock: WallClock;
+  readonly logger: Logger;
+}
 
 /** @returns undefined if the node has no folder for queues, as in a pod. */
-export function savedQueueOf(components: HostComponents, host: StoreHost): SavedQueue | undefined {
-  const { queueFolder, wallClock, logger } = components;
+export function savedQueueOf(
+  { queueFolder, wallClock, logger }: SavedQueueComponents,
+  demand: string,
+  contract: () => ContractNames,
+): SavedQueue | undefined {
   if (!queueFolder) return undefined;
-  const demand = host.prepared().name;
   const path = queueFileOf(queueFolder, demand);
   return {
     read(nowMs) {
@@ -28,7 +37,7 @@ export function savedQueueOf(components: HostComponents, host: StoreHost): Saved
     remove: () => removeQueueFile(path),
     write(queue, { queueId, finishedSince = queueId }, nowMs) {
       const sequences = queue.sequences();
-      const { request, response } = host.prepared().contract.work;
+      const { request, response } = contract();
       const jobs = { unfinishedJobs: queue.unfinishedJobs, deadJobs: queue.deadJobs };
       const times = { queueId, finishedSince, savedEpochMs: wallClock.nowEpochMs() };
       const header = { request, response, ...times, ...queue.numbers, ...jobs };
