@@ -18,7 +18,7 @@ import { NodeError } from "./node/index.ts";
 import { signalProgram, watchParent } from "../runtime/process/parent-pipe.ts";
 import { createLogger, type RootLogger } from "../runtime/index.ts";
 import type { Sidecar } from "./process/sidecar.ts";
-import { stopOnSignal } from "./process/signals.ts";
+import { stopSignal } from "./process/signals.ts";
 import { watchMemory } from "./process/watch-memory.ts";
 import { TransportError } from "./peers/transport/index.ts";
 import { errorMessage } from "../runtime/error-message.ts";
@@ -80,13 +80,16 @@ async function main(): Promise<void> {
   const logger = createLogger({ level: args.logLevel });
   const memory = watchMemory(logger.forComponent("sidecar:main"));
   let sidecar: Sidecar;
+  // The start may restore a queue, which a signal must not end unsaved.
+  const supervised = args.parentPipe === undefined ? undefined : stopSignal({ isSupervised: true });
   try {
     sidecar = await start(args, logger, memory);
   } catch (error) {
     if (!(await isExpected(error, args))) throw error;
     return refuse(error);
   }
-  void stopOnSignal(sidecar).then(async (isClean) => {
+  void (supervised ?? stopSignal()).then(async (signal) => {
+    const isClean = await sidecar.stop(signal, { drain: true });
     await logger.flush();
     process.exit(isClean ? 0 : exitCode.failed);
   });

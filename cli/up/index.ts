@@ -22,6 +22,7 @@ export type { RunningFolder } from "./running-folder.ts";
 export { startFolder } from "./start-folder.ts";
 export type { UpOptions } from "./start-folder.ts";
 export { formatQueues, SavedQueues } from "./state/saved-queues.ts";
+export type { QueueHeaders } from "./state/saved-queues.ts";
 export type { StateRoots } from "./state/state-folder.ts";
 export { notRunning, folderEndpoints, requireRun, runStatus, statusOf } from "./status.ts";
 export { databaseProblems, postgresFilesAt } from "./load/postgres-files.ts";

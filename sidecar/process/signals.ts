@@ -1,16 +1,18 @@
-import type { Sidecar } from "./sidecar.ts";
+/** Two signals within this time count as one, because npm repeats the terminal's Ctrl-C. */
+const sameSignalMs = 1_000;
 
 /**
- * Shuts the sidecar down gracefully at the first SIGTERM or SIGINT. A second one ends the process.
- * @returns whether every step of the shutdown has succeeded.
+ * Resolves with the name of the first SIGTERM or SIGINT.
+ * @param isSupervised a service manager and `spillway up` may each send one, and `up` can kill.
+ *   Otherwise a second signal ends the process.
  */
-export function stopOnSignal(sidecar: Sidecar): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  let isEnding = false;
+export function stopSignal({ isSupervised = false } = {}): Promise<string> {
+  const { promise, resolve } = Promise.withResolvers<string>();
+  let firstAtMs: number | undefined;
   const end = (signal: string): void => {
-    if (isEnding) process.exit(1);
-    isEnding = true;
-    resolve(sidecar.stop(signal, { drain: true }));
+    firstAtMs ??= performance.now();
+    if (!isSupervised && performance.now() - firstAtMs > sameSignalMs) process.exit(1);
+    resolve(signal);
   };
   process.on("SIGTERM", end);
   process.on("SIGINT", end);

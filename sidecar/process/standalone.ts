@@ -62,6 +62,8 @@ export interface StandaloneNode extends Pick<NodeConfig, "resources" | "descript
 
 export interface StandaloneOptions extends Omit<SidecarOptions, "readyFile"> {
   readonly extras?: NodeExtras;
+  /** Called when the folder is known to belong to this process, before the node uses it. */
+  readonly onOwned?: () => void;
   /** Reads the node again, on SIGHUP. */
   readonly reload?: () => Promise<StandaloneNode>;
 }
@@ -73,7 +75,7 @@ export interface StandaloneOptions extends Omit<SidecarOptions, "readyFile"> {
  */
 export async function startStandalone(
   node: StandaloneNode,
-  { reload, extras, ...options }: StandaloneOptions,
+  { reload, extras, onOwned, ...options }: StandaloneOptions,
 ): Promise<Sidecar | undefined> {
   const suffix = randomBytes(4).toString("hex");
   const lock = inFolder(node.folder, () => lockFolder(node.folder));
@@ -87,6 +89,7 @@ export async function startStandalone(
     const onStopped = (): void => closeSync(lock);
     const config = configOf(node);
     claimFolder(node);
+    onOwned?.();
     return await startFromLoader(config, { ...options, loader, extras, onStopped });
   } catch (error) {
     closeSync(lock);

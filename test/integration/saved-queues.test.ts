@@ -86,3 +86,37 @@ test("one of several queues is not saved, because it would miss erasures, and sa
   await waitForOutput(nodes.node("a"), "unfinished jobs are lost");
   expect(existsSync(file)).toBe(false);
 });
+
+test("a restored queue runs no job of a tenant that another node has erased meanwhile", async () => {
+  const { nodes, mails } = await create(["a", "b"], { schedules: [] });
+  await nodes.start(["a"]);
+  const ofAnn = await mails.add("first", { "spillway-tenant": "ann" });
+  const ofBob = await mails.add("second", { "spillway-tenant": "bob" });
+  await nodes.stop(["a"], "SIGTERM");
+  await nodes.start(["b"]);
+  await new Mails(nodes.path("b/app.sock")).call("tenants/erase", { tenant: "ann" });
+  await nodes.start(["a"]);
+  expect(await mails.pull()).toMatchObject({ id: ofBob });
+  expect(await mails.call(`/v1/jobs/${ofAnn}`)).toMatchObject({ code: "OUTCOME_DROPPED" });
+});
+
+test("the Ctrl-C that npm repeats does not cut the stop short", async () => {
+  const { nodes, mails, file } = await create();
+  await nodes.start(["a"]);
+  await mails.add("running");
+  const { lease } = await mails.pull();
+  nodes.node("a").child.kill("SIGINT");
+  nodes.node("a").child.kill("SIGTERM");
+  await mails.call(`/v1/leases/${lease}/complete`, null);
+  expect(await nodes.node("a").exited).toBe(0);
+  expect(existsSync(file)).toBe(true);
+});
+
+test("--empty deletes nothing in the folder of another node", async () => {
+  const { nodes, file } = await create(["a", "b"]);
+  await nodes.start(["a"]);
+  await nodes.stop(["a"], "SIGTERM");
+  nodes.writeNode("b", { ...sidecar, folder: "a" });
+  expect(await nodes.cli("run --empty b.yaml")).toMatchObject({ code: 2 });
+  expect(existsSync(file)).toBe(true);
+});

@@ -10,7 +10,7 @@ import { createLogger } from "../../runtime/index.ts";
 import { watchParent } from "../../runtime/process/parent-pipe.ts";
 import { readNodeConfig, watchNodeConfig } from "../../sidecar/process/config.ts";
 import { startFromLoader } from "../../sidecar/process/file-source.ts";
-import { stopOnSignal } from "../../sidecar/process/signals.ts";
+import { stopSignal } from "../../sidecar/process/signals.ts";
 import { watchMemory } from "../../sidecar/process/watch-memory.ts";
 import { seededDelays } from "./seeded-delays.ts";
 
@@ -48,6 +48,8 @@ const sidecar = await startFromLoader(readNodeConfig(file), {
   },
   extras: { openStore },
 });
-void stopOnSignal(sidecar).then((isClean) => process.exit(isClean ? 0 : 1));
+void stopSignal()
+  .then((signal) => sidecar.stop(signal, { drain: true }))
+  .then((isClean) => process.exit(isClean ? 0 : 1));
 watchParent(new Socket({ fd: 3, readable: true, writable: false }), () => process.exit(1));
 await sidecar.ready();

@@ -12,6 +12,11 @@ export function needsRelief({ tiers }: Pick<LoadedManifests, "tiers">): boolean 
   return tiers.some(({ resource }) => hasRelief(resource));
 }
 
+/** Whether the relief nodes store any sessions themselves, and not in Valkey. */
+export function needsRing({ tiers }: Pick<LoadedManifests, "tiers">): boolean {
+  return tiers.some(({ resource }) => hasRelief(resource) && !resource.spec.relief?.valkey);
+}
+
 /** Whether any Demand has its queue in PostgreSQL. */
 export function needsDatabase({ demands }: Pick<LoadedManifests, "demands">): boolean {
   return demands.some(({ resource }) => resource.spec.store === "Postgres");

@@ -26,8 +26,10 @@ export function removeSessions(persistentFolder: string): void {
  * @throws {LocalError} `SAVED_STATE_UNUSABLE` if an earlier run has had another number of them.
  */
 export function checkReliefCount(persistentFolder: string, count: number): void {
-  const earlier = globSync("relief.*", { cwd: persistentFolder }).length;
-  if (earlier === 0 || earlier === count) return;
+  const file = join(persistentFolder, "relief.count");
+  if (!existsSync(file)) replaceFile(file, String(count));
+  const earlier = Number(readFileSync(file, "utf8"));
+  if (earlier === count) return;
   const text = `the sessions of earlier runs need --relief ${earlier}, and this run has ${count}`;
   const remedy = "Use that number. To give up the sessions and the saved queues, add --empty.";
   throw new LocalError("SAVED_STATE_UNUSABLE", [{ text, remedy }]);

@@ -42,6 +42,23 @@ export async function eraseSlice(host: DemandHost, bulk: Bulk): Promise<Result<B
   return ended.ok ? slice : ended;
 }
 
+/** Repeats at a restored own queue the erasures whose tombstones other queues have passed on. */
+export async function catchUp(host: DemandHost, nowMs: number): Promise<void> {
+  const pod = host.ownStore?.pod;
+  if (pod === undefined) return;
+  for (const tenant of pod.queue.unerasedTenants(nowMs)) {
+    let cursor: string | undefined;
+    do {
+      const slice = await eraseSlice(host, { action: "erase", filter: { tenant }, cursor });
+      // Only a queue that has closed refuses.
+      if (!slice.ok) return;
+      cursor = slice.value.next;
+    } while (cursor !== undefined);
+  }
+  pod.isBehind = false;
+  await host.commit();
+}
+
 /** Configures, pauses or resumes a tenant. A resume also removes its tombstone. */
 export async function changeTenant(
   host: DemandHost,

@@ -14,7 +14,7 @@ import { noReply, uncommitted } from "./host-refusals.ts";
 import { MemoryStore } from "./memory-store.ts";
 import type { Store, StoreHost } from "./store.ts";
 
-/** Workers elsewhere could keep a queue busy until the process is killed, before it has saved. */
+/** A long job could otherwise keep the queue unsaved until the process is killed. */
 const maxSavingDrainMs = 4_000;
 
 export class OwnStore extends MemoryStore implements Store {

@@ -1,6 +1,7 @@
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Neighbourhood } from "../../peers/neighbourhood.ts";
 import { NamedChannels } from "../../peers/named-channels.ts";
+import { catchUp } from "../host/erasure.ts";
 import type { Demands } from "../host/demands.ts";
 import type { HostComponents } from "../host/host-components.ts";
 import type { DemandHost } from "../host/demand-host.ts";
@@ -145,7 +146,7 @@ export class QueuePeers {
   #stateOf(host: DemandHost): PassedState | undefined {
     const known = this.#states.get(host);
     if (known !== undefined || host.ownStore === undefined) return known;
-    const { self, timers } = this.#components;
+    const { self, timers, clock } = this.#components;
     const state = new PassedState({
       own: { nodeId: self.nodeId, sinceEpochMs: host.ownStore.sinceEpochMs },
       timers,
@@ -153,6 +154,7 @@ export class QueuePeers {
       passOn: (to) => this.#passOn(host, to),
     });
     this.#states.set(host, state);
+    if (host.ownStore.pod.isBehind) void state.hold(true)?.then(() => catchUp(host, clock.nowMs()));
     return state;
   }
 

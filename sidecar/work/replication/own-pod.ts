@@ -16,6 +16,8 @@ export class OwnPod {
   readonly phase = "primary";
   readonly term = undefined;
   readonly pendingBytes = 0;
+  /** It was restored, and may have jobs of tenants that other queues have erased since. */
+  isBehind = false;
   readonly #memory: () => PodMemory | undefined;
   readonly #isSaved: () => boolean;
   #isStopping = false;
@@ -64,6 +66,7 @@ export class OwnPod {
     replica.moveInto(this.queue, { queueId: saved.queueId + 1 }, nowMs);
     replica.convert(Infinity);
     this.queue.resume(nowMs);
+    this.isBehind = true;
   }
 
   begin(nowMs: number): void {
@@ -93,6 +96,8 @@ export class OwnPod {
 
   finish(nowMs: number): QueuePodEffect[] {
     const effects: QueuePodEffect[] = [];
+    const isSaving = this.#isDraining && this.#isSaved();
+    this.queue.withholdJobs(isSaving || this.isBehind);
     for (const effect of this.queue.finish(nowMs)) {
       effects.push(effect);
       // This node has added every job.
@@ -101,7 +106,7 @@ export class OwnPod {
       }
       if (effect.type === "drained") this.#isDrained = true;
     }
-    this.#isDrained ||= this.#isDraining && this.#isSaved() && this.queue.tally().running === 0;
+    this.#isDrained ||= isSaving && this.queue.tally().running === 0;
     return effects;
   }
 

@@ -10,7 +10,8 @@
  * - A tenant that got a limit before can add only at the oldest queue.
  * - Every other call reaches each queue, or fails. ../pods/all-queues.ts sends it.
  * - A new queue gets the tombstones, pauses and settings of the older ones, and the adds of tenants
- *   wait for that (../pods/passed-state.ts).
+ *   wait for that (../pods/passed-state.ts). So do the jobs of a restored queue, which then erases
+ *   the tenants that have a tombstone.
  * - A Demand whose manifest has limits or schedules is *exclusive*, and its node announces that.
  *   Only the oldest node *serves* it. The others refuse all adds, and run no schedules. They finish
  *   the jobs that they took before they knew, and the oldest of them takes over when it is left.
