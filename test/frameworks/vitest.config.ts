@@ -6,6 +6,7 @@ export default defineConfig({
     reporters: ["default", new SuiteReporter()],
     include: ["test/frameworks/*.test.ts"],
     globalSetup: ["test/support/build-once.ts"],
+    setupFiles: ["test/support/state-home.ts"],
     fileParallelism: false,
     // These limits only stop tests that hang. The first run of an application also installs it.
     testTimeout: 180_000,

@@ -113,8 +113,9 @@ test("the Ctrl-C that npm repeats does not cut the stop short", async () => {
 });
 
 test("--empty deletes nothing in the folder of another node", async () => {
-  const { nodes, file } = await create(["a", "b"]);
+  const { nodes, mails, file } = await create(["a", "b"]);
   await nodes.start(["a"]);
+  await mails.add("ready");
   await nodes.stop(["a"], "SIGTERM");
   nodes.writeNode("b", { ...sidecar, folder: "a" });
   expect(await nodes.cli("run --empty b.yaml")).toMatchObject({ code: 2 });
