@@ -52,7 +52,8 @@ export async function rollQueues(
   const database = demands.includes("postgres") ? await ShopDatabase.start(first) : undefined;
   const running = new StreamsFolder({
     stores: Object.fromEntries(demands.map((name) => [name, stores[name]])),
-    ...(database && { postgresUri: database.sidecarsUri, upOf: first }),
+    upOf: first,
+    ...(database && { postgresUri: database.sidecarsUri }),
     program,
     sidecarMain,
     pauseMs: 100,
