@@ -5,7 +5,6 @@ import { beforeAll, expect, test } from "vitest";
 import { eventually } from "../support/eventually.ts";
 import { reservePort } from "../support/ports.ts";
 import { copyExample, type RunningFolder, startFolder } from "../support/running-folder.ts";
-import { isAlive } from "../integration/up/up-folder.ts";
 import { install, pipInstall } from "./install.ts";
 import { type Site, Visitor } from "./visitor.ts";
 
@@ -55,7 +54,8 @@ test("a user stays signed in at both replicas through a kill, until signing out 
   const relief = programs.find(({ name }) => name.startsWith("relief"))?.sidecar.pid;
   if (typeof relief !== "number") throw new Error("status shows no relief process");
   process.kill(relief, "SIGKILL");
-  await eventually(() => !isAlive(relief), { what: "the end of the relief process" });
+  // A write that is sent before the connection has closed has an unknown result, and so fails.
+  await eventually(() => /shop-1\.sidecar .*disconnected/.test(up.output()));
   await press(laptop, second, "/add");
   expect(await look(laptop, first)).toBe("Ann has 2 apples in the cart.");
 
