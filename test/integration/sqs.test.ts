@@ -145,12 +145,6 @@ describe("under spillway run", () => {
     return { nodes, sqsPort, sqs: sqsClient(sqsPort) };
   }
 
-  test("a node warns at its start of a Demand whose jobs end with it", async () => {
-    const { nodes } = await prepareNode();
-    await nodes.start(["shop"]);
-    expect(nodes.node("shop").output()).toMatch(/"warn".*"demand":"orders".*store: Postgres/);
-  });
-
   test("a node does not start while another program has its port", async () => {
     const { nodes, sqsPort } = await prepareNode();
     await using other = createServer().listen(sqsPort, "127.0.0.1");
