@@ -27,6 +27,8 @@ const expected = [
   / was refused: DRAINING$/,
   // A busy machine makes a connection time out. `awaitHealth` notices if that lasts.
   /the database cannot be used .* (cannot be reached \(timeout\)|is slow)/,
+  // A load that waits for a migration of its view fails once, and is repeated.
+  /the database cannot be used .* SQLSTATE 42804/,
   // This is only a warning, although its reason has the word "error". A busy machine causes it.
   / warn .* code=TRANSPORT_LOST reason="Session closed with error code 2"/,
 ];
