@@ -34,6 +34,14 @@ def manifests(name: str, spec: dict[str, Any]) -> Iterator[dict[str, Any]]:
         }
 
 
+@pytest.fixture(scope="session", autouse=True)
+def state_home() -> Iterator[None]:
+    """Keeps what `spillway up` saves out of the user's home."""
+    with tempfile.TemporaryDirectory(prefix="sw-") as name, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", name)
+        yield
+
+
 @pytest.fixture(scope="session")
 def folder(request: pytest.FixtureRequest) -> Iterator[tuple[Path, dict[str, str]]]:
     """The folder that runs, and the socket of each program. Each test has its own Demand."""
