@@ -87,19 +87,6 @@ test("one of several queues is not saved, because it would miss erasures, and sa
   expect(existsSync(file)).toBe(false);
 });
 
-test("a restored queue runs no job of a tenant that another node has erased meanwhile", async () => {
-  const { nodes, mails } = await create(["a", "b"], { schedules: [] });
-  await nodes.start(["a"]);
-  const ofAnn = await mails.add("first", { "spillway-tenant": "ann" });
-  const ofBob = await mails.add("second", { "spillway-tenant": "bob" });
-  await nodes.stop(["a"], "SIGTERM");
-  await nodes.start(["b"]);
-  await new Mails(nodes.path("b/app.sock")).call("tenants/erase", { tenant: "ann" });
-  await nodes.start(["a"]);
-  expect(await mails.pull()).toMatchObject({ id: ofBob });
-  expect(await mails.call(`/v1/jobs/${ofAnn}`)).toMatchObject({ code: "OUTCOME_DROPPED" });
-});
-
 test("the Ctrl-C that npm repeats does not cut the stop short", async () => {
   const { nodes, mails, file } = await create();
   await nodes.start(["a"]);

@@ -71,6 +71,8 @@ export interface ClusterNodeSpec {
   readonly maxInputsPerTick?: number;
   /** How long its own queues wait for news of others. Read at the start. @default no time */
   readonly discoveryMs?: number;
+  /** Where it saves its queues. @default they end with it */
+  readonly queueFolder?: string;
   /** As the embedded SDK has it; taken at the start. */
   readonly endsRemoved?: boolean;
   /** It is in a cluster, and its operator has named no peers yet. */
@@ -201,6 +203,7 @@ export class NodeCluster {
       maxInputsPerTick: spec.maxInputsPerTick ?? 32,
       endsRemoved,
       discoveryMs: spec.discoveryMs,
+      queueFolder: spec.queueFolder,
       ...(spec.isControlled === true && { controlPeers: [] }),
       wallClock: { nowEpochMs: () => this.nowEpochMs() },
       announceDemands: (demands) => {

@@ -46,6 +46,10 @@ export class OwnStore extends MemoryStore implements Store {
     return this.#queues;
   }
 
+  get isRestored(): boolean {
+    return this.#restoredSince !== undefined;
+  }
+
   /** The options for the engine, which has the manifest's schedules only at the serving node. */
   get engineOptions(): DemandOptions {
     const { options } = this.host.prepared();
@@ -143,7 +147,7 @@ export class OwnStore extends MemoryStore implements Store {
 
   /** A restored queue would lose the times of its schedules while it looks for others. */
   get #isServed(): boolean {
-    if (this.#queues === undefined) return this.#restoredSince !== undefined;
+    if (this.#queues === undefined) return this.isRestored;
     return this.#queues.notServed === undefined;
   }
 

@@ -74,11 +74,15 @@ export class QueuePeers {
     const clientFor = (queue: OtherQueue): QueueClient => this.#clientFor(queue);
     const discoveryFor = (host: DemandHost) => this.discoveryFor(host);
     this.calls = new QueueCalls(demands, { ...components, clientFor, discoveryFor });
-    if (components.discoveryMs === undefined) return;
+    const { discoveryMs, timers } = components;
+    if (discoveryMs === undefined) return;
     this.#discovery = Promise.withResolvers();
-    this.#cancelDiscovery = components.timers.after(components.discoveryMs, () => {
-      this.#endDiscovery();
-      this.refresh();
+    // The first configuration follows at once, and may block for seconds while it restores queues.
+    this.#cancelDiscovery = timers.after(0, () => {
+      this.#cancelDiscovery = timers.after(discoveryMs, () => {
+        this.#endDiscovery();
+        this.refresh();
+      });
     });
   }
 
@@ -205,8 +209,11 @@ export class QueuePeers {
           channels: this.#components.neighbourhood.channels,
           takes: (host, message) => {
             const isTaken = this.#stateOf(host)?.receive(message) === true;
-            if (isTaken && message.isLast) this.refresh();
-            return isTaken;
+            if (!isTaken || !message.isLast) return isTaken;
+            this.refresh();
+            // Discovery may have ended before this queue has heard of the sender.
+            if (host.ownStore?.isRestored) void catchUp(host, this.#components.clock.nowMs());
+            return true;
           },
         }),
     });

@@ -15,6 +15,7 @@ import {
   NodeCluster,
   port,
 } from "../../../../support/node-cluster.ts";
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const demand = "echo";
 const limit = { maxRunning: { demand: 1 } };
@@ -438,5 +439,37 @@ describe("a node that has just started", () => {
     await nodes.gossip(older, younger);
     const expected = [{ ok: true }, refusedFor(older.nodeId)];
     expect(await nodes.result(Promise.all(adds))).toMatchObject(expected);
+  });
+});
+
+describe("a restored queue", () => {
+  /** `web-1` has saved a job of ann and one of bob. `web-0` has erased ann since. */
+  async function restart(discoveryMs: number) {
+    const nodes = new Nodes();
+    const spec = { queueFolder: temporaryFolder(), capabilities: [{ name: "worker" }] };
+    const stopped = await nodes.start("web-1", {}, spec);
+    for (const tenant of ["ann", "bob"]) await nodes.add(stopped, { tenant });
+    stopped.node.close("a stop");
+    await stopped.kill();
+    const other = await nodes.start("web-0");
+    await nodes.bulk(other, { action: "erase", filter: { tenant: "ann" } });
+    return { nodes, other, restored: await nodes.start("web-1", {}, { ...spec, discoveryMs }) };
+  }
+
+  test("runs no job of a tenant that another queue has erased meanwhile", async () => {
+    const { nodes, other, restored } = await restart(1_000);
+    const pulled = restored.node.capabilities.pull("worker", { max: 2, waitMs: 5_000 });
+    await nodes.cluster.time.elapse(200);
+    await nodes.gossip(other, restored);
+    expect(await nodes.value(pulled)).toMatchObject([{ tenant: "bob" }]);
+    expect(queueOf(restored).jobCount).toBe(1);
+  });
+
+  test("erases that tenant also if it hears of the other queue late", async () => {
+    const { nodes, other, restored } = await restart(10);
+    expect(queueOf(restored).jobCount).toBe(2);
+    await nodes.gossip(other, restored);
+    await nodes.cluster.time.elapse(2_000);
+    expect(queueOf(restored).jobCount).toBe(1);
   });
 });
