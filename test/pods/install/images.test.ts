@@ -33,7 +33,7 @@ const timeout = 600_000;
 /** Where paths inside of images are written down. */
 const startingPlaces = ["helm/spillway/templates/", "operator/injection/", "examples/thumbnails/"];
 
-const ofGlibcOrGcc = /^(ld|lib(c|m|dl|pthread|resolv|gcc|stdc\+\+))$/;
+const ofGlibcOrGcc = /^(ld|lib(c|m|dl|pthread|resolv|atomic|gcc|stdc\+\+))$/;
 
 /** These have the licence of the package that loads them. That of libvips is in its README. */
 const nativeParts = /@koromix\/koffi-|@lmdb\/lmdb-|@img\/sharp-libvips-/;
