@@ -15,6 +15,8 @@ const questions: Readonly<Record<string, string>> = {
     "Jobs and sessions over a network, with 100 Demands, and with large jobs. Express runs in eight pods, and each request goes to a random one. **+1 ms** is a round trip that is added to all TCP, and the rows **an echo** show what it really took. All processes share the machine, with their default settings. Spillway has the SDK, real sidecars, TLS and replicas. Redis has neither TLS nor a replica.",
   tenants:
     "How long the jobs of 1,000 small tenants wait for one of 8 slots, alone and beside a flood. A wait counts as at most 2 s. Beside jobs that hang, Spillway has `maxRunning.perTenant: 6`. BullMQ and pg-boss get each job's place within its tenant as its priority, and pg-boss always limits a tenant to 6 slots.",
+  listener:
+    "Express with connect-redis in eight pods, on the Redis listener and on Redis. connect-redis renews the TTL in every request, and Spillway stores each renewal in its replicas before it replies. Redis has no replica.",
   queue:
     "A replicated queue in memory beside BullMQ and NATS JetStream, with jobs of 128 bytes. A job that is **in flight** is added, run, and returns its result. To **drain** is to work off a backlog.",
   work: "How long an add waits during a failover of a queue in memory.",
@@ -49,12 +51,17 @@ const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
 /** The reports that are parts of another benchmark. */
 const commands: Readonly<Record<string, string>> = {
   tenants: "workloads tenants",
+  listener: "workloads listener",
   queue: "work replicated backlog rest",
   work: "work general python faults many",
 };
 
 /** The headings that are not the benchmark's name. */
-const titles: Readonly<Record<string, string>> = { work: "Failover", redis: "Redis protocol" };
+const titles: Readonly<Record<string, string>> = {
+  listener: "Renewals",
+  work: "Failover",
+  redis: "Redis protocol",
+};
 
 /** Finds the report of a benchmark; undefined when none is saved. */
 export type FindReport = (name: string) => BenchReport | undefined;
