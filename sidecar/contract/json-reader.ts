@@ -40,12 +40,12 @@ export class JsonReader {
     return byte === 0x74 || byte === 0x66 ? "boolean" : "number";
   }
 
-  /** Reads an object. `member` must read the value. */
-  object(member: (name: string) => void): void {
+  /** Reads an object. `member` must read the value. @param isQuoted see `quotedString`. */
+  object(member: (name: string) => void, isQuoted = false): void {
     this.#expect(0x7b);
     if (this.#take(0x7d)) return;
     do {
-      const name = this.string();
+      const name = isQuoted ? this.quotedString() : this.string();
       this.#expect(colon);
       member(name);
     } while (this.#take(comma));
@@ -68,6 +68,14 @@ export class JsonReader {
     const start = this.at;
     if (this.#stepOverString()) return this.#unescaped(start);
     return this.#decoded(start, this.at - 1);
+  }
+
+  /** Reads a string. @returns it as `JSON.stringify` writes it, which changes only escapes. */
+  quotedString(): string {
+    this.#expect(quote);
+    const start = this.at;
+    if (this.#stepOverString()) return JSON.stringify(this.#unescaped(start));
+    return this.#decoded(start - 1, this.at);
   }
 
   /** Reads a number, a boolean or null. @returns its source text, with all digits. */

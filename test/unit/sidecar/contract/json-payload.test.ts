@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { createJsonCodec } from "../../../../sidecar/contract/json-payload.ts";
@@ -89,6 +90,12 @@ describe("a payload of a JSON contract", () => {
 });
 
 describe("the digest for idempotency keys", () => {
+  test("stays what earlier releases have stored", () => {
+    const json = '{"b":[1.50,-0.0,100,2E-03,null],"a!":"é\\u0041\\n","a":1,"\\u0061":{}}';
+    const canonical = '{"a!":"éA\\n","a":{},"b":[15e-1,0,1e2,2e-3,null]}';
+    expect(digestOf(json)).toBe(hash("sha256", canonical, "base64url"));
+  });
+
   test.each([
     ['{"a":1,"b":[{"c":2,"d":3}]}', ' { "b": [ {"d":3, "c":2} ],\n"a": 1 }'],
     ['{"é":"/😀"}', '{"\\u00e9":"\\/\\ud83d\\ude00"}'],
