@@ -19,6 +19,9 @@ const backlogs = [
   { jobs: "50 KB of records", count: 600, sizeBytes: 50_000, hasRecords: true },
 ] as const;
 
+/** A round takes half a second, and the median of five differs by 15 % between two runs. */
+const roundsFactor = 3;
+
 const goal = ">= 0.9";
 
 export const before: Part<Plan> = async (plan, figures) => {
@@ -33,10 +36,15 @@ export const before: Part<Plan> = async (plan, figures) => {
     for (const { jobs, ...backlog } of backlogs) {
       const [add, drain] = [`${store}: bulk add of ${jobs}`, `${store}: drain of ${jobs}`];
       const count = plan.share * backlog.count;
-      await inRounds(plan, figures, systems, async (system, own) => {
-        await system.measureRate(own, add, "fill", { ...backlog, count });
-        await system.measureRate(own, drain, "drain", { count, slots: 64 });
-      });
+      await inRounds(
+        { ...plan, rounds: roundsFactor * plan.rounds },
+        figures,
+        systems,
+        async (system, own) => {
+          await system.measureRate(own, add, "fill", { ...backlog, count });
+          await system.measureRate(own, drain, "drain", { count, slots: 64 });
+        },
+      );
       ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), goal)));
     }
   }
