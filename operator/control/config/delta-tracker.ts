@@ -68,17 +68,17 @@ export class DeltaTracker<T> {
   }
 
   /**
-   * Like `next`, but the delta removes nothing. It is for a sidecar with an unknown version, whose
-   * version stays unknown, so `next` later sends it a full snapshot.
+   * Like `next`, but the delta removes only what this method has sent. It is for a sidecar with an
+   * unknown version, whose version stays unknown, so `next` later sends it a full snapshot.
    */
   nextAdditions(history: SnapshotHistory<T>): Delta<T> | undefined {
-    const { changed } = history.toLatest(this.#added);
+    const { changed, removed } = history.toLatest(this.#added);
     this.#added = history.latest;
-    if (changed.length === 0 || this.#digest === undefined) return undefined;
+    if (changed.length + removed.length === 0 || this.#digest === undefined) return undefined;
     const base = versionOf(this.#number, this.#digest);
     this.#number += 1n;
     this.#digest = mixedDigest;
-    return { changed, removed: [], base, version: versionOf(this.#number, mixedDigest) };
+    return { changed, removed, base, version: versionOf(this.#number, mixedDigest) };
   }
 
   #baseSnapshot(history: SnapshotHistory<T>): Snapshot<T> | undefined {

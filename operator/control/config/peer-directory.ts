@@ -146,6 +146,11 @@ export class PeerDirectory {
     return (group.history ??= new SnapshotHistory(this.#snapshot(group)));
   }
 
+  /** The uids of the pods of a namespace that get peers. */
+  *podsIn(namespace: string): Generator<string> {
+    for (const { members } of this.#namespaces.get(namespace)?.groups ?? []) yield* members;
+  }
+
   /**
    * Brings the groups up to date.
    * @returns the uids of the pods whose peers have changed.

@@ -21,6 +21,8 @@ export interface AssignedPod {
    * reported addresses are only used while this list is empty.
    */
   readonly ips: readonly string[];
+  /** It has terminated, but the API server still has it. @default false */
+  readonly hasEnded?: boolean;
   /** The roles in the pod's certificate. They are derived from the pod's owner. */
   readonly roles: readonly string[];
 }

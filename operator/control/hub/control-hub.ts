@@ -53,9 +53,9 @@
  * Failures:
  * - The operator fails: sidecars keep working with their cached configuration, and reconnect with
  *   jitter. A quiesce order expires by its TTL. The new leader learns peer addresses as sidecars
- *   return, so for `settlePeersMs` it only adds to a cached set of peers that it does not know.
- *   Otherwise it would remove peers that have not reconnected yet. The additions cannot wait,
- *   because a rollout may replace a majority of a tier's relief pods in that time.
+ *   return. So a sidecar keeps its cached peers until each pod that may be among them has attached
+ *   or ended (awaited-peers.ts), and at least for `settlePeersMs`. Changes of known peers cannot
+ *   wait, because a rollout may replace a majority of a tier's relief pods in that time.
  * - A sidecar fails: its last report and its peer address are retained until the pod is deleted.
  *   After a restart it attaches with a new incarnation, and the old report shows how many jobs
  *   were lost.
@@ -67,6 +67,7 @@ import { type Refusal, RefusalCode } from "../../../proto/gen/spillway/control/v
 import { isSameMember } from "../../../sidecar/terms/queue-term.ts";
 import { briefNotice } from "../../../sidecar/terms/term-authority.ts";
 import { noticeToMessage } from "../../../sidecar/terms/term-messages.ts";
+import { AwaitedPeers, mayBePeer } from "./awaited-peers.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
 import { checkHello } from "./check-message.ts";
 import { controlLimits } from "../control-limits.ts";
@@ -111,6 +112,7 @@ export class ControlHub {
   readonly #requests: RequestHandler;
   readonly #quiesceOrders: QuiesceTracker;
   readonly #directory = new PeerDirectory();
+  readonly #awaited = new AwaitedPeers();
   /** The terms of replicated queues, by the uid of the Demand. */
   readonly #notices = new Map<string, Notices>();
   /** Cached trust, for the namespaces that have pods. */
@@ -182,12 +184,12 @@ export class ControlHub {
   take(stream: StreamId, nowMs: number): ResponseKind | undefined {
     const attachment = this.#registry.get(stream);
     if (attachment === undefined) return undefined;
-    const { podUid } = attachment.identity;
+    const { podUid, namespace } = attachment.identity;
     return nextResponse(attachment, {
       record: this.#pods.get(podUid),
       peers: this.#directory.peersOf(podUid),
       notices: this.#notices,
-      isSettled: this.#settledAtMs === Infinity,
+      isSettled: this.#settledAtMs === Infinity && !this.#awaited.has(namespace),
       nowMs,
     });
   }
@@ -331,7 +333,9 @@ export class ControlHub {
   }
 
   #released(podUid: string, nowMs: number): void {
-    this.#quiesceOrders.forget(this.#pods.get(podUid));
+    const record = this.#pods.get(podUid);
+    this.#quiesceOrders.forget(record);
+    if (record !== undefined) this.#setAwaited(record.assignment.pod, false);
     this.#pods.delete(podUid);
     this.#directory.delete(podUid);
     this.#peersChanged(nowMs);
@@ -429,6 +433,15 @@ export class ControlHub {
     const server = isServing ? { nodeId: pod.uid, ...endpoint, serves } : undefined;
     this.#directory.setServer(pod.uid, server);
     this.#peersChanged(nowMs);
+    this.#setAwaited(pod, endpoint === undefined && mayBePeer(assignment));
+  }
+
+  #setAwaited(pod: PodAssignment["pod"], isAwaited: boolean): void {
+    if (!this.#awaited.set(pod, isAwaited)) return;
+    for (const podUid of this.#directory.podsIn(pod.namespace)) {
+      const attachment = this.#registry.ofPod(podUid);
+      if (attachment !== undefined) this.#registry.wake(attachment);
+    }
   }
 
   #peersChanged(nowMs: number): void {

@@ -17,8 +17,8 @@ export interface HubOptions {
   /** Sidecars report at most this often. @default 200 ms */
   readonly minReportIntervalMs?: number;
   /**
-   * How long a new leader removes no peers from a cached set that it does not know. It must
-   * exceed the 5 s of jitter with which sidecars reconnect. @default 10 s
+   * How long a new leader needs to assign all pods. Until then it cannot know whom it awaits, and
+   * replaces no cached set of peers. @default 10 s
    */
   readonly settlePeersMs?: number;
   /** The limit on concurrent streams. @default 20,000 */

@@ -36,7 +36,7 @@ export interface ResponseSources {
   readonly peers: SnapshotHistory<Peer> | undefined;
   /** By the uid of the Demand. */
   readonly notices: ReadonlyMap<string, Notices>;
-  /** Whether the operator has been the leader for long enough to know all peers. */
+  /** Whether this leader knows all peers in the namespace. */
   readonly isSettled: boolean;
   readonly nowMs: number;
 }

@@ -98,11 +98,15 @@ export class HubRig {
 
   assign(
     pod: TestPod,
-    overrides: Partial<PodAssignment> & { ips?: string[]; roles?: string[] } = {},
+    overrides: Partial<PodAssignment> & {
+      ips?: string[];
+      roles?: string[];
+      hasEnded?: boolean;
+    } = {},
   ) {
-    const { ips = [], roles = [], ...selecting } = overrides;
+    const { ips = [], roles = [], hasEnded, ...selecting } = overrides;
     const nothing = { demands: [], capabilities: [], tiers: [], unreadUids: [] };
-    const assignment = { pod: { ...pod, ips, roles }, ...nothing, ...selecting };
+    const assignment = { pod: { ...pod, ips, roles, hasEnded }, ...nothing, ...selecting };
     this.handle({ type: "assigned", assignment });
     return pod;
   }

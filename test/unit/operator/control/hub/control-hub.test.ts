@@ -277,6 +277,37 @@ describe("peers", () => {
     }
     expect(peersAfter(10_000).toSorted()).toEqual(added.toSorted());
   });
+
+  test.each(["attaches", "terminates", "is removed"])(
+    "stay under a new leader, however late a pod's sidecar is, until the pod %s",
+    (end) => {
+      const rig = HubRig.leading();
+      const demands = [testDemand()];
+      const late = rig.assign(testPod("late"), { demands, ips: ["10.0.0.9"] });
+      const peers = [late.uid, "gone"].map((nodeId) => create(PeerSchema, { nodeId }));
+      const version = { number: 9n, digest };
+      const cache = new ConfigCache({ peers: create(PeersDeltaSchema, { version, peers }) });
+      const worker = rig.assign(testPod("p"), { capabilities: [testCapability()] });
+      const stream = rig.attach(worker, { peersVersion: version });
+      const peersAfter = (ms: number): string[] => {
+        rig.elapse(ms);
+        rig.send(stream, { case: "report", value: {} });
+        for (const it of rig.takeAll(stream))
+          if (it.case === "peersDelta") cache.applyPeers(it.value);
+        return cache.peers().map((it) => it.nodeId);
+      };
+      const brief = rig.assign(testPod("brief"), { demands });
+      rig.attach(brief, { peerAddress: address });
+      expect(peersAfter(200)).toContain(brief.uid);
+      rig.handle({ type: "released", podUid: brief.uid });
+      for (let round = 0; round < 6; round++)
+        expect(peersAfter(10_000)).toEqual([late.uid, "gone"]);
+      if (end === "attaches") rig.attach(late, { peerAddress: address });
+      if (end === "terminates") rig.assign(late, { demands, ips: ["10.0.0.9"], hasEnded: true });
+      if (end === "is removed") rig.handle({ type: "released", podUid: late.uid });
+      expect(peersAfter(200)).toEqual(end === "attaches" ? [late.uid] : []);
+    },
+  );
 });
 
 /** One resource of each kind. */
