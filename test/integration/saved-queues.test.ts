@@ -7,7 +7,7 @@ import { readQueueFile, writeQueueFile } from "../../sidecar/work/saved/queue-fi
 import { eventually } from "../support/eventually.ts";
 import { repository } from "../support/running-folder.ts";
 import { Mails, mailsCapability, mailsDemand } from "../support/saved-state.ts";
-import { StandaloneNodes, waitForOutput } from "../support/standalone-nodes.ts";
+import { StandaloneNodes } from "../support/standalone-nodes.ts";
 
 const sidecar = { roles: ["sidecar"], labels: { app: "web" } };
 
@@ -77,14 +77,14 @@ test.each([
   expect(existsSync(file)).toBe(false);
 });
 
-test("one of several queues is not saved, because it would miss erasures, and says so", async () => {
-  const { nodes, mails, file } = await create(["a", "b"], { schedules: [] });
+test("one of several queues is saved too", async () => {
+  const { nodes, mails } = await create(["a", "b"], { schedules: [] });
   await nodes.start(["a", "b"]);
   await eventually(async () => (await mails.call("/v1/demands/mails")).otherQueues?.length === 1);
-  await mails.add("delayed", { "spillway-delay": "1h" });
-  nodes.node("a").child.kill("SIGTERM");
-  await waitForOutput(nodes.node("a"), "unfinished jobs are lost");
-  expect(existsSync(file)).toBe(false);
+  const id = await mails.add("delayed", { "spillway-delay": "1h" });
+  expect(await nodes.stop(["a"], "SIGTERM")).toEqual([0]);
+  await nodes.start(["a"]);
+  expect(await mails.call(`/v1/jobs/${id}`)).toMatchObject({ state: "delayed" });
 });
 
 test("the Ctrl-C that npm repeats does not cut the stop short", async () => {

@@ -1,5 +1,6 @@
 /** The store of a node's own queue. ../replication/own-pod.ts says what that is. */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
 import type { AddOptions } from "../core/add-options.ts";
@@ -24,20 +25,18 @@ export class OwnStore extends MemoryStore implements Store {
   readonly #idIssuer: JobIdIssuer;
   /** `Term.finishedSince` of the queue that was restored, if one was. */
   readonly #restoredSince: number | undefined;
+  readonly #savedEpochMs: number | undefined;
   #queues: OwnQueues | undefined;
 
   constructor(components: HostComponents, host: StoreHost) {
     super(components, host);
     this.#idIssuer = components.idIssuer.of(this.name);
     const queue = host.createQueue({ options: host.prepared().options, idIssuer: this.#idIssuer });
-    this.pod = new OwnPod(
-      queue,
-      () => host.ledger.memoryFor(this.name),
-      () => this.hasSuccessor,
-    );
+    this.pod = new OwnPod(queue, () => host.ledger.memoryFor(this.name), this.hasSuccessor);
     const saved = this.saved?.read(components.clock.nowMs());
     if (saved !== undefined) this.pod.restore(saved, components.clock.nowMs());
     this.#restoredSince = saved?.finishedSince;
+    this.#savedEpochMs = saved?.savedEpochMs;
     this.saved?.remove();
   }
 
@@ -48,6 +47,13 @@ export class OwnStore extends MemoryStore implements Store {
 
   get isRestored(): boolean {
     return this.#restoredSince !== undefined;
+  }
+
+  /** The node whose queue has run ever since this one was saved, and so has missed no call. */
+  get witness(): NodeId | undefined {
+    const [oldest] = this.#queues?.all ?? [];
+    const hasRun = oldest !== undefined && oldest.sinceEpochMs < (this.#savedEpochMs ?? -Infinity);
+    return hasRun ? oldest.nodeId : undefined;
   }
 
   /** The options for the engine, which has the manifest's schedules only at the serving node. */
@@ -127,18 +133,17 @@ export class OwnStore extends MemoryStore implements Store {
   }
 
   override async drain(podDrained: Promise<void>): Promise<void> {
+    if (!this.hasSuccessor) return super.drain(podDrained);
     const limit = Promise.withResolvers<void>();
-    const cancel = this.components.timers.after(maxSavingDrainMs, () => {
-      if (this.hasSuccessor) limit.resolve();
-    });
-    await super.drain(Promise.race([podDrained, limit.promise]));
+    const cancel = this.components.timers.after(maxSavingDrainMs, limit.resolve);
+    await Promise.race([podDrained, limit.promise]);
     cancel();
   }
 
   close(code: SystemCode, reason: string): boolean {
     const { self, clock } = this.components;
     const term = { queueId: self.incarnation, finishedSince: this.#restoredSince };
-    const saved = code === "SHUTDOWN" && this.hasSuccessor ? this.saved : undefined;
+    const saved = code === "SHUTDOWN" ? this.saved : undefined;
     if (saved?.write(this.pod.queue, term, clock.nowMs())) return true;
     if (code === "SHUTDOWN") this.warnOfLoss();
     this.host.handle({ type: "close", code, reason });
@@ -151,9 +156,8 @@ export class OwnStore extends MemoryStore implements Store {
     return this.#queues.notServed === undefined;
   }
 
-  /** One of several queues is not saved: it would miss the erasures that the others get. */
   protected get hasSuccessor(): boolean {
-    return this.saved !== undefined && (this.#queues?.all.length ?? 1) === 1;
+    return this.saved !== undefined;
   }
 
   protected get endangeredJobs(): number {

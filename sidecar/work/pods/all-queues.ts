@@ -5,7 +5,7 @@
  * The cursor of a list or a bulk call is `KEY~CURSOR`: the key of a queue, and that queue's cursor.
  * So it is valid at every node, and a queue that begins meanwhile comes last.
  */
-import { create } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   type Bulk,
   type ChangeTenant,
@@ -92,16 +92,51 @@ export async function passOn(
   const report = await at(from, { case: "describe", value: true });
   const isPaused = report.ok && report.value.pauses?.some(({ by }) => by === "call");
   if (isPaused && !(await at(to, { case: "setPaused", value: true })).ok) return false;
+  const isSent = await forManagedTenants(from, at, async (tenant) => {
+    const changes = changesOf(tenant, wallClock.nowEpochMs());
+    const sent = await Promise.all(changes.map((value) => at(to, { case: "changeTenant", value })));
+    return sent.every(({ ok }) => ok);
+  });
+  return isSent && (await send([], true)).ok;
+}
+
+/** Takes from a restored queue the pauses and settings that calls have removed at the other one. */
+export async function repeatResumes(
+  { from, to }: { readonly from: NodeId; readonly to: NodeId },
+  at: CallAt,
+): Promise<void> {
+  const report = await at(from, { case: "describe", value: true });
+  if (report.ok && !report.value.pauses?.some(({ by }) => by === "call")) {
+    await at(to, { case: "setPaused", value: false });
+  }
+  await forManagedTenants(to, at, async ({ name, pause }) => {
+    const page = await at(from, {
+      case: "readTenants",
+      value: create(ReadTenantsSchema, { name }),
+    });
+    if (!page.ok) return false;
+    const [current] = page.value.tenants;
+    const change = (kind: MessageInitShape<typeof ChangeTenantSchema>["kind"]) =>
+      at(to, { case: "changeTenant", value: create(ChangeTenantSchema, { name, kind }) });
+    await change({ case: "configure", value: current?.settings ?? {} });
+    if (pause && !current?.pause) await change({ case: "resume", value: true });
+    return true;
+  });
+}
+
+/** Acts on a page of tenants at once. @returns whether all has succeeded. */
+async function forManagedTenants(
+  nodeId: NodeId,
+  at: CallAt,
+  act: (tenant: TenantStatus) => Promise<boolean>,
+): Promise<boolean> {
   const query = create(ReadTenantsSchema, { managed: true });
   do {
-    const page = await at(from, { case: "readTenants", value: query });
-    if (!page.ok) return false;
-    const changes = page.value.tenants.flatMap((it) => changesOf(it, wallClock.nowEpochMs()));
-    const sent = await Promise.all(changes.map((value) => at(to, { case: "changeTenant", value })));
-    if (sent.some(({ ok }) => !ok)) return false;
+    const page = await at(nodeId, { case: "readTenants", value: query });
+    if (!page.ok || (await Promise.all(page.value.tenants.map(act))).includes(false)) return false;
     query.cursor = page.value.next;
   } while (query.cursor !== undefined);
-  return (await send([], true)).ok;
+  return true;
 }
 
 function changesOf({ name, settings, pause }: TenantStatus, nowEpochMs: number): ChangeTenant[] {

@@ -7,7 +7,7 @@ import type { HostComponents } from "../host/host-components.ts";
 import type { DemandHost } from "../host/demand-host.ts";
 import type { AddOptions } from "../core/add-options.ts";
 import { type AnnouncedQueue, isExclusive, needsSingleQueue } from "../replication/index.ts";
-import { passOn } from "./all-queues.ts";
+import { passOn, repeatResumes } from "./all-queues.ts";
 import { PassedState } from "./passed-state.ts";
 import { QueueResponder } from "./queue-responder.ts";
 import { replicationService } from "../host/pod-channels.ts";
@@ -174,6 +174,14 @@ export class QueuePeers {
     return isDone;
   }
 
+  /** Erasures come first, because a resume would remove their tombstones. */
+  async #catchUp(host: DemandHost): Promise<void> {
+    const { self, clock } = this.#components;
+    await catchUp(host, clock.nowMs());
+    const from = host.ownStore?.witness;
+    if (from !== undefined) await repeatResumes({ from, to: self.nodeId }, this.calls.at(host));
+  }
+
   #noteLeaving(demand: string, staying: readonly OtherPod[]): void {
     const connected = new Set<NodeId>();
     const term = this.#demands.hosts.get(demand)?.term;
@@ -212,7 +220,7 @@ export class QueuePeers {
             if (!isTaken || !message.isLast) return isTaken;
             this.refresh();
             // Discovery may have ended before this queue has heard of the sender.
-            if (host.ownStore?.isRestored) void catchUp(host, this.#components.clock.nowMs());
+            if (host.ownStore?.isRestored) void this.#catchUp(host);
             return true;
           },
         }),

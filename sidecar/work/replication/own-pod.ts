@@ -19,7 +19,7 @@ export class OwnPod {
   /** It was restored, and may have jobs of tenants that other queues have erased since. */
   isBehind = false;
   readonly #memory: () => PodMemory | undefined;
-  readonly #isSaved: () => boolean;
+  readonly #isSaved: boolean;
   #isStopping = false;
   #isDraining = false;
   #isDrained = false;
@@ -28,7 +28,7 @@ export class OwnPod {
   constructor(
     queue: DemandQueue,
     memory: () => PodMemory | undefined = () => undefined,
-    isSaved = (): boolean => false,
+    isSaved = false,
   ) {
     this.#isSaved = isSaved;
     this.queue = queue;
@@ -96,7 +96,7 @@ export class OwnPod {
 
   finish(nowMs: number): QueuePodEffect[] {
     const effects: QueuePodEffect[] = [];
-    const isSaving = this.#isDraining && this.#isSaved();
+    const isSaving = this.#isDraining && this.#isSaved;
     this.queue.withholdJobs(isSaving || this.isBehind);
     for (const effect of this.queue.finish(nowMs)) {
       effects.push(effect);

@@ -11,7 +11,8 @@
  * - Every other call reaches each queue, or fails. ../pods/all-queues.ts sends it.
  * - A new queue gets the tombstones, pauses and settings of the older ones, and the adds of tenants
  *   wait for that (../pods/passed-state.ts). So do the jobs of a restored queue, which then erases
- *   the tenants that have a tombstone.
+ *   the tenants that have a tombstone. It gives up a pause or settings that it has saved only if a
+ *   queue that has run all the while lacks them.
  * - A Demand whose manifest has limits or schedules is *exclusive*, and its node announces that.
  *   Only the oldest node *serves* it. The others refuse all adds, and run no schedules. They finish
  *   the jobs that they took before they knew, and the oldest of them takes over when it is left.

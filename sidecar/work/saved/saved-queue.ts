@@ -32,7 +32,8 @@ export function savedQueueOf(
       const { queueId, finishedSince, lastSequence, lastOutcome, savedEpochMs } = header;
       const recordedAtMs = nowMs - Math.max(0, nowEpochMs - savedEpochMs);
       const records = found.map(({ record, sequence }) => ({ record, recordedAtMs, sequence }));
-      return { queueId, finishedSince, numbers: { lastSequence, lastOutcome }, records };
+      const numbers = { lastSequence, lastOutcome };
+      return { queueId, finishedSince, savedEpochMs, numbers, records };
     },
     remove: () => removeQueueFile(path),
     write(queue, { queueId, finishedSince = queueId }, nowMs) {

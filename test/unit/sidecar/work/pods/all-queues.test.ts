@@ -472,4 +472,48 @@ describe("a restored queue", () => {
     await nodes.cluster.time.elapse(2_000);
     expect(queueOf(restored).jobCount).toBe(1);
   });
+
+  /** `web-1` stops with the Demand paused, and with ann and bob paused and weighted. */
+  async function stopPaused(nodes: Nodes, ...others: ClusterNode[]) {
+    const spec = { queueFolder: temporaryFolder(), discoveryMs: 1_000 };
+    const stopped = await nodes.start("web-1", {}, spec);
+    await nodes.gossip(stopped, ...others);
+    for (const tenant of ["ann", "bob"]) {
+      await nodes.change(stopped, tenant, { case: "configure", value: { weight: 4 } });
+      await nodes.change(stopped, tenant, { case: "pause", value: {} });
+    }
+    await nodes.value(stopped.work.call({ demand, case: "setPaused", value: true }));
+    stopped.node.close("a stop");
+    await nodes.leave(stopped, ...others);
+    return async (other: ClusterNode) => {
+      const restored = await nodes.start("web-1", {}, spec);
+      await nodes.gossip(other, restored);
+      await nodes.cluster.time.elapse(2_000);
+      return restored;
+    };
+  }
+
+  const managed = { pause: {}, settings: { weight: 4 } };
+
+  test("repeats the resumes that another queue has got meanwhile, and no others", async () => {
+    const nodes = new Nodes();
+    const other = await nodes.start("web-0");
+    const restart = await stopPaused(nodes, other);
+    await nodes.change(other, "ann", { case: "resume", value: true });
+    await nodes.change(other, "ann", { case: "configure", value: {} });
+    await nodes.value(other.work.call({ demand, case: "setPaused", value: false }));
+    const restored = await restart(other);
+    const { pause, settings } = tenantAt(restored, "ann") ?? {};
+    expect([pause, settings?.weight]).toEqual([undefined, undefined]);
+    expect(tenantAt(restored, "bob")).toMatchObject(managed);
+    expect(queueOf(restored).report(0).pauses).toEqual([]);
+  });
+
+  test("keeps its pauses beside a queue that has begun after its stop", async () => {
+    const nodes = new Nodes();
+    const restart = await stopPaused(nodes);
+    const restored = await restart(await nodes.start("web-0"));
+    expect(tenantAt(restored, "ann")).toMatchObject(managed);
+    expect(queueOf(restored).report(0).pauses).toMatchObject([{ by: "call" }]);
+  });
 });
