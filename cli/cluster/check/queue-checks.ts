@@ -1,7 +1,4 @@
-/**
- * Finds the Demands whose unfinished jobs would be lost in normal operation. These are warnings,
- * because a program that waits for its results leaves no unfinished jobs. No I/O.
- */
+/** Finds the Demands and workers whose jobs would wait in normal operation. No I/O. */
 import { annotations } from "../../../operator/manifests/index.ts";
 import { selects } from "../../../resources/index.ts";
 import type { CheckLine } from "./check-line.ts";
@@ -22,7 +19,7 @@ type Labels = Readonly<Record<string, string>>;
 
 const maxListed = 5;
 
-/** Returns one line for all Demands in memory, and a few for those in a database. */
+/** Returns a few lines for Demands in a database, and a few for workers of SQS queues. */
 export function checkQueues(objects: QueueObjects): CheckLine[] {
   const running = Map.groupBy(objects.pods.filter(isRunning), namespaceOf);
   const all = [
@@ -30,31 +27,19 @@ export function checkQueues(objects: QueueObjects): CheckLine[] {
     ...objects.statefulSets.map((it) => ({ ...it, kind: "StatefulSet" as const })),
   ];
   const workloads = Map.groupBy(all, namespaceOf);
-  const inMemory: string[] = [];
-  const inDatabase: CheckLine[] = [];
-  for (const demand of objects.demands) {
-    const { standbys = true } = demand.spec?.queue ?? {};
+  const inDatabase = objects.demands.flatMap((demand) => {
+    if (demand.spec?.store !== "Postgres") return [];
     const namespace = namespaceOf(demand);
-    const name = `${namespace}/${demand.metadata.name}`;
-    const workers = objects.capabilities.filter((it) => routeOf(it) === routeOf(demand));
-    const isInDatabase = demand.spec?.store === "Postgres";
-    // The pods of these resources may have the queue.
-    const hosts = [demand, ...(standbys && !isInDatabase ? workers : [])];
     const pods = (running.get(namespace) ?? []).filter(({ metadata }) =>
-      isSelected(metadata.labels, hosts),
+      isSelected(metadata.labels, [demand]),
     );
     const selected = (workloads.get(namespace) ?? []).filter(({ spec }) =>
-      isSelected(spec?.template?.metadata?.labels, hosts),
+      isSelected(spec?.template?.metadata?.labels, [demand]),
     );
-    if (isInDatabase) {
-      inDatabase.push(...databaseLines(name, pods, selected, objects.capabilities));
-      continue;
-    }
-    const cause = whyAllPodsEnd(pods, selected, { workers, all: objects.capabilities });
-    if (cause !== undefined) inMemory.push(`${name} (${cause})`);
-  }
+    const name = `${namespace}/${demand.metadata.name}`;
+    return databaseLines(name, pods, selected, objects.capabilities);
+  });
   return [
-    ...memoryLines(inMemory),
     ...inDatabase.slice(0, maxListed),
     ...objects.capabilities.flatMap((it) => sqsLines(it, objects)).slice(0, maxListed),
   ];
@@ -106,17 +91,6 @@ function databaseLines(
   );
 }
 
-function memoryLines(found: readonly string[]): CheckLine[] {
-  if (found.length === 0) return [];
-  const more = found.length > maxListed ? `, and ${found.length - maxListed} more` : "";
-  const text =
-    "these Demands lose their unfinished jobs when all their pods are gone at once: " +
-    `${found.slice(0, maxListed).join(", ")}${more}. Use store: Postgres, or keep one producer or ` +
-    "worker running at all times, unless the programs wait for their results. See " +
-    "docs/jobs/queues.md.";
-  return [{ status: "warning", subject: "queues", text }];
-}
-
 function isSelected(labels: Labels | undefined, by: readonly OwnResource[]): boolean {
   return by.some(({ spec }) => spec?.selector && selects(spec.selector, labels ?? {}));
 }
@@ -125,32 +99,6 @@ function isSelected(labels: Labels | undefined, by: readonly OwnResource[]): boo
 export function routeOf({ metadata, spec: { contract } = {} }: OwnResource): string {
   const name = contract === undefined ? metadata.name : (contract.json ?? contract.sqs);
   return [metadata.namespace, name, contract?.request, contract?.response].join();
-}
-
-/** The Capabilities that work for a Demand, and all others too. */
-interface Scalers {
-  readonly workers: readonly OwnResource[];
-  readonly all: readonly OwnResource[];
-}
-
-/**
- * One workload that always has a pod is enough, because that pod can take the queue over. Two that
- * each stop all their pods are not, because one release may replace both.
- */
-function whyAllPodsEnd(
-  pods: readonly Pod[],
-  workloads: readonly KindedWorkload[],
-  scalers: Scalers,
-): string | undefined {
-  if (pods.some((pod) => isUnmanaged(pod, workloads))) return undefined;
-  if (workloads.length === 0) {
-    return pods.length === 0 ? undefined : "its pods all belong to Kubernetes Jobs";
-  }
-  const causes = workloads.flatMap((workload) => {
-    const cause = whyWorkloadEmpties(workload, scalers);
-    return cause === undefined ? [] : `the ${workload.kind} ${workload.metadata.name} ${cause}`;
-  });
-  return causes.length === workloads.length ? causes.join(", and ") : undefined;
 }
 
 /** Whether a pod belongs to none of these workloads and to no Kubernetes Job. It may last. */
@@ -168,18 +116,6 @@ function scalesToZero(workload: KindedWorkload, capabilities: readonly OwnResour
   const scalers = capabilities.filter((it) => isScaledBy(workload, it));
   const mayBeZero = scalers.some(({ spec }) => (spec?.scale?.minReplicas ?? 0) === 0);
   return workload.spec?.replicas === 0 || mayBeZero;
-}
-
-function whyWorkloadEmpties(workload: KindedWorkload, scalers: Scalers): string | undefined {
-  const { kind, spec: { replicas = 1, strategy } = {} } = workload;
-  // The operator keeps or starts a pod of a target that works for the queue itself.
-  const isKept = scalers.workers.some((it) => isScaledBy(workload, it));
-  if (!isKept && scalesToZero(workload, scalers.all)) return "scales to zero";
-  if (strategy?.type === "Recreate") return "has strategy: Recreate";
-  if (replicas > 1) return undefined;
-  if (kind === "StatefulSet") return "has one replica";
-  const maxSurge = String(strategy?.rollingUpdate?.maxSurge);
-  return maxSurge === "0" || maxSurge === "0%" ? "has one replica and maxSurge: 0" : undefined;
 }
 
 function isOfWorkload(pod: Pod, { kind, metadata: { name } }: KindedWorkload): boolean {
