@@ -127,6 +127,7 @@ export class Candidate {
       metrics: this.#metrics,
       recorder,
       bundlePem,
+      evictionPath: () => this.#control?.authority.evictionPath ?? "",
     });
     const { discoveryAgentNamespace } = config;
     this.#agents =
@@ -230,6 +231,11 @@ export class Candidate {
       const authority = await this.#openCa();
       if (authority === undefined) return;
       const plane = await this.#startControlPlane(authority);
+      this.#components.webhook?.useEvictions({
+        authority,
+        otherLeader: () => (this.#isLeading ? undefined : this.#election.holder || undefined),
+        review: (eviction) => this.#loops.reviewEviction(eviction),
+      });
       await this.#components.webhook?.open(plane);
       this.#control = { plane, authority };
       this.#sidecars.connect(plane);

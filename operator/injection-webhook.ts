@@ -1,10 +1,17 @@
 import type { Logger, Metrics } from "../runtime/index.ts";
 import { wildcardAddress, type OperatorConfig } from "./config.ts";
-import type { ControlPlane } from "./control/index.ts";
+import type { CertificateAuthority, ControlPlane } from "./control/index.ts";
 import type { InjectionSettingsCache } from "./controller/index.ts";
 import { ownObjects } from "./manifests/index.ts";
 import type { RuntimeDependencies } from "./kubernetes/index.ts";
-import { type PodRequest, decideAdmission, WebhookServer } from "./injection/webhook/index.ts";
+import {
+  type EvictionRequest,
+  type EvictionReviewer,
+  type PodRequest,
+  decideAdmission,
+  forwardReview,
+  WebhookServer,
+} from "./injection/webhook/index.ts";
 
 export interface InjectionWebhookComponents {
   readonly dependencies: RuntimeDependencies;
@@ -12,18 +19,28 @@ export interface InjectionWebhookComponents {
   readonly log: Logger;
 }
 
+/** What a candidate of the election knows about evictions. */
+export interface EvictionSource {
+  readonly authority: Pick<CertificateAuthority, "bundlePem" | "evictionPath">;
+  /** The control address of the leader, if that is another replica. */
+  readonly otherLeader: () => string | undefined;
+  readonly review: (eviction: EvictionRequest) => string | undefined;
+}
+
 type Settings = Pick<InjectionSettingsCache, "settings" | "hasSynced">;
 
 /** How long the webhook still responds during shutdown, until the API server stops calling it. */
 const lingerMs = 3_000;
 
-/** The admission webhook that injects sidecars. Every replica serves it, leader or not. */
+/** The admission webhook for new pods and evictions. Every replica serves it, leader or not. */
 export class InjectionWebhook {
   readonly #config: OperatorConfig;
   readonly #server: WebhookServer;
   #cache: Settings = { settings: undefined, hasSynced: false };
   /** What applies until `#cache` has synced. */
   #previous = this.#cache;
+  readonly #log: Logger;
+  #evictions: EvictionReviewer | undefined;
   #isOpen = false;
   #drained: Promise<void> | undefined;
 
@@ -31,8 +48,10 @@ export class InjectionWebhook {
     this.#config = config;
     const { dependencies, metrics, log } = components;
     const { clock, timers } = dependencies;
+    this.#log = log;
     const admission = {
       decide: (pod: PodRequest) => decideAdmission(pod, this.#settings.settings),
+      evictions: () => this.#evictions,
     };
     const name = `${ownObjects.webhookService}.${config.namespace}.svc`;
     this.#server = new WebhookServer({ ...admission, clock, timers, log, metrics }, [name]);
@@ -50,6 +69,35 @@ export class InjectionWebhook {
     const { settings, hasSynced } = this.#settings;
     this.#previous = { settings, hasSynced };
     this.#cache = cache;
+  }
+
+  /** Lets this candidate review evictions from now on. */
+  useEvictions({ authority, otherLeader, review }: EvictionSource): void {
+    const askLeader = async (body: Uint8Array): Promise<string | undefined> => {
+      const host = otherLeader()?.replaceAll(/^\[|\]?:\d+$/g, "");
+      if (host === undefined) return undefined;
+      const { evictionPath: path, bundlePem: ca } = authority;
+      const [servername = ""] = this.#server.dnsNames;
+      try {
+        return await forwardReview(body, {
+          host,
+          port: this.#config.webhookPort,
+          path,
+          servername,
+          ca,
+        });
+      } catch (err) {
+        this.#log.warn({ err }, "the leader has not reviewed an eviction. Deciding without it");
+        return undefined;
+      }
+    };
+    this.#evictions = {
+      get path() {
+        return authority.evictionPath;
+      },
+      askLeader,
+      review,
+    };
   }
 
   /**

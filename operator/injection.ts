@@ -3,6 +3,7 @@ import { packageVersion } from "../runtime/process/package-version.ts";
 import type { OperatorConfig } from "./config.ts";
 import {
   discoveryAgentTarget,
+  evictionTarget,
   injectionTarget,
   isTrustPublished,
   MissingSidecarsLoop,
@@ -23,6 +24,8 @@ export interface InjectionComponents {
   readonly recorder: EventRecorder;
   /** Returns the current CA certificates as PEM. */
   readonly bundlePem: () => string;
+  /** Returns the path at which the webhook reviews evictions. */
+  readonly evictionPath: () => string;
 }
 
 /** How often to check whether the trust bundle has been published, until it has. */
@@ -59,7 +62,9 @@ export class Injection {
       dependencies,
       targets: [
         injectionTarget(guarded, { namespace, operatorVersion: packageVersion() }),
-        ...(hasWebhook ? [webhookTarget(guarded)] : []),
+        ...(hasWebhook
+          ? [webhookTarget(guarded), evictionTarget(guarded, components.evictionPath)]
+          : []),
         ...(agentNamespace === undefined ? [] : [discoveryAgentTarget(guarded, agentNamespace)]),
       ],
       bundlePem: components.bundlePem,

@@ -68,7 +68,7 @@ export function isLossShown({ time }: { readonly time: string }, nowEpochMs: num
 function describeJobs({ jobs, deadJobs = 0 }: Pick<JobLoss, "jobs" | "deadJobs">): string {
   if (jobs === undefined) return "an unknown number of jobs";
   if (jobs + deadJobs === 0)
-    return "any jobs that were added after its last report, which had none";
+    return "its keys, outcomes, pauses and settings, and any jobs that were added after its last report, which had none";
   const unfinished = jobs > 0 ? [`${jobs.toLocaleString("en")} unfinished`] : [];
   const dead = deadJobs > 0 ? [`${deadJobs.toLocaleString("en")} dead`] : [];
   const noun = jobs + deadJobs === 1 ? "job" : "jobs";

@@ -24,6 +24,12 @@ export interface Pod extends ApiObject {
     readonly restartPolicy?: string;
     readonly nodeSelector?: Readonly<Record<string, string>>;
     readonly tolerations?: readonly (Taint & { readonly operator?: string })[];
+    readonly containers?: readonly {
+      readonly name?: string;
+      readonly resources?: {
+        readonly requests?: { readonly cpu?: string; readonly memory?: string };
+      };
+    }[];
     readonly initContainers?: readonly {
       readonly name?: string;
       readonly restartPolicy?: string;

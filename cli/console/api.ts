@@ -114,6 +114,8 @@ export interface ProblemView {
 
 export interface Overview extends Coverage {
   readonly problems: readonly ProblemView[];
+  /** Which queues interim pods hold, and what those cost. Absent if there are none. */
+  readonly interimPods?: string | undefined;
   readonly demands: readonly DemandRow[];
 }
 

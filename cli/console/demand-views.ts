@@ -34,6 +34,7 @@ export async function readOverview(source: ConsoleSource): Promise<Overview> {
     readAtMs: status.readAtMs,
     silent: status.silent,
     problems: namedProblems(status),
+    interimPods: status.interimPods,
     demands: status.demands.map((demand) => demandRow(demand, queues.get(demand.name))),
   };
 }

@@ -52,6 +52,8 @@ export interface SourceEndpoints extends Pick<Coverage, "silent"> {
 export interface SourceStatus extends Coverage, Pick<Survey, "reliefs" | "storedSessions"> {
   /** The problems of `spillway status`. `NOT_LIVE` names the missing right to query pods. */
   readonly problems: readonly Problem[];
+  /** Which queues interim pods hold, and what those cost. Absent if there are none. */
+  readonly interimPods?: string | undefined;
   readonly demands: readonly SourceDemand[];
   readonly capabilities: readonly CapabilityStatus[];
   readonly tiers: readonly (TierStatus & { readonly live?: boolean })[];
@@ -156,6 +158,7 @@ class CachingSource implements ConsoleSource {
       readAtMs: readTimes.length === 0 ? surveyAtMs : Math.min(...readTimes),
       silent: silentOf(own),
       problems,
+      interimPods: status.interimPods,
       demands: sourceDemands(status.demands, survey, all),
       unheardPods: survey.demands ? [] : all.filter((it) => !it.tracked.lastGood).map(nameOf),
       capabilities: status.capabilities,

@@ -12,7 +12,13 @@ import {
   isPodOfDemand,
 } from "../cluster/index.ts";
 import type { HostEnvironment } from "../host-environment.ts";
-import type { OpsEndpoint, ProblemLists, SidecarReport, WorkStatus } from "../inspect/index.ts";
+import type {
+  OpsEndpoint,
+  ProblemLists,
+  SidecarReport,
+  StatusSections,
+  WorkStatus,
+} from "../inspect/index.ts";
 import { nodeEndpoint, reportedNodeStatus } from "../run/node-status.ts";
 import type { Target } from "../target.ts";
 import { localEndpoint, requireRun, runStatus } from "../up/index.ts";
@@ -36,7 +42,7 @@ export interface Survey {
   status(
     reports: ReadonlyMap<string, SidecarReport>,
     queryError: ClusterError | undefined,
-  ): Promise<Omit<WorkStatus, "problems"> & ProblemLists>;
+  ): Promise<Omit<WorkStatus, "problems"> & ProblemLists & Pick<StatusSections, "interimPods">>;
 }
 
 /** A pod that is meant to store shared sessions. */

@@ -22,6 +22,8 @@ export interface StatusSections {
   readonly tiers: readonly TierStatus[];
   /** @default none */
   readonly notChecked?: readonly string[];
+  /** @default there are none */
+  readonly interimPods?: string | undefined;
   readonly problems: readonly string[];
 }
 
@@ -63,6 +65,7 @@ export function formatStatus({ hosts, ...work }: StatusSections): string {
   ]);
   return [
     ...formatSection(hosts.title, hosts.rows),
+    ...formatSection("interim pods", work.interimPods === undefined ? [] : [[work.interimPods]]),
     ...formatSection("demands", demands),
     ...formatBusiestTenants(work.demands),
     ...formatSection("schedules", schedules),

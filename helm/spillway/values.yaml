@@ -111,6 +111,12 @@ injection:
   # refused. `none`: only by `spillway inject`.
   mode: webhook
 
+# Evictions of pods, as in the drain of a node.
+evictions:
+  # Whether the eviction of a queue's last replica waits, for at most 10 minutes, until another pod
+  # has the queue. It needs `injection.mode: webhook`.
+  wait: true
+
 # Namespaces that the operator watches. It gets a Role in each. Empty means all namespaces, with a
 # ClusterRole.
 watchNamespaces: []
@@ -133,7 +139,7 @@ aggregatedRoles: true
 networkPolicy:
   # Whether to create them.
   enabled: true
-  # Ports of the API server. The operator connects to nothing else.
+  # Ports of the API server. Otherwise the operator connects only to its own replicas.
   apiServerPorts:
     - 443
     - 6443

@@ -19,6 +19,7 @@ export { type SidecarPlane, ControlPlaneSidecars } from "./control-plane-sidecar
 export { TrustBundle, type TrustTarget } from "./trust/trust-bundle.ts";
 export {
   discoveryAgentTarget,
+  evictionTarget,
   injectionTarget,
   isTrustPublished,
   webhookTarget,

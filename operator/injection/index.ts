@@ -30,6 +30,7 @@ export { refusalsOf } from "./rules/refusals.ts";
 export {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
+  operatorInterimPolicy,
   operatorRelayPolicy,
   operatorReliefPolicy,
 } from "./policies/relief-policies.ts";
@@ -42,5 +43,13 @@ export {
   reliefSetName,
   type ReliefStorage,
 } from "./workloads/relief-set.ts";
+export {
+  type FollowedSpec,
+  type HeldQueue,
+  interimDeployment,
+  type InterimOptions,
+  interimOptionsOf,
+  nextInterimOptions,
+} from "./workloads/interim-deployment.ts";
 export { installationFormats, type InjectionSettings, settingFormats } from "./settings.ts";
-export { mutatingWebhook, type WebhookOptions, webhookPath } from "./webhook.ts";
+export { evictionWebhook, mutatingWebhook, type WebhookOptions, webhookPath } from "./webhook.ts";

@@ -16,6 +16,7 @@ import {
 import {
   operatorBudgetPolicy,
   operatorDeletionPolicy,
+  operatorInterimPolicy,
   operatorRelayPolicy,
   operatorReliefPolicy,
 } from "./policies/relief-policies.ts";
@@ -23,7 +24,7 @@ import { sidecarPolicy } from "./policies/sidecar-policy.ts";
 import { metadataPolicies } from "./policies/metadata-policies.ts";
 import type { InjectionScope } from "./injection-scope.ts";
 import { noopPolicy } from "./policies/noop-policy.ts";
-import { mutatingWebhook } from "./webhook.ts";
+import { evictionWebhook, mutatingWebhook } from "./webhook.ts";
 
 /** The admission policies of every installation, each followed by its binding. */
 export function installedPolicies(operator: OperatorIdentity): Manifest[] {
@@ -37,6 +38,7 @@ export function installedPolicies(operator: OperatorIdentity): Manifest[] {
     ...operatorReplicaSetPolicy(operator),
     ...operatorReliefPolicy(operator),
     ...operatorRelayPolicy(operator),
+    ...operatorInterimPolicy(operator),
     ...operatorBudgetPolicy(operator),
     ...operatorDeletionPolicy(operator),
   ];
@@ -57,7 +59,9 @@ export function installation(operator: OperatorIdentity, options?: AccessOptions
 export function admissionManifests(mode: InjectionMode, scope: InjectionScope): Manifest[] {
   return [
     ...metadataPolicies(scope),
-    ...(mode === "webhook" ? [...sidecarPolicy(scope), mutatingWebhook(scope)] : []),
+    ...(mode === "webhook"
+      ? [...sidecarPolicy(scope), mutatingWebhook(scope), evictionWebhook(scope)]
+      : []),
     ...noopPolicy(scope.operatorNamespace),
   ];
 }

@@ -13,11 +13,12 @@ export const podLabels: Readonly<Record<string, Format>> = {
 
 const tierName = matching(resourceNamePattern, "the name of a SessionTier");
 
-/** Pods that a controller creates may also have the labels of relief pods and relay pods. */
+/** Pods that a controller creates may also have the labels of the operator's pods. */
 export const controlledPodLabels: Readonly<Record<string, Format>> = {
   ...podLabels,
   [labels.relief]: tierName,
   [labels.relay]: tierName,
+  [labels.interim]: oneOf("true"),
 };
 
 export const podAnnotations: Readonly<Record<string, Format>> = {

@@ -1,5 +1,5 @@
-/** The configuration that makes the API server send pods that opted in to the webhook. */
-import type { Manifest } from "../manifests/index.ts";
+/** The configurations that make the API server send new pods and evictions to the webhook. */
+import { type Manifest, ownObjects } from "../manifests/index.ts";
 import { apiGroup } from "../../resources/index.ts";
 import { type InjectionScope, namespaceExpressions } from "./injection-scope.ts";
 import { noMirror, optInSelectors } from "./rules/opt-in.ts";
@@ -59,5 +59,31 @@ export function mutatingWebhook(options: WebhookOptions): Manifest {
         ],
       },
     })),
+  };
+}
+
+/**
+ * The webhook that makes evictions wait (sidecar/terms/evictions.ts). An eviction has no labels, so
+ * those of all pods arrive. The operator fills in `caBundle` and the path, which is a secret: a
+ * review has effects, and the API server does not authenticate itself.
+ */
+export function evictionWebhook(options: WebhookOptions): Manifest {
+  const { operatorNamespace: namespace, service = ownObjects.webhookService } = options;
+  const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"] };
+  const webhook = {
+    name: ownObjects.evictionWebhook,
+    admissionReviewVersions: ["v1"],
+    clientConfig: { service: { namespace, name: service, port: 443 } },
+    failurePolicy: "Ignore",
+    namespaceSelector: { matchExpressions: namespaceExpressions(options) },
+    rules: [{ ...rule, resources: ["pods/eviction"], scope: "Namespaced" }],
+    sideEffects: "NoneOnDryRun",
+    timeoutSeconds: 2,
+  };
+  return {
+    apiVersion: "admissionregistration.k8s.io/v1",
+    kind: "ValidatingWebhookConfiguration",
+    metadata: { name: ownObjects.evictionWebhook },
+    webhooks: [webhook],
   };
 }

@@ -12,6 +12,8 @@ export const labels = {
   relief: "spillway.dev/relief",
   /** On relay pods and their objects. The value is the name of the SessionTier. */
   relay: "spillway.dev/relay",
+  /** `"true"` on interim pods and their Deployment. */
+  interim: "spillway.dev/interim",
   /**
    * `"true"` on a ConfigMap with descriptor sets makes the operator watch it. A ConfigMap without
    * the label is polled every few minutes.
@@ -79,5 +81,6 @@ export const fieldManagers = {
   sessionTierStatus: "spillway-session-tier-status",
   scaleIn: "spillway-scale-in",
   relief: "spillway-relief",
+  interim: "spillway-interim",
   trust: "spillway-trust",
 } as const;

@@ -19,6 +19,10 @@ export const ownObjects = {
   discoveryTrust: "spillway-trust-bundle",
   /** The MutatingWebhookConfiguration, which is cluster-scoped. */
   webhookConfiguration: `inject.${apiGroup}`,
+  /** The ValidatingWebhookConfiguration that makes evictions wait, which is cluster-scoped. */
+  evictionWebhook: `evictions.${apiGroup}`,
+  /** The Deployment of interim pods, in the namespace of their Demands. */
+  interimDeployment: "spillway-interim",
 } as const;
 
 /** The condition of a ReplicaSet that cannot create its pods. */

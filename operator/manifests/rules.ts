@@ -38,7 +38,8 @@ export const watchedRules: readonly PolicyRule[] = [
   },
   // Only for relief pods, which operatorReliefPolicy enforces.
   { apiGroups: ["apps"], resources: ["statefulsets"], verbs: ["list", "watch", "create", "patch"] },
-  // Only for relay pods, which operatorRelayPolicy and operatorDeletionPolicy enforce.
+  // Only for relay pods and interim pods, which operatorRelayPolicy, operatorInterimPolicy and
+  // operatorDeletionPolicy enforce.
   {
     apiGroups: ["apps"],
     resources: ["deployments"],

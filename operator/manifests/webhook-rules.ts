@@ -2,12 +2,18 @@
 import { ownObjects } from "./own-objects.ts";
 import type { PolicyRule } from "./rules.ts";
 
-/** Lets the operator write the `caBundle` with which the API server verifies the webhook. */
+/** Lets the operator write the `caBundle` with which the API server verifies the webhooks. */
 export const webhookRules: readonly PolicyRule[] = [
   {
     apiGroups: ["admissionregistration.k8s.io"],
     resources: ["mutatingwebhookconfigurations"],
     resourceNames: [ownObjects.webhookConfiguration],
+    verbs: ["get", "patch"],
+  },
+  {
+    apiGroups: ["admissionregistration.k8s.io"],
+    resources: ["validatingwebhookconfigurations"],
+    resourceNames: [ownObjects.evictionWebhook],
     verbs: ["get", "patch"],
   },
 ];

@@ -18,7 +18,8 @@ export {
   whyUnreached,
 } from "./demand/rollout.ts";
 export type { KeptQueue } from "./scaling/kept-queues.ts";
-export { type Backlog, sizeClassOf } from "./demand/backlog.ts";
+export { formatTime } from "./conditions.ts";
+export { type Backlog, copyBytesOf, sizeClassOf } from "./demand/backlog.ts";
 export { reconcileDemand } from "./demand/demand.ts";
 export { failoverEvents, lossOfTerm } from "./demand/replicated-demand.ts";
 export { domainsOf, type Places } from "./tier/places.ts";

@@ -31,6 +31,10 @@ export const eventReasons = {
   Failover: "The primary of a queue in memory failed, and its backup continues with all jobs.",
   QueueLost:
     "The primary and the backup of a queue in memory have both ended, and the primary did not report an empty queue when it stopped. Or a Demand with jobs in memory was deleted, and created again with another store or contract.",
+  InterimPodsStarted:
+    "No pod of the application stays with a queue in memory, so the operator runs two pods that hold it.",
+  EvictionWaits:
+    "The eviction of a pod was refused, because it has the last replica of a queue in memory.",
   JobsStranded:
     "A Demand with unfinished jobs in PostgreSQL was created again with `store: Memory`.",
   ReliefPodReplaced:
@@ -39,7 +43,8 @@ export const eventReasons = {
     "The operator evicted a relief pod that shared its node, because another node is free.",
   ReliefPodNotMoved:
     "An evicted relief pod shares a node again, so the operator has stopped moving it.",
-  WorkloadRefused: "The API server has refused the relief pods or relay pods of a SessionTier.",
+  WorkloadRefused:
+    "The API server has refused the relief pods or relay pods of a SessionTier, or the interim pods of a Demand.",
   SessionsLost: "All relief pods of a SessionTier came back without their sessions.",
 } as const;
 

@@ -50,7 +50,17 @@ const term = z
       .optional()
       .meta({
         description:
-          "The pods that may keep the queue while the producers cannot: workers, and a primary or backup that is no longer selected.",
+          "The pods that may keep the queue while the producers cannot: workers, interim pods, and a primary or backup that is no longer selected.",
+      }),
+    eviction: z
+      .strictObject({
+        ...namedPod,
+        since: timeField("When it was first refused."),
+      })
+      .optional()
+      .meta({
+        description:
+          "The pod whose eviction waits, for at most 10 minutes, because it has the last replica.",
       }),
     closed: z.boolean().optional().meta({
       description: "The queue has ended, and any loss was reported. The next pod begins another.",

@@ -17,6 +17,7 @@ interface Placed {
   readonly host: string;
   readonly isOfKubernetesJob?: boolean;
   readonly isStandby?: boolean;
+  readonly isInterim?: boolean;
 }
 
 /** Whether the term names the pod, in any incarnation. */
@@ -26,10 +27,10 @@ export function isMemberOf({ primary, backup }: Pair, { nodeId }: Named): boolea
 
 /**
  * A primary changes places with a backup of a lower tier: producers, then standbys, then Kubernetes
- * Jobs.
+ * Jobs and interim pods.
  */
-export function tierOf({ isOfKubernetesJob, isStandby }: Placed): number {
-  return isOfKubernetesJob === true ? 2 : Number(isStandby === true);
+export function tierOf({ isOfKubernetesJob, isInterim, isStandby }: Placed): number {
+  return isOfKubernetesJob === true || isInterim === true ? 2 : Number(isStandby === true);
 }
 
 /**

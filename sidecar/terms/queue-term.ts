@@ -29,6 +29,15 @@ export interface Term {
   readonly finishedSince?: number | undefined;
   /** The workers that have the Demand (standbys.ts). Only the authority knows them. */
   readonly standbys?: readonly NodeId[] | undefined;
+  /** Only the authority knows it. */
+  readonly eviction?: WaitingEviction | undefined;
+}
+
+/** A member whose eviction was refused (evictions.ts). */
+export interface WaitingEviction {
+  readonly nodeId: NodeId;
+  /** The first refusal, in whole seconds. */
+  readonly sinceEpochMs: number;
 }
 
 export type TermId = Pick<Term, "number" | "queueId">;
@@ -50,7 +59,7 @@ export interface DemandPod extends Member {
   readonly isEligible: boolean;
   /**
    * The pod of a Kubernetes Job is about to end, so it is primary or backup only if no other pod
-   * can be.
+   * can be. An interim pod has this rank too.
    */
   readonly isOfKubernetesJob?: boolean;
   /** A worker's pod, which is primary or backup only while the producers cannot do as well. */
@@ -75,6 +84,11 @@ export interface PodReport {
   readonly isCurrent: boolean;
   /** A primary has begun to send it a replica, which is not complete yet. */
   readonly isFilling?: boolean;
+  /**
+   * Whether the queue has a record that the manifest would not bring back. Absent unless the pod is
+   * the primary and has restored the queue.
+   */
+  readonly hasState?: boolean;
   /** The pod knows that the members of `term` have ended, so its replica will not change. */
   readonly isFinal?: boolean;
   /** The sidecar has begun to stop, which the authority may not know otherwise. */
@@ -89,8 +103,8 @@ export interface PodReport {
 export interface TermDecision {
   readonly term: Term;
   /**
-   * `finished` and `abandoned` only close the current term, and `standbys` changes only those.
-   * `first` also follows a closed term.
+   * `finished` and `abandoned` only close the current term, and `standbys` changes only those or
+   * the `eviction`. `first` also follows a closed term.
    */
   readonly cause:
     | ("requested" | "first" | "recovered" | "proposedBackup" | "finished" | "standbys")

@@ -34,6 +34,8 @@ export interface Worker extends DemandPod {
   readonly isConnected: boolean;
   /** It works for the Demand, whose standbys are turned off. It retires without a successor. */
   readonly mustLeave?: boolean;
+  /** It is an interim pod (interim-pods.ts). The authority decides whether it is eligible. */
+  readonly isInterim?: boolean;
 }
 
 /** A worker as the authority judges it. */
@@ -75,7 +77,10 @@ export function chooseStandbys(review: StandbyReview): NodeId[] {
   };
   const present = candidates.filter(({ isStandby, state }) => isStandby && state !== "ended");
   const members = present.filter((it) => isMemberOf(term, it));
-  const chosen = new Set([...members, ...fittest(review), ...present.filter(isNeeded)]);
+  const interim = candidates.filter(
+    (it) => it.isInterim && it.isEligible && it.state === "running",
+  );
+  const chosen = new Set([...members, ...interim, ...fittest(review), ...present.filter(isNeeded)]);
   const nodeIds = [...chosen].map(({ nodeId }) => nodeId);
   return nodeIds.slice(0, maxStandbys).sort();
 }
@@ -84,7 +89,11 @@ export function chooseStandbys(review: StandbyReview): NodeId[] {
 function fittest({ demand, term, primaryHost, candidates, isPatient }: StandbyReview): Candidate[] {
   const mayConnect = (it: Candidate): boolean => it.isStandby && isPatient;
   const running = candidates.filter(
-    (it) => it.isEligible && it.state === "running" && (it.isConnected || mayConnect(it)),
+    (it) =>
+      it.isEligible &&
+      !it.isInterim &&
+      it.state === "running" &&
+      (it.isConnected || mayConnect(it)),
   );
   const chosen: Candidate[] = [];
   const isCovered = ({ host }: Candidate): boolean =>

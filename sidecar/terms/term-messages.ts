@@ -47,6 +47,7 @@ export function statusFromMessage(message: QueueStatus): PodStatus {
     isFinal,
     isStopping,
     ...(message.isFilling && { isFilling: true }),
+    ...(message.hasState !== undefined && { hasState: message.hasState }),
     ...(hasLeft && { hasLeft, deadJobs }),
   };
   if (request?.primary === undefined) return { report };

@@ -5,7 +5,7 @@
  * single-namespace operator with a webhook.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { mutatingWebhook } from "../../operator/injection/index.ts";
+import { evictionWebhook, mutatingWebhook } from "../../operator/injection/index.ts";
 import type { AccessOptions } from "../../operator/manifests/index.ts";
 import { expiringCaSecret } from "./expiring-ca.ts";
 import { eventually } from "../support/eventually.ts";
@@ -73,8 +73,8 @@ async function start({ duties }: Mode): Promise<void> {
   const labels = { "spillway.dev/inject": "true" };
   await createPod(cluster.admin.api, { namespace, name: "asking", labels, injected: false });
   await installOperator(cluster, duties);
-  const webhook = mutatingWebhook({ operatorNamespace: operatorIdentity.namespace });
-  if (duties.injection === "webhook") {
+  for (const of of duties.injection === "webhook" ? [mutatingWebhook, evictionWebhook] : []) {
+    const webhook = of({ operatorNamespace: operatorIdentity.namespace });
     await cluster.admin.kubectl(["apply", "--server-side", "-f", "-"], webhook);
   }
 }
@@ -394,6 +394,8 @@ describe.each(modes)("an operator $name", (mode) => {
         "create tokenreviews ",
         "get mutatingwebhookconfigurations inject.spillway.dev",
         "patch mutatingwebhookconfigurations inject.spillway.dev",
+        "get validatingwebhookconfigurations evictions.spillway.dev",
+        "patch validatingwebhookconfigurations evictions.spillway.dev",
       ]),
     );
   });

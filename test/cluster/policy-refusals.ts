@@ -26,6 +26,7 @@ export const refusingPolicies = {
   replicaSets: "operator-replicasets.spillway.dev",
   reliefs: "operator-relief.spillway.dev",
   relays: "operator-relay.spillway.dev",
+  interim: "operator-interim.spillway.dev",
   network: "operator-network.spillway.dev",
   budgets: "operator-budgets.spillway.dev",
   deletions: "operator-deletions.spillway.dev",
@@ -397,6 +398,15 @@ export const relayRefusals: readonly RefusedSet[] = reliefRefusals
     says: it.says.replaceAll("StatefulSet", "Deployment").replace("/relief", "/relay"),
   }));
 
+/** So are those of interim pods. */
+export const interimRefusals: readonly RefusedSet[] = relayRefusals
+  // Without its label, it counts as a Deployment of relay pods.
+  .filter(({ name }) => !name.includes("without the label"))
+  .map((it) => ({
+    ...it,
+    says: it.says.replace("SessionTier", "Demand").replace("/relay", "/interim"),
+  }));
+
 const onlyRelays = "a NetworkPolicy of the operator may only let sidecars connect to relay pods";
 
 /** With the right to write NetworkPolicies one could isolate any pod, or open it to all. */
@@ -424,7 +434,7 @@ export const networkRefusals: readonly RefusedSet[] = [
 /** With the right to delete Deployments one could remove any application. */
 export const deploymentDeletionRefusal: PolicyRefusal = {
   name: "the Deployment of an application",
-  says: "the operator may delete only Deployments that have the label spillway.dev/relay",
+  says: "the operator may delete only Deployments that have the label spillway.dev/relay or spillway.dev/interim",
 };
 
 /** With the right to evict pods one could stop any application. */

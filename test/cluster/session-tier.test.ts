@@ -3,7 +3,11 @@
  * server. The tests share state, and must run in order.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { relayDeployment, relayPolicies } from "../../operator/injection/index.ts";
+import {
+  interimDeployment,
+  relayDeployment,
+  relayPolicies,
+} from "../../operator/injection/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { injectionSettings } from "../unit/operator/injection/injection-settings.ts";
 import { type Json, tierManifest } from "../support/manifests.ts";
@@ -11,6 +15,7 @@ import {
   deniedBy,
   ofAnyBinding,
   deploymentDeletionRefusal,
+  interimRefusals,
   networkRefusals,
   refusingPolicies,
   relayRefusals,
@@ -179,12 +184,16 @@ describe("a tier with relay", () => {
 
   test.each([
     ...relayRefusals.map((it) => ({ ...it, kind: "relays" as const })),
+    ...interimRefusals.map((it) => ({ ...it, kind: "interim" as const })),
     ...networkRefusals.map((it) => ({ ...it, kind: "network" as const })),
   ])("does not let the operator write $kind with $name", async ({ kind, change, says }) => {
-    const [path, made] =
-      kind === "relays"
-        ? [deployments, relayDeployment(other, injectionSettings)]
-        : [policies, relayPolicies(other, "b", injectionSettings)[1]];
+    const interim = { namespace, demands: [other], scheduling: {}, requestBytes: 1, limitBytes: 1 };
+    const path = kind === "network" ? policies : deployments;
+    const made = {
+      relays: relayDeployment(other, injectionSettings),
+      interim: interimDeployment(interim, injectionSettings),
+      network: relayPolicies(other, "b", injectionSettings)[1],
+    }[kind];
     const object = structuredClone(made) as Json;
     await asOperator.api.create(`${path}?dryRun=All`, object);
     change(object);

@@ -5,7 +5,7 @@
 import { expect, test } from "vitest";
 import { runManyDemandsSimulation } from "./queues/many-demands-scenario.ts";
 import { runOwnQueueSimulation } from "./queues/own-queue-scenario.ts";
-import { runReplicationSimulation } from "./replication/scenario.ts";
+import { runReplicationSimulation, runStopsSimulation } from "./replication/scenario.ts";
 
 test.each([13, 14])("an own queue keeps its promises in seed %i", (seed) => {
   expect(runOwnQueueSimulation(seed).violation).toBeUndefined();
@@ -52,6 +52,16 @@ test("a replicated queue keeps its promises through the rollouts and faults of 2
   expect(totals.cleanEnds).toBeGreaterThan(1);
   expect(totals.workerEnds).toBeGreaterThan(50);
   expect(totals.standbyPrimaries).toBeGreaterThan(10);
+});
+
+test("a queue outlives the stops of all its pods in 12 seeds", () => {
+  const totals = { interimPrimaries: 0, refusedEvictions: 0, restores: 0 };
+  for (let seed = 1; seed <= 12; seed++) {
+    const { violation, facts } = runStopsSimulation(seed);
+    expect(violation, `seed ${String(seed)}`).toBeUndefined();
+    for (const name of Object.keys(totals) as (keyof typeof totals)[]) totals[name] += facts[name];
+  }
+  for (const [name, count] of Object.entries(totals)) expect(count, name).toBeGreaterThan(3);
 });
 
 test("a backup that was proposed during an outage of the operator continues the queue", () => {

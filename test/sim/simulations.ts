@@ -6,6 +6,7 @@ import { repeatsBreaks } from "./breaks/repeats-breaks.ts";
 import { replicationBreaks } from "./breaks/replication-breaks.ts";
 import { replicatedRetentionBreaks, retentionBreaks } from "./breaks/retention-breaks.ts";
 import { ringBreaks } from "./breaks/ring-breaks.ts";
+import { stopsBreaks } from "./breaks/stops-breaks.ts";
 import { extremePostgresBreaks, postgresBreaks } from "./breaks/postgres-breaks.ts";
 import { valkeyBreaks } from "./breaks/valkey-breaks.ts";
 import { extremesBreaks, workBreaks } from "./breaks/work-breaks.ts";
@@ -37,7 +38,7 @@ export const simulations = {
     load: async () => (await import("./membership/scenario.ts")).runMembershipSimulation,
   },
   queues: {
-    breaks: [...replicationBreaks, ...ownQueueBreaks, ...replicatedRetentionBreaks],
+    breaks: [...replicationBreaks, ...ownQueueBreaks, ...replicatedRetentionBreaks, ...stopsBreaks],
     load: async () => (await import("./queues/scenario.ts")).runQueuesSimulation,
   },
   repeats: {

@@ -15,6 +15,7 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 import {
+  evictionWebhook,
   type InjectionScope,
   installedPolicies,
   metadataPolicies,
@@ -139,6 +140,9 @@ function admissionTemplates(): Record<string, string> {
     [`${generated}/noop-policy.yaml`]: madeTemplate + made(noopPolicy(namespace).map(kept)),
     [`${generated}/injection-webhook.yaml`]:
       madeTemplate + onlyWhere(hasWebhook, made([mutatingWebhook(scope)])),
+    [`${generated}/eviction-webhook.yaml`]:
+      madeTemplate +
+      onlyWhere(`and (${hasWebhook}) .Values.evictions.wait`, made([evictionWebhook(scope)])),
   };
 }
 

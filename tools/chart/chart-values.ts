@@ -135,16 +135,21 @@ const injection = group("How pods get a sidecar.", {
   }),
 });
 
+const evictions = group("Evictions of pods, as in the drain of a node.", {
+  wait: flag(
+    "Whether the eviction of a queue's last replica waits, for at most 10 minutes, until another pod has the queue. It needs `injection.mode: webhook`.",
+    { default: true },
+  ),
+});
+
 const networkPolicy = group(
   "NetworkPolicies of the chart's own pods. The chart creates none for your applications.",
   {
     enabled: flag("Whether to create them.", { default: true }),
-    apiServerPorts: z
-      .array(z.int().min(1).max(65_535))
-      .min(1)
-      .max(8)
-      .default([443, 6_443])
-      .meta({ description: "Ports of the API server. The operator connects to nothing else." }),
+    apiServerPorts: z.array(z.int().min(1).max(65_535)).min(1).max(8).default([443, 6_443]).meta({
+      description:
+        "Ports of the API server. Otherwise the operator connects only to its own replicas.",
+    }),
     metricsFrom: kubernetesList(
       "NetworkPolicyPeers that may read the operator's metrics, usually your Prometheus. The metrics cover every namespace. Empty means only the kubelet.",
     ),
@@ -213,6 +218,7 @@ export const chartValues = z
     operator,
     sidecar,
     injection,
+    evictions,
     watchNamespaces: z.array(namespaceName).max(24).default([]).meta({
       uniqueItems: true,
       description:

@@ -30,6 +30,7 @@ import {
   type StoredSessionTier,
 } from "../../../resources/index.ts";
 import { isPodOfDemand } from "./demand-pods.ts";
+import { describeInterimPods } from "./interim-pods.ts";
 import type { Findings } from "./outside-findings.ts";
 import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "../cluster-error.ts";
@@ -88,6 +89,8 @@ export interface ClusterStatus extends ProblemLists {
   readonly tiers: readonly (TierStatus & FromResource)[];
   /** Sentences about the problems that the user has no permission to look for. */
   readonly notChecked: readonly string[];
+  /** Which queues interim pods hold, and what those cost. Absent if there are none. */
+  readonly interimPods?: string | undefined;
 }
 
 export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
@@ -117,6 +120,10 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
     capabilities,
     tiers,
     notChecked: observed.outside?.notChecked ?? [],
+    interimPods: describeInterimPods(
+      observed.pods.map(({ pod }) => pod),
+      observed.demands.map(({ resource }) => resource),
+    ),
     ...toProblemLists([
       ...(observed.outside?.problems ?? []),
       ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),

@@ -28,7 +28,7 @@ export function OverviewPage() {
   const reading = useRead("overview", {}, 5_000);
   return (
     <Page title="Overview" reading={reading}>
-      {({ problems, demands, silent }) => (
+      {({ problems, interimPods, demands, silent }) => (
         <>
           {problems.length > 0 && (
             <Section title={countOf(problems.length, "problem")}>
@@ -40,6 +40,7 @@ export function OverviewPage() {
               <strong>No problems.</strong>
             </p>
           )}
+          {interimPods !== undefined && <p class="banner warn">{interimPods}</p>}
           <Section title="Demands">
             {demands.length === 0 ? (
               <Empty title="There are no Demands">

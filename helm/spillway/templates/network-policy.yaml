@@ -30,6 +30,9 @@ spec:
       {{- with .Values.networkPolicy.webhookFrom }}
       from:
         {{- toYaml . | nindent 8 }}
+        - podSelector:
+            matchLabels:
+              {{- include "spillway.operatorSelector" $ | nindent 14 }}
       {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.metricsFrom }}
@@ -46,4 +49,14 @@ spec:
         - port: {{ . }}
           protocol: TCP
         {{- end }}
+    {{- if eq .Values.injection.mode "webhook" }}
+    # A replica forwards the review of an eviction to the leader.
+    - to:
+        - podSelector:
+            matchLabels:
+              {{- include "spillway.operatorSelector" . | nindent 14 }}
+      ports:
+        - port: {{ $ports.webhook }}
+          protocol: TCP
+    {{- end }}
 {{- end }}

@@ -179,6 +179,13 @@ export class CertificateAuthority {
     return { bundlePem: this.bundlePem, announcementKey };
   }
 
+  /** The path at which the webhook reviews evictions. Never log it. */
+  get evictionPath(): string {
+    const secret = Buffer.from(this.#state.announcementSecret, "base64");
+    const key = hkdfSync("sha256", secret, "", "spillway eviction path", 16);
+    return `/evict/${Buffer.from(key).toString("hex")}`;
+  }
+
   /**
    * Issues a pod's leaf certificate for the public key in its request. Takes 3–5 ms.
    * @throws {RuntimeError} The errors of `issueForRequest`.

@@ -36,6 +36,7 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
   readonly #builders: MessageBuilders<Resource, Desired>;
   /** By uid. `invalid` means that this leader has never seen a valid spec of it. */
   readonly #all = new Map<string, Reconciled<Resource, Desired> | "invalid">();
+  readonly #withdrawn = new Set<string>();
 
   /** The descriptor sets that its resources are served with. */
   readonly served: ServedSets;
@@ -94,8 +95,14 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
     return true;
   }
 
+  /** Takes a resource from its pods for good, because it is about to be deleted. */
+  withdraw(uid: string): void {
+    this.#withdrawn.add(uid);
+  }
+
   /** Forgets a deleted resource. */
   forget(uid: string): void {
+    this.#withdrawn.delete(uid);
     const known = this.#all.get(uid);
     if (known !== undefined && known !== "invalid" && known.set !== undefined) {
       this.served.remove(known.names.namespace, known.set);
@@ -122,6 +129,7 @@ export class KindAssignments<Resource extends AnyResource, Desired> {
     const selects = new Set(selecting);
     for (const it of [...selecting, ...invalid]) {
       const { metadata } = it;
+      if (this.#withdrawn.has(metadata.uid)) continue;
       const reconciled = this.#all.get(metadata.uid);
       if (reconciled === undefined) return undefined;
       if (reconciled === "invalid") unreadUids.push(metadata.uid);

@@ -20,9 +20,15 @@ import {
   slimContractMap,
   slimPod,
 } from "./cluster-objects.ts";
-import { relayTierOf } from "./pod-view.ts";
+import { isInterimPod, relayTierOf } from "./pod-view.ts";
 import { NamespaceQuota, type NamespaceQuotaComponents } from "../quota/namespace-quota.ts";
-import { type CachedReliefSet, relayDeploymentCache, reliefSetCache } from "./workloads.ts";
+import {
+  type CachedInterimDeployment,
+  type CachedReliefSet,
+  interimDeploymentCache,
+  relayDeploymentCache,
+  reliefSetCache,
+} from "./workloads.ts";
 
 export interface CachesComponents extends NamespaceQuotaComponents {
   /** The namespaces to watch. An empty list means all. */
@@ -44,6 +50,7 @@ export class Caches {
   readonly reliefSets: ScopedCache<CachedReliefSet>;
   /** The Deployments of relay pods. */
   readonly relayDeployments: ScopedCache<ApiObject>;
+  readonly interimDeployments: ScopedCache<CachedInterimDeployment>;
   readonly quota: NamespaceQuota;
 
   constructor(components: CachesComponents) {
@@ -94,6 +101,7 @@ export class Caches {
         namespace: inNamespace,
         uid: ({ metadata }) => [metadata.uid ?? ""],
         workload: (it) => toList(it.workload).map((of) => `${it.metadata.namespace ?? ""}/${of}`),
+        interimIn: (it) => (isInterimPod(it) ? inNamespace(it) : []),
         relayOf: (it) =>
           toList(relayTierOf(it)).map((tier) => `${it.metadata.namespace ?? ""}/${tier}`),
       },
@@ -107,11 +115,13 @@ export class Caches {
     });
     this.reliefSets = reliefSetCache(quota, namespaces);
     this.relayDeployments = relayDeploymentCache(quota, namespaces);
+    this.interimDeployments = interimDeploymentCache(quota, namespaces);
   }
 
   get caches() {
-    const { demands, capabilities, tiers, pods, contracts, reliefSets, relayDeployments } = this;
-    return [demands, capabilities, tiers, pods, contracts, reliefSets, relayDeployments] as const;
+    const { demands, capabilities, tiers, pods, contracts } = this;
+    const workloads = [this.reliefSets, this.relayDeployments, this.interimDeployments] as const;
+    return [demands, capabilities, tiers, pods, contracts, ...workloads] as const;
   }
 
   /** Any resource or pod of a namespace, for an event about the namespace as a whole. */

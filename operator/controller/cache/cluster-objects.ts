@@ -61,6 +61,14 @@ export const pods: ResourceType<CachedPod> = resourceType<CachedPod>({
   namespaced: true,
 });
 
+export const namespaces: ResourceType = resourceType({
+  group: "",
+  version: "v1",
+  plural: "namespaces",
+  kind: "Namespace",
+  namespaced: false,
+});
+
 /** The size limit of a pod's labels. */
 const maxLabelBytes = 16 * 1_024;
 /** The overhead of a label besides its strings. */

@@ -30,13 +30,19 @@ export function servedTierOf(pod: CachedPod): string | undefined {
   return reliefTierOf(pod) ?? relayTierOf(pod);
 }
 
+export function isInterimPod({ metadata }: CachedPod): boolean {
+  return metadata.labels?.[labels.interim] !== undefined;
+}
+
 /** A pod as the control stream sees it. Only relief pods have roles. */
-export function assignedPod({ metadata, status }: CachedPod): AssignedPod {
+export function assignedPod(pod: CachedPod): AssignedPod {
+  const { metadata, status } = pod;
   return {
     uid: metadata.uid ?? "",
     namespace: metadata.namespace ?? "",
     name: metadata.name,
     ips: (status?.podIPs ?? []).flatMap(({ ip }) => ip ?? []),
+    ...(observedPod(pod).terminated && { hasEnded: true }),
     roles: [],
   };
 }

@@ -2,7 +2,7 @@
 import { selects, type StoredTerm } from "../../../resources/index.ts";
 import type { CachedSpec } from "./cached-resource.ts";
 import type { CachedPod } from "./cluster-objects.ts";
-import { servedTierOf } from "./pod-view.ts";
+import { isInterimPod, servedTierOf } from "./pod-view.ts";
 
 /** The fields of a resource that decide which pods it selects. */
 export interface Selecting {
@@ -13,10 +13,12 @@ export interface Selecting {
 
 /**
  * Whether a resource selects a pod of its namespace. A relief pod or a relay pod is selected only
- * by its tier. A relay pod stays selected when `relay` is removed, so that it can drain.
+ * by its tier. A relay pod stays selected when `relay` is removed, so that it can drain. Nothing
+ * selects an interim pod.
  */
 export function doesSelect({ metadata, cachedSpec }: Selecting, pod: CachedPod): boolean {
   if (cachedSpec?.summary === undefined || pod.hasTooManyLabels === true) return false;
+  if (isInterimPod(pod)) return false;
   const tier = servedTierOf(pod);
   if (tier !== undefined) return cachedSpec.summary.relief !== undefined && metadata.name === tier;
   return selects(cachedSpec.summary.selector, pod.metadata.labels ?? {});

@@ -1,6 +1,9 @@
 import { hash } from "node:crypto";
 import {
+  type FollowedSpec,
   type InjectionSettings,
+  type InterimOptions,
+  interimOptionsOf,
   relayDeployment,
   relayDeploymentName,
   relayPolicies,
@@ -32,7 +35,7 @@ const statefulSets: ResourceType = resourceType({
   namespaced: true,
 });
 
-const deployments: ResourceType = resourceType({
+export const deployments: ResourceType = resourceType({
   group: "apps",
   version: "v1",
   plural: "deployments",
@@ -89,6 +92,31 @@ export function relayDeploymentCache(
     namespaces,
     labelSelector: labels.relay,
     transform: ({ metadata }) => ({ metadata: slimWithLabel(metadata, labels.relay) }),
+  });
+}
+
+/** The fields of the Deployment of interim pods that are cached. */
+export interface CachedInterimDeployment extends ApiObject {
+  readonly spec?: { readonly template?: { readonly spec?: FollowedSpec } };
+  readonly options?: InterimOptions;
+  /** The uids of the Demands that own it. */
+  readonly owners?: readonly string[];
+}
+
+export function interimDeploymentCache(
+  quota: NamespaceQuota,
+  namespaces: readonly string[],
+): ScopedCache<CachedInterimDeployment> {
+  return quota.cache<CachedInterimDeployment>({
+    resource: deployments,
+    namespaces,
+    name: "interim-deployments",
+    labelSelector: labels.interim,
+    transform: ({ metadata, spec }) => ({
+      metadata: slimMetadata(metadata),
+      options: interimOptionsOf(spec?.template?.spec),
+      owners: metadata.ownerReferences?.map(({ uid }) => uid) ?? [],
+    }),
   });
 }
 

@@ -19,6 +19,7 @@ import {
 } from "../../kubernetes/index.ts";
 import { type ControllerHandles, controllerMetrics } from "../metrics.ts";
 import { listInPages } from "./paged-list.ts";
+import { namespaces } from "../cache/cluster-objects.ts";
 
 export interface MissingSidecarsComponents {
   readonly client: ApiClient;
@@ -46,12 +47,6 @@ const pods: ResourceType<SomePod> = resourceType<SomePod>({
   plural: "pods",
   kind: "Pod",
   namespaced: true,
-});
-const namespaces = resourceType({
-  ...core,
-  plural: "namespaces",
-  kind: "Namespace",
-  namespaced: false,
 });
 
 /** The time from the end of one scan to the start of the next. */

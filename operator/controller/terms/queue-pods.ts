@@ -6,7 +6,7 @@ import type { ClusterCache } from "../cache/cluster-cache.ts";
 import type { Sidecars } from "../ports.ts";
 import type { CachedDemand } from "../cache/cached-resource.ts";
 import type { CachedPod } from "../cache/cluster-objects.ts";
-import { observedPod } from "../cache/pod-view.ts";
+import { isInterimPod, observedPod } from "../cache/pod-view.ts";
 import { doesSelect, replicaUidsOf } from "../cache/selection.ts";
 import type { PodState } from "../cache/reported.ts";
 
@@ -32,7 +32,7 @@ export function demandPodOf({ cached, state }: PodState, isMember: boolean): Dem
     isEligible: true,
     ...(cached.isOfKubernetesJob && { isOfKubernetesJob: true }),
     startedAtMs: createdAtMs,
-    host: state?.kubeNode ?? "",
+    host: cached.spec?.nodeName ?? state?.kubeNode ?? "",
   };
 }
 
@@ -47,8 +47,8 @@ function worksFor(demand: CachedDemand, pod: CachedPod, cluster: ClusterCache): 
 }
 
 /**
- * The Demand's standbys, its members that it no longer selects, and the workers that could
- * stand by.
+ * The Demand's standbys, its members that it no longer selects, and the workers and interim pods
+ * that could stand by.
  * @param term the stored term, which the cached Demand may not have yet.
  */
 export function workersOf(
@@ -63,12 +63,18 @@ export function workersOf(
     return isOwn ? [{ cached, state: sidecars.stateOf(uid) }] : [];
   });
   const isStandby = (pod: CachedPod): boolean => standbys.some(({ cached }) => cached === pod);
-  const others = hasStandbys ? cluster.workersOf(route).filter((it) => !isStandby(it.cached)) : [];
+  const interim = cluster.pods
+    .byIndex("interimIn", demand.metadata.namespace)
+    .map((cached) => ({ cached, state: sidecars.stateOf(cached.metadata.uid ?? "") }));
+  const others = [...(hasStandbys ? cluster.workersOf(route) : []), ...interim].filter(
+    (it) => !isStandby(it.cached),
+  );
   return [...standbys, ...others].flatMap((it) => {
     const pod = doesSelect(demand, it.cached) ? undefined : demandPodOf(it, true);
     if (pod === undefined) return [];
     const isEligible = !isStandby(it.cached) || mayStandBy(demand, it.cached, cluster);
     const mustLeave = !isEligible && worksFor(demand, it.cached, cluster);
-    return [{ ...pod, isEligible, mustLeave, isConnected: it.state?.attached === true }];
+    const role = isInterimPod(it.cached) && { isInterim: true };
+    return [{ ...pod, ...role, isEligible, mustLeave, isConnected: it.state?.attached === true }];
   });
 }

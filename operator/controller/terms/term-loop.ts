@@ -61,6 +61,8 @@ export interface TermLoopComponents {
   readonly leaderSinceMs: () => number;
   /** Called when the result of `observedOf` has changed. */
   readonly onChange: (demand: CachedDemand, isNewTerm: boolean) => void;
+  /** Called when the result of `needsInterimPods` has changed. */
+  readonly onInterimChange: (demand: CachedDemand) => void;
 }
 
 /** After a long absence of the operator, a sidecar waits up to 35 s before it tries again. */
@@ -88,6 +90,7 @@ interface Queue {
   loss?: JobLoss;
   notice?: TermNotice;
   observed?: ObservedTerm;
+  needsInterimPods?: boolean;
 }
 
 export class TermLoop {
@@ -119,6 +122,16 @@ export class TermLoop {
   /** The last notice that the members of the term were sent. */
   noticeOf({ metadata }: CachedDemand): TermNotice | undefined {
     return this.#queues.get(metadata.uid)?.notice;
+  }
+
+  /** @returns undefined until this leader has reviewed the queue. */
+  needsInterimPods({ metadata }: CachedDemand): boolean | undefined {
+    return this.#queues.get(metadata.uid)?.needsInterimPods;
+  }
+
+  /** The authority knows no pods outside a reconcile. */
+  authorityOf(demand: CachedDemand): Pick<TermAuthority, "term" | "hasState" | "refused"> {
+    return this.#queueOf(demand).authority;
   }
 
   /** Forgets a deleted Demand. */
@@ -161,7 +174,8 @@ export class TermLoop {
     if (decision?.cause !== "finished") this.#publish(demand, queue);
     if (decision === undefined) {
       const waitMs = queue.authority.nextDeadlineMs() - cluster.nowMs();
-      return requeue(waitMs > 0 ? waitMs : Infinity);
+      const forgetsAfterMs = queue.authority.nextDeadlineEpochMs - cluster.nowMs();
+      return requeue(...[waitMs, forgetsAfterMs].filter((it) => it > 0));
     }
     const term = termToStored(decision.term, (uid) => this.#nameOf(uid, demand, queue));
     queue.attempt = { term, decision };
@@ -232,7 +246,7 @@ export class TermLoop {
       const isKnown =
         pod === "" || queue.gone.includes(uid) || cluster.removedPod(uid) !== undefined;
       const { namespace } = demand.metadata;
-      if (!isKnown && (await this.#store.podExists(namespace, member, signal))) return true;
+      if (!isKnown && (await this.#store.readPod(namespace, member, signal))) return true;
       gone.push(uid);
     }
     queue.gone = gone;
@@ -258,6 +272,7 @@ export class TermLoop {
     queue.pods = found.map(({ pod }) => pod);
     queue.authority.setPods(pods, {
       isPodPending: selected.some(isPendingPod) || this.#awaitsWorker(demand, queue),
+      startsInterimPods: true,
       workers: { demand: demand.metadata.name, pods: workers },
     });
     for (const { pod, state } of found) {
@@ -307,7 +322,7 @@ export class TermLoop {
   }
 
   #publish(demand: CachedDemand, queue: Queue): void {
-    const { sidecars, onChange } = this.#components;
+    const { sidecars, onChange, onInterimChange } = this.#components;
     const { uid } = demand.metadata;
     // The Demand may have been deleted during a request.
     if (this.#queues.get(uid) !== queue) return;
@@ -319,6 +334,11 @@ export class TermLoop {
         notice,
         queue.pods.map(({ nodeId }) => nodeId),
       );
+    }
+    const { needsInterimPods } = queue.authority;
+    if (needsInterimPods !== queue.needsInterimPods) {
+      queue.needsInterimPods = needsInterimPods;
+      onInterimChange(demand);
     }
     const ended = (["primary", "backup"] as const).filter((role) => {
       const member = notice?.term[role];

@@ -15,7 +15,7 @@ import {
   type ResourceType,
 } from "../../kubernetes/index.ts";
 import { fieldManagers, labels } from "../../manifests/index.ts";
-import { deepEqual } from "../../reconcile/index.ts";
+import { deepEqual, formatTime } from "../../reconcile/index.ts";
 import { type CachedDemand, demands, transformDemand } from "../cache/cached-resource.ts";
 import { pods } from "../cache/cluster-objects.ts";
 
@@ -56,7 +56,7 @@ export class TermStore {
     const options = { type: "merge", fieldManager: fieldManagers.demandTerm, timeoutMs } as const;
     // In a merge patch, only null removes a field.
     const { backup = null, closed = null, finishedSince = null, standbys = null } = term;
-    const optional = { backup, closed, finishedSince, standbys };
+    const optional = { backup, closed, finishedSince, standbys, eviction: term.eviction ?? null };
     const status = { term: { ...term, ...optional } satisfies EveryField };
     let { resourceVersion } = known;
     for (let attempt = 1; ; attempt += 1) {
@@ -64,8 +64,10 @@ export class TermStore {
         const patch = { metadata: { resourceVersion }, status };
         const written = await this.#client.patch(demands, locator, { ...options, patch, signal });
         const stored = versionOf(transformDemand(written, demand));
-        if (stored.term !== undefined) return stored;
-        throw new Error("the API server has dropped status.term. Upgrade the CRD of Demands");
+        if (deepEqual(stored.term, term)) return stored;
+        throw new Error(
+          "the API server has dropped fields of status.term. Upgrade the CRD of Demands",
+        );
       } catch (error) {
         const code = error instanceof ApiError ? error.code : undefined;
         if (code === "NOT_FOUND") return undefined;
@@ -79,16 +81,15 @@ export class TermStore {
     }
   }
 
-  /** Asks the API server itself whether the pod of a member exists. @throws {ApiError} */
-  async podExists(
+  /** Reads the whole pod of a member from the API server itself, if it exists. @throws {ApiError} */
+  async readPod(
     namespace: string,
     { pod: name, uid }: StoredTerm["primary"],
     signal: AbortSignal,
-  ): Promise<boolean> {
+  ): Promise<ApiObject | undefined> {
     const labelSelector = `${labels.injected}=true`;
-    return (
-      (await this.#read(pods, { namespace, name, labelSelector }, signal))?.metadata.uid === uid
-    );
+    const pod = await this.#read(pods, { namespace, name, labelSelector }, signal);
+    return pod?.metadata.uid === uid ? pod : undefined;
   }
 
   /** A list without a version is as current as a get, and needs no further permission. */
@@ -107,19 +108,26 @@ export function versionOf({ term, metadata }: CachedDemand): TermVersion {
 }
 
 export function termFromStored(stored: StoredTerm): Term {
-  const { primary, backup, closed, standbys, ...numbers } = stored;
+  const { primary, backup, closed, standbys, eviction, ...numbers } = stored;
   const memberOf = ({ uid, incarnation }: StoredTerm["primary"]) => ({ nodeId: uid, incarnation });
   const members = { primary: memberOf(primary), backup: backup && memberOf(backup) };
   const workers = standbys && { standbys: standbys.map(({ uid }) => uid) };
-  return { ...numbers, ...members, ...workers, ...(closed && { isClosed: true }) };
+  const waiting = eviction && {
+    eviction: { nodeId: eviction.uid, sinceEpochMs: Date.parse(eviction.since) },
+  };
+  return { ...numbers, ...members, ...workers, ...waiting, ...(closed && { isClosed: true }) };
 }
 
 export function termToStored(
-  { primary, backup, isClosed, standbys, ...numbers }: Term,
+  { primary, backup, isClosed, standbys, eviction, ...numbers }: Term,
   nameOf: (podUid: string) => string,
 ): StoredTerm {
   const of = ({ nodeId: uid, incarnation }: Member) => ({ pod: nameOf(uid), uid, incarnation });
   const members = { primary: of(primary), ...(backup && { backup: of(backup) }) };
   const workers = standbys && { standbys: standbys.map((uid) => ({ pod: nameOf(uid), uid })) };
-  return { ...numbers, ...members, ...workers, ...(isClosed && { closed: true }) };
+  const { nodeId: uid = "", sinceEpochMs = 0 } = eviction ?? {};
+  const waiting = eviction && {
+    eviction: { pod: nameOf(uid), uid, since: formatTime(sinceEpochMs) },
+  };
+  return { ...numbers, ...members, ...workers, ...waiting, ...(isClosed && { closed: true }) };
 }

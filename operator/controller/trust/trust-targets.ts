@@ -33,7 +33,7 @@ export function injectionTarget(
   return {
     name: `ConfigMap ${locator.name}`,
     async publish(bundlePem) {
-      const stored = (await getConfigMap(client, locator))?.data;
+      const stored = (await getIfExists(client, injectionMaps, locator))?.data;
       const isSame = stored?.["trustBundle"] === bundlePem;
       if (isSame && stored["operatorVersion"] === operatorVersion) return;
       const data = { trustBundle: bundlePem, operatorVersion };
@@ -53,7 +53,7 @@ export function discoveryAgentTarget(client: ApiClient, namespace: string): Trus
   return {
     name: `ConfigMap ${namespace}/${locator.name}`,
     async publish(bundlePem) {
-      const stored = (await getConfigMap(client, locator))?.data;
+      const stored = (await getIfExists(client, injectionMaps, locator))?.data;
       if (stored?.["trustBundle"] === bundlePem) return;
       const data = { trustBundle: bundlePem };
       const map: InjectionMap = { metadata: locator, data };
@@ -62,22 +62,21 @@ export function discoveryAgentTarget(client: ApiClient, namespace: string): Trus
   };
 }
 
-/** Source: Kubernetes API, `admissionregistration.k8s.io/v1` MutatingWebhookConfiguration. */
+/** Source: Kubernetes API, `admissionregistration.k8s.io/v1`. */
 interface WebhookConfiguration extends ApiObject {
   readonly webhooks?: readonly {
     readonly name: string;
-    readonly clientConfig?: { readonly caBundle?: string };
+    readonly clientConfig?: {
+      readonly caBundle?: string;
+      readonly service?: { readonly path?: string };
+    };
   }[];
 }
 
-const webhookConfigurations: ResourceType<WebhookConfiguration> =
-  resourceType<WebhookConfiguration>({
-    group: "admissionregistration.k8s.io",
-    version: "v1",
-    plural: "mutatingwebhookconfigurations",
-    kind: "MutatingWebhookConfiguration",
-    namespaced: false,
-  });
+function webhookConfigurations(kind: string): ResourceType<WebhookConfiguration> {
+  const type = { group: "admissionregistration.k8s.io", version: "v1", namespaced: false };
+  return resourceType<WebhookConfiguration>({ ...type, plural: `${kind.toLowerCase()}s`, kind });
+}
 
 /**
  * The `caBundle` of each webhook in the configuration. The chart owns the other fields.
@@ -85,15 +84,38 @@ const webhookConfigurations: ResourceType<WebhookConfiguration> =
  */
 export function webhookTarget(client: ApiClient): TrustTarget {
   const name = ownObjects.webhookConfiguration;
+  const type = webhookConfigurations("MutatingWebhookConfiguration");
   return {
-    name: `MutatingWebhookConfiguration ${name}`,
+    name: `${type.kind} ${name}`,
     async publish(bundlePem) {
-      const { webhooks = [] } = await client.get(webhookConfigurations, { name });
+      const { webhooks = [] } = await client.get(type, { name });
       const caBundle = Buffer.from(bundlePem).toString("base64");
       if (webhooks.every(({ clientConfig }) => clientConfig?.caBundle === caBundle)) return;
       const desired = webhooks.map((it) => ({ name: it.name, clientConfig: { caBundle } }));
-      const object = { metadata: { name }, webhooks: desired };
-      await client.apply(webhookConfigurations, object, applyOptions);
+      const object: WebhookConfiguration = { metadata: { name }, webhooks: desired };
+      await client.apply(type, object, applyOptions);
+    },
+  };
+}
+
+/** The same for evictions, with the secret path. A value of the chart removes this configuration. */
+export function evictionTarget(client: ApiClient, pathOf: () => string): TrustTarget {
+  const name = ownObjects.evictionWebhook;
+  const type = webhookConfigurations("ValidatingWebhookConfiguration");
+  return {
+    name: `${type.kind} ${name}`,
+    async publish(bundlePem) {
+      const [stored] = (await getIfExists(client, type, { name }))?.webhooks ?? [];
+      const [caBundle, path] = [Buffer.from(bundlePem).toString("base64"), pathOf()];
+      const { clientConfig: found } = stored ?? {};
+      if (found === undefined || (found.caBundle === caBundle && found.service?.path === path))
+        return;
+      const clientConfig = { caBundle, ...(found.service && { service: { path } }) };
+      const object: WebhookConfiguration = {
+        metadata: { name },
+        webhooks: [{ name, clientConfig }],
+      };
+      await client.apply(type, object, applyOptions);
     },
   };
 }
@@ -105,16 +127,17 @@ export function webhookTarget(client: ApiClient): TrustTarget {
  * @param namespace the operator's own namespace.
  */
 export async function isTrustPublished(client: ApiClient, namespace: string): Promise<boolean> {
-  const map = await getConfigMap(client, { namespace, name: ownObjects.injection });
+  const map = await getIfExists(client, injectionMaps, { namespace, name: ownObjects.injection });
   return (map?.data?.["trustBundle"] ?? "") !== "";
 }
 
-async function getConfigMap(
+async function getIfExists<T extends ApiObject>(
   client: ApiClient,
-  locator: { readonly namespace: string; readonly name: string },
-): Promise<InjectionMap | undefined> {
+  type: ResourceType<T>,
+  locator: { readonly namespace?: string; readonly name: string },
+): Promise<T | undefined> {
   try {
-    return await client.get(injectionMaps, locator);
+    return await client.get(type, locator);
   } catch (error) {
     if (error instanceof ApiError && error.code === "NOT_FOUND") return undefined;
     throw error;

@@ -1,7 +1,7 @@
 /**
- * Policies that restrict the operator's writes to relief pods and relay pods. The right to create
- * StatefulSets or Deployments allows running any program under any ServiceAccount. These policies
- * reduce it to running the sidecar, without privileges.
+ * Policies that restrict the operator's writes to relief pods, relay pods and interim pods. The
+ * right to create StatefulSets or Deployments allows running any program under any ServiceAccount.
+ * These policies reduce it to running the sidecar, without privileges.
  */
 import { apiGroup, systemPriorityPrefix } from "../../../resources/index.ts";
 import {
@@ -15,6 +15,7 @@ import {
 import { keyPrefix } from "../metadata-keys.ts";
 import { literal } from "../cel.ts";
 import { at, isObject, type Json, type JsonObject, listAt } from "../json.ts";
+import { interimDeployment } from "../workloads/interim-deployment.ts";
 import { relayDeployment, relayPolicies, reliefObjects } from "../workloads/relief-set.ts";
 import { sidecarMounts } from "../sidecar/sidecar-container.ts";
 
@@ -33,6 +34,9 @@ interface Ownership {
 const ofRelief: Ownership = { label: labels.relief, group: apiGroup, kind: "SessionTier" };
 const ofRelay: Ownership = { ...ofRelief, label: labels.relay };
 const ofRelayDeployment: Ownership = { label: labels.relay, group: "apps", kind: "Deployment" };
+const ofInterim: Ownership = { label: labels.interim, group: apiGroup, kind: "Demand" };
+
+const isInterim = hasLabel("object", labels.interim);
 
 /** The object is the operator's in one of these ways. An update may not take over a user's. */
 function ownObject(...choices: readonly Ownership[]) {
@@ -224,6 +228,8 @@ interface SampledKind {
   readonly group: string;
   readonly resource: string;
   readonly ownership: Ownership;
+  /** CEL for the objects that it is about, if another policy has the others. */
+  readonly only?: string;
   readonly samples: readonly Json[];
   /** CEL for what the samples cannot express. */
   readonly alsoRequired: readonly string[];
@@ -231,7 +237,7 @@ interface SampledKind {
 }
 
 function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[] {
-  const { group, resource, ownership, samples, alsoRequired, message } = kind;
+  const { group, resource, ownership, only, samples, alsoRequired, message } = kind;
   const added = Object.entries(defaults).map(
     ([name, it]) => `'${name}': dyn(${JSON.stringify(it)})`,
   );
@@ -240,7 +246,7 @@ function sampledPolicy(kind: SampledKind, operator: OperatorIdentity): Manifest[
     name: `${kind.policy}.${apiGroup}`,
     settings: { namespace: operator.namespace, label: ownership.label },
     resourceRules: [{ apiGroups: [group], apiVersions: ["v1"], operations, resources: [resource] }],
-    matchConditions: [isOperator(operator)],
+    matchConditions: [isOperator(operator), ...(only ? [{ name: "role", expression: only }] : [])],
     variables: [
       { name: "tier", expression: `object.metadata.?labels[?'${ownership.label}'].orValue('')` },
       { name: "free", expression: JSON.stringify(freeFields) },
@@ -285,6 +291,7 @@ export function operatorRelayPolicy(operator: OperatorIdentity): Manifest[] {
     group: "apps",
     resource: "deployments",
     ownership: ofRelay,
+    only: `!(${isInterim})`,
     samples: sampleSettings.map((it) => relayDeployment(tier, it).spec),
     alsoRequired: [schedulingIsAllowed],
     message: onlyTheSidecar("Deployment", labels.relay),
@@ -299,6 +306,22 @@ export function operatorRelayPolicy(operator: OperatorIdentity): Manifest[] {
     message: "a NetworkPolicy of the operator may only let sidecars connect to relay pods",
   };
   return [deployments, networkPolicies].flatMap((kind) => sampledPolicy(kind, operator));
+}
+
+/** The same for the Deployments of interim pods. */
+export function operatorInterimPolicy(operator: OperatorIdentity): Manifest[] {
+  const pods = { namespace: "", demands: [], scheduling: {}, requestBytes: 1, limitBytes: 1 };
+  const kind: SampledKind = {
+    policy: "operator-interim",
+    group: "apps",
+    resource: "deployments",
+    ownership: ofInterim,
+    only: isInterim,
+    samples: sampleSettings.map((it) => interimDeployment(pods, it).spec),
+    alsoRequired: [schedulingIsAllowed],
+    message: onlyTheSidecar("Deployment", labels.interim),
+  };
+  return sampledPolicy(kind, operator);
 }
 
 /** The operator may write only the PodDisruptionBudgets of relief pods and relay pods. */
@@ -324,9 +347,9 @@ export function operatorBudgetPolicy(operator: OperatorIdentity): Manifest[] {
 }
 
 /**
- * The operator may delete only the Deployments of relay pods, and relief pods that are terminating
- * and have no volume claim. It may evict only relief pods. An eviction shows a policy no labels, so
- * the name counts.
+ * The operator may delete only the Deployments of relay pods and interim pods, and relief pods that
+ * are terminating and have no volume claim. It may evict only relief pods. An eviction shows a
+ * policy no labels, so the name counts.
  */
 export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
   const rule = { apiVersions: ["v1"], operations: ["DELETE"] } as const;
@@ -355,8 +378,8 @@ export function operatorDeletionPolicy(operator: OperatorIdentity): Manifest[] {
         reason: "Forbidden",
       },
       {
-        expression: `request.resource.resource != 'deployments' || ${hasLabel("oldObject", labels.relay)}`,
-        message: `the operator may delete only Deployments that have the label ${labels.relay}`,
+        expression: `request.resource.resource != 'deployments' || ${hasLabel("oldObject", labels.relay)} || ${hasLabel("oldObject", labels.interim)}`,
+        message: `the operator may delete only Deployments that have the label ${labels.relay} or ${labels.interim}`,
         reason: "Forbidden",
       },
       {

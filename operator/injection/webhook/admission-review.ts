@@ -9,6 +9,7 @@ import {
   type JsonObject,
   injectionPatch,
   type InjectionSettings,
+  listAt,
   refusalsOf,
 } from "../index.ts";
 import { webhookLimits } from "./webhook-limits.ts";
@@ -20,19 +21,35 @@ export interface PodRequest {
   readonly pod: JsonObject;
 }
 
+/** A pod that is about to be evicted. */
+export interface EvictionRequest {
+  readonly namespace: string;
+  readonly name: string;
+  readonly isDryRun: boolean;
+}
+
 export type ParsedReview =
+  | { readonly type: "eviction"; readonly uid: string; readonly eviction: EvictionRequest }
   | { readonly type: "pod"; readonly uid: string; readonly podRequest: PodRequest }
-  /** A request that does not create a pod. It is admitted unchanged. */
+  /** A request that neither creates nor evicts a pod. It is admitted unchanged. */
   | { readonly type: "other"; readonly uid: string }
   | { readonly type: "malformed"; readonly message: string };
 
 export type AdmissionDecision =
   /** JSON Patch operations. An empty list changes nothing. */
   | { readonly type: "allowed"; readonly patch: readonly object[] }
-  | { readonly type: "refused"; readonly message: string };
+  | { readonly type: "refused"; readonly message: string }
+  /** The client should repeat its request. */
+  | { readonly type: "postponed"; readonly message: string };
 
 const apiVersion = "admission.k8s.io/v1";
 const kind = "AdmissionReview";
+
+/** A drain repeats an eviction only after 429. */
+const statuses = {
+  refused: { code: 403, reason: "Forbidden" },
+  postponed: { code: 429, reason: "TooManyRequests" },
+} as const;
 
 /** @param body Untrusted input. */
 export function parseReview(body: Uint8Array): ParsedReview {
@@ -48,7 +65,18 @@ export function parseReview(body: Uint8Array): ParsedReview {
   if (!isObject(request) || typeof uid !== "string" || uid === "" || uid.length > 128) {
     return malformed("it has no request.uid of 1 to 128 characters");
   }
-  const { object: pod, namespace } = request;
+  const { object: pod, namespace, name } = request;
+  if (
+    request["subResource"] === "eviction" &&
+    typeof namespace === "string" &&
+    typeof name === "string"
+  ) {
+    // `kubectl drain --dry-run=server` says it only inside the Eviction.
+    const isDryRun =
+      request["dryRun"] === true ||
+      listAt(request, ["object", "deleteOptions", "dryRun"]).length > 0;
+    return { type: "eviction", uid, eviction: { namespace, name, isDryRun } };
+  }
   if (!isObject(pod) || typeof namespace !== "string" || !isPodCreation(request)) {
     return { type: "other", uid };
   }
@@ -61,9 +89,9 @@ export function encodeReviewResponse(uid: string, decision: AdmissionDecision): 
 }
 
 function responseOf(decision: AdmissionDecision): object {
-  if (decision.type === "refused") {
+  if (decision.type !== "allowed") {
     const message = decision.message.slice(0, webhookLimits.maxMessageCharacters);
-    return { allowed: false, status: { code: 403, reason: "Forbidden", message } };
+    return { allowed: false, status: { ...statuses[decision.type], message } };
   }
   if (decision.patch.length === 0) return { allowed: true };
   const patch = Buffer.from(JSON.stringify(decision.patch)).toString("base64");

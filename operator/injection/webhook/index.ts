@@ -1,12 +1,19 @@
 /**
  * The admission webhook: an HTTPS server that reviews each pod that opted in, and responds with a
- * patch or a refusal. `operator/injection` decides which.
+ * patch or a refusal. `operator/injection` decides which. It also passes evictions to a reviewer.
  *
  * Invariant: no request can crash the process, and this module never writes to the cluster.
  */
-export { type PodRequest, type AdmissionDecision, decideAdmission } from "./admission-review.ts";
+export {
+  type EvictionRequest,
+  type PodRequest,
+  type AdmissionDecision,
+  decideAdmission,
+} from "./admission-review.ts";
+export { forwardReview } from "./forward-review.ts";
 export { webhookMetrics } from "./metrics.ts";
 export {
+  type EvictionReviewer,
   WebhookError,
   type WebhookErrorCode,
   WebhookServer,

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
@@ -9,14 +10,25 @@ import { webhookPath } from "../index.ts";
 import { errorMessage } from "../../../runtime/error-message.ts";
 import { CodedError } from "../../../runtime/pure/coded-error.ts";
 import {
+  type EvictionRequest,
   type PodRequest,
   parseReview,
   encodeReviewResponse,
   type AdmissionDecision,
 } from "./admission-review.ts";
 import { BodyReader } from "./body-reader.ts";
+import { forwardedQuery } from "./forward-review.ts";
 import { type RejectedReason, type WebhookHandles, webhookMetrics } from "./metrics.ts";
 import { webhookLimits } from "./webhook-limits.ts";
+
+export interface EvictionReviewer {
+  /** A secret of the API server and the operator. */
+  readonly path: string;
+  /** @returns the leader's response to this review, or undefined if this replica must decide. */
+  askLeader(review: Uint8Array): Promise<string | undefined>;
+  /** @returns why the eviction must wait, or undefined if it is admitted. */
+  review(eviction: EvictionRequest): string | undefined;
+}
 
 export interface WebhookServerComponents {
   /**
@@ -24,6 +36,8 @@ export interface WebhookServerComponents {
    * `failurePolicy` then determines what happens to the pod.
    */
   readonly decide: (podRequest: PodRequest) => AdmissionDecision;
+  /** The reviewer of evictions. Undefined while there is none. */
+  readonly evictions: () => EvictionReviewer | undefined;
   /** Monotonic. */
   readonly clock: Clock;
   readonly timers: Timers;
@@ -150,8 +164,11 @@ export class WebhookServer {
     if (this.#isDraining) response.setHeader("connection", "close");
     try {
       // The API server appends its timeout as a query parameter.
-      const [path] = (request.url ?? "").split("?", 1);
-      if (path !== webhookPath || request.method !== "POST") {
+      const [path = "", query] = (request.url ?? "").split("?", 2);
+      const evictions = this.#components.evictions();
+      // Comparing hashes takes a time that tells nothing of the secret.
+      const isEviction = evictions && hash("sha256", path) === hash("sha256", evictions.path);
+      if ((path !== webhookPath && !isEviction) || request.method !== "POST") {
         this.#reject(response, "path", `there is POST ${webhookPath} only`);
         return;
       }
@@ -159,11 +176,23 @@ export class WebhookServer {
       if (body.type === "broken") return;
       if (body.type !== "whole") return this.#reject(response, body.type, body.message);
       this.#connections.markUsed(request.socket);
-      this.#review(body.bytes, response);
+      if (!isEviction) return this.#review(body.bytes, response);
+      const ofLeader = query === forwardedQuery ? undefined : await evictions.askLeader(body.bytes);
+      if (ofLeader === undefined) this.#reviewEviction(body.bytes, evictions, response);
+      else send(response, 200, ofLeader, "application/json");
     } catch (err) {
       this.#components.log.error({ err }, "a review failed in this operator");
       if (!response.headersSent) send(response, 500, "the operator failed; its log says why");
     }
+  }
+
+  #reviewEviction(bytes: Uint8Array, evictions: EvictionReviewer, response: ServerResponse): void {
+    const review = parseReview(bytes);
+    if (review.type === "malformed") return this.#reject(response, "malformed", review.message);
+    const message = review.type === "eviction" ? evictions.review(review.eviction) : undefined;
+    const decision: AdmissionDecision =
+      message === undefined ? { type: "allowed", patch: [] } : { type: "postponed", message };
+    send(response, 200, encodeReviewResponse(review.uid, decision), "application/json");
   }
 
   #review(bytes: Uint8Array, response: ServerResponse): void {
@@ -179,7 +208,7 @@ export class WebhookServer {
         ? this.#decide(decide, review.podRequest)
         : { type: "allowed", patch: [] };
     const result =
-      decision.type === "refused"
+      decision.type !== "allowed"
         ? "refused"
         : decision.patch.length > 0
           ? "injected"

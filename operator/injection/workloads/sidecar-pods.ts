@@ -1,6 +1,6 @@
 /**
- * The pod template that the relief pods and the relay pods of a SessionTier share. They run a
- * sidecar without an application.
+ * The pod template that relief pods, relay pods and interim pods share. They run a sidecar without
+ * an application.
  */
 import { labels, zoneLabel } from "../../manifests/index.ts";
 import {
@@ -95,14 +95,19 @@ export interface PodRole {
   readonly sessionMemory: string;
   readonly volumes: readonly Volume[];
   readonly mounts: readonly JsonObject[];
+  /** @default that of Kubernetes */
+  readonly graceSeconds?: number;
 }
 
 export function podTemplate(role: PodRole, installation: InjectionSettings): Json {
   // These pods need no multicast, because the operator tells them all their peers.
   const settings = sidecarSettings({ ...installation, multicast: "false" });
   const volumes = [...role.volumes, ...sidecarVolumes];
+  const { graceSeconds } = role;
+  const { args, ...sidecar } = sidecarContainer(settings);
   const container = {
-    ...sidecarContainer(settings),
+    ...sidecar,
+    args: graceSeconds === undefined ? args : [...args, `--grace-seconds=${graceSeconds}`],
     volumeMounts: [sidecarMounts.run, ...sidecarMounts.own, ...role.mounts],
     // A relief pod is ready once it has all its replicas, so a rollout replaces one at a time.
     readinessProbe: { httpGet: { path: "/readyz", port: adminPort }, periodSeconds: 2 },
@@ -124,6 +129,7 @@ export function podTemplate(role: PodRole, installation: InjectionSettings): Jso
     },
     spec: {
       automountServiceAccountToken: false,
+      ...(graceSeconds !== undefined && { terminationGracePeriodSeconds: graceSeconds }),
       containers: [container],
       volumes,
       // A new disk belongs to root.

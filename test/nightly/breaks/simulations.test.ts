@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { ownQueueBreaks } from "../../sim/breaks/own-queue-breaks.ts";
 import { replicatedRetentionBreaks, retentionBreaks } from "../../sim/breaks/retention-breaks.ts";
+import { stopsBreaks } from "../../sim/breaks/stops-breaks.ts";
 import { simulations } from "../../sim/simulations.ts";
 
 const main = fileURLToPath(new URL("../../sim/main.ts", import.meta.url));
@@ -27,6 +28,7 @@ function runCommand(...args: readonly string[]): Promise<{
 /** Only every n-th seed runs the scenario that can show this break. */
 function periodOf(name: string): number {
   if (ownQueueBreaks.some((it) => it.name === name)) return 50;
+  if (stopsBreaks.some((it) => it.name === name)) return 10;
   return [...retentionBreaks, ...replicatedRetentionBreaks].some((it) => it.name === name) ? 17 : 1;
 }
 

@@ -298,14 +298,13 @@ describe("without standbys", () => {
   const warnings = () =>
     run("get", "events", "-o", "name", "--field-selector=type=Warning,involvedObject.kind=Demand");
 
-  /** Waits until the operator has recorded the end of a queue other than this one. */
-  async function expectCleanEnd(warned: string, earlierQueueId?: number): Promise<void> {
-    const isClosed = async () => {
-      const { term, conditions = [] } = await readStatus(small);
-      const hasNoPods = conditions.some(({ reason }) => reason === "NoPods");
-      return hasNoPods && term?.closed === true && term.queueId !== earlierQueueId;
+  /** The outcomes are state, so interim pods keep the queue. */
+  async function expectInterimPods(warned: string): Promise<void> {
+    const isHeld = async () => {
+      const { term } = await readStatus(small);
+      return [term?.primary, term?.backup].every((it) => it?.pod.startsWith("spillway-interim-"));
     };
-    await eventually(isClosed, { ...waiting, what: "a closed term" });
+    await eventually(isHeld, { ...waiting, what: "a term of interim pods" });
     expect((await readStatus(small)).losses).toBeUndefined();
     expect(await warnings(), await run("get", "events")).toBe(warned);
   }
@@ -313,7 +312,7 @@ describe("without standbys", () => {
   beforeAll(async () => {
     optedInNamespace(small);
     applyPrograms(small);
-    // A standby would keep the queue open. test/pods/ordinary-day has that case.
+    // A standby would keep the queue itself. test/pods/ordinary-day has that case.
     applyRoute(small, { desiredProviders: 1, queue: { standbys: false } });
     apply(small, [asksDeployment(2)]);
     rolledOut(small, ["asks"]);
@@ -336,12 +335,12 @@ describe("without standbys", () => {
     await expectJobs("ready");
   });
 
-  test("a producer that scales to zero with an empty queue causes no warning", async () => {
+  test("a producer that scales to zero with its jobs done causes no warning", async () => {
     apply(small, [worker("does", 1)]);
     await expectJobs("done");
     const warned = await warnings();
     await stop("the end of the last pod", 0, "scale", "deployment/asks", "--replicas=0");
-    await expectCleanEnd(warned);
+    await expectInterimPods(warned);
   });
 
   test("a Kubernetes Job that is the only producer adds 300 jobs and gets their results", async () => {
@@ -354,7 +353,8 @@ describe("without standbys", () => {
     await run("wait", "job/once", "--for=condition=Complete", "--timeout=170s");
     process.stdout.write(`a Kubernetes Job with ${jobs} jobs: ${Date.now() - fromMs} ms\n`);
     expect(JSON.parse(await run("logs", "job/once", "-c", "app-0"))).toEqual({ done: jobs });
-    await expectCleanEnd(warned, term?.queueId);
+    await expectInterimPods(warned);
+    expect((await readStatus(small)).term?.queueId).toBe(term?.queueId);
   });
 });
 

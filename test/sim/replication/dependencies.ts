@@ -7,6 +7,7 @@ import type {
   Settlement,
 } from "../../../sidecar/work/worker/capability-events.ts";
 import type { CapabilityOptions } from "../../../sidecar/work/worker/capability-options.ts";
+import type { SavedQueue } from "../../../sidecar/work/replication/index.ts";
 import type { SeededRandom } from "../../support/seeded-random.ts";
 import type { SidecarComponents, SimSidecar } from "../sim-sidecar.ts";
 import type { CutNetwork } from "./partitioned-network.ts";
@@ -43,6 +44,10 @@ export interface Dependencies extends SidecarComponents {
   readonly changesSelector?: boolean;
   /** Other Demands keep a pod that has left alive for this long. @default 0 */
   readonly lingerMs?: number;
+  /** What happens when no pod of the application stays. @default the queue ends */
+  readonly startsInterimPods?: boolean;
+  /** The file of `spillway up`. */
+  readonly saved?: SavedQueue | undefined;
   /** It runs the jobs that have a kind. Each worker adds itself to `workers`. */
   readonly program?: {
     readonly workers: JobWorker[];

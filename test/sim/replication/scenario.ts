@@ -5,11 +5,14 @@
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { type SimResult, violationOf } from "../result.ts";
+import { Violation } from "../work/observed.ts";
 import { World } from "../world.ts";
 import { CutNetwork } from "./partitioned-network.ts";
 import { Promises } from "./checkers.ts";
 import { extremeOptions, missingAtExtremes } from "./extremes.ts";
 import { ScaledDemand } from "./scaled-demand.ts";
+import { SavedDemand, simFile } from "./saved-demand.ts";
+import { StoppedDemand } from "./stopped-demand.ts";
 import { SimDemand, type Weather } from "./sim-demand.ts";
 import { maxFillMessageMs, type Dependencies } from "./dependencies.ts";
 import type { ScheduleStore } from "../schedule-load.ts";
@@ -38,6 +41,15 @@ export function runReplicationSimulation(seed: number): SimResult<Facts> {
   return run(seed, ScaledDemand, seed % 12 === 11 ? "many" : "rollouts");
 }
 
+/**
+ * Runs one seed in which all pods are stopped. In every fourth a file has the queue meanwhile, and
+ * otherwise interim pods, in every fifth under many faults.
+ */
+export function runStopsSimulation(seed: number): SimResult<Facts> {
+  if (seed % 4 === 0) return run(seed, SavedDemand, "rollouts");
+  return run(seed, StoppedDemand, seed % 5 === 0 ? "many" : "rollouts");
+}
+
 /** Runs one seed with settings from the ends of their ranges. */
 export function runExtremeQueuesSimulation(seed: number): SimResult<Facts> {
   return run(seed, SimDemand, undefined, extremeOptions(seed));
@@ -52,26 +64,30 @@ function run(
   const random = new SeededRandom(seed);
   const world = new World();
   const hasShortJobs = seed % 9 === 4;
+  const isStopped = Pods === StoppedDemand || Pods === SavedDemand;
+  // A drain waits for ten minutes, and its wait is forgotten after twenty.
+  const untilMs = isStopped ? 4 * endAtMs : endAtMs;
   // Limits stop workers from leasing ahead. And after a failover, a queue with three outcomes would
   // not recognize a result that is sent again.
   const hasLimit = (): boolean => random.chance(0.5) && !hasShortJobs;
   const usualOptions = queueOptions({
     retry: { maxAttempts: 1_000, backoff: { maxMs: 2_000 } },
     ...(hasLimit() && {
-      retention: { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: endAtMs } },
+      retention: { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: untilMs } },
     }),
     ...(hasLimit() && { maxRunning: { demand: 4 } }),
     ...(hasLimit() && { rateLimit: { demand: { perSecond: 1.8, burst: 3 } } }),
   });
   const options = extremes?.options ?? usualOptions;
   const promises = new Promises(world, options);
-  const hasStandbys = seed % 3 === 0 || seed % 24 === 5;
+  const hasStandbys = seed % 3 === 0 || seed % 24 === 5 || Pods === SavedDemand;
   const recordMs = hasStandbys && seed % 9 !== 0 ? 15 : 0;
   // The responses to a pod's adds wait behind the records that it is sent.
   promises.maxWaitMs = maxWaitsMs[weather] + (recordMs > 0 ? maxFillMessageMs : 0);
+  if (isStopped) promises.maxWaitMs = Infinity;
   promises.isExtreme = extremes !== undefined;
-  promises.mayInterrupt = weather !== "rollouts" || promises.isExtreme;
-  promises.mayCountLapses = weather === "many" || promises.isExtreme;
+  promises.mayInterrupt = weather !== "rollouts" || promises.isExtreme || isStopped;
+  promises.mayCountLapses = weather === "many" || promises.isExtreme || isStopped;
   const dependencies: Dependencies = {
     ...{ world, random, promises, options, hasShortJobs, ...extremes },
     network: new CutNetwork(world, random.fork(), random.pick([2, 20, 100])),
@@ -86,6 +102,8 @@ function run(
     recordMs,
     changesSelector: seed % 17 === 16,
     lingerMs: seed % 7 === 6 ? 20_000 : 0,
+    startsInterimPods: Pods === StoppedDemand,
+    saved: Pods === SavedDemand ? simFile() : undefined,
   };
   const demand = new Pods(dependencies, weather, busyUntilMs);
   // With long gaps between adds, faults meet a queue that is hibernating.
@@ -103,15 +121,18 @@ function run(
   try {
     world.run(busyUntilMs, () => false);
     const isOver = (): boolean =>
-      (weather === "rollouts" || world.nowMs >= calmAtMs) && findMissing() === undefined;
-    while (world.nowMs < endAtMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
+      (weather === "rollouts" || world.nowMs >= calmAtMs) &&
+      demand.isSettled &&
+      findMissing() === undefined;
+    while (world.nowMs < untilMs && !isOver()) world.run(world.nowMs + 5_000, () => false);
     promises.checkRate();
     // A run is replaced if it waits until the next time, as under a limit or behind a burst.
     const isLimited = hasShortJobs || (options.rateLimit ?? options.maxRunning) !== undefined;
-    const isSteady = weather === "rollouts" && !(demand instanceof ScaledDemand);
+    const isSteady = weather === "rollouts" && Pods === SimDemand;
     if (isSteady && !isLimited && !extremes) promises.schedules.checkEveryTime(busyUntilMs);
     const missing = findMissing();
     if (missing !== undefined) throw missing;
+    if (!demand.isSettled) throw new Violation("stuck", "the story of the pods has not ended");
   } catch (error) {
     violation = violationOf(error, world);
   }

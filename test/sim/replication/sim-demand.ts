@@ -30,6 +30,7 @@ export class SimDemand {
   readonly counts = {
     ...{ stops: 0, faults: 0, moves: 0, losses: 0, cleanEnds: 0, kubernetesJobPods: 0 },
     ...{ workerEnds: 0, standbyPrimaries: 0, recalls: 0 },
+    ...{ interimPrimaries: 0, refusedEvictions: 0, restores: 0 },
   };
   protected readonly dependencies: Dependencies;
   protected readonly weather: Weather;
@@ -94,13 +95,23 @@ export class SimDemand {
     return [...this.pods.values()].filter((it) => it.isAlive && !it.isStopping && it.worker);
   }
 
+  /** Whether the story of the pods is over. */
+  get isSettled(): boolean {
+    return true;
+  }
+
+  /** Whether the queue that ends or begins with this decision is in a file. */
+  protected isSaved(_decision: TermDecision): boolean {
+    return false;
+  }
+
   /** Called when a pod starts or stops, or a setting changes. */
   protected onWorkersChanged(): void {}
 
   /** Replaces one worker or all, edits the Capability, or turns standbys off or on. */
   #changeWorkers(): void {
-    const { random, standbys, world } = this.dependencies;
-    if (world.nowMs >= this.busyUntilMs) return;
+    const { random, standbys, world, startsInterimPods, saved } = this.dependencies;
+    if (world.nowMs >= this.busyUntilMs || startsInterimPods || saved) return;
     world.after(random.integer(3_000, 30_000), () => this.#changeWorkers());
     const workers = this.stayingWorkers();
     if (this.operator.isAway || workers.length === 0) return;
@@ -130,21 +141,28 @@ export class SimDemand {
     incarnation = 1,
     isOfKubernetesJob = false,
     isWorker = false,
+    isInterim = false,
   } = {}): SimPod {
     const operator = this.operator;
     const listener = {
       requestTerm: operator.report.bind(operator),
       reportChanged: operator.report.bind(operator),
-      canEnd: (from: SimPod) => this.#end(from, 500),
+      canEnd: (from: SimPod) => this.end(from, 500),
     };
     const worker = isWorker ? this.#startWorker() : undefined;
     const self = { nodeId, incarnation };
-    const pod = new SimPod(self, this.dependencies, listener, { isOfKubernetesJob, worker });
+    const pod = new SimPod(self, this.dependencies, listener, {
+      isOfKubernetesJob,
+      isInterim,
+      worker,
+    });
     const role = isOfKubernetesJob
       ? " as a Kubernetes Job"
       : worker
         ? ` with the worker ${worker.id}`
-        : "";
+        : isInterim
+          ? " as an interim pod"
+          : "";
     this.dependencies.world.note(() => `${nodeId} starts${role}`);
     pod.hurtUntilMs = this.#allHurtUntilMs;
     this.pods.set(nodeId, pod);
@@ -160,7 +178,7 @@ export class SimDemand {
     return worker;
   }
 
-  #end(pod: SimPod, knownAfterMs: number): void {
+  protected end(pod: SimPod, knownAfterMs: number): void {
     if (!pod.isAlive) return;
     const { network, world } = this.dependencies;
     world.note(() => `${pod.id} ends`);
@@ -185,7 +203,7 @@ export class SimDemand {
     pod.worker?.drain();
     world.after(graceMs, () => {
       if (pod.isAlive) this.#forced.add(pod.id);
-      this.#end(pod, 500);
+      this.end(pod, 500);
     });
   }
 
@@ -249,7 +267,8 @@ export class SimDemand {
         this.counts.recalls += 1;
       if (this.pods.get(primary.nodeId)?.worker !== undefined) this.counts.standbyPrimaries += 1;
     }
-    if (before !== undefined && (term.queueId !== before.queueId || term.isClosed === true)) {
+    const hasEnded = term.queueId !== before?.queueId || term.isClosed === true;
+    if (before !== undefined && hasEnded && !this.isSaved(decision)) {
       this.#checkReport(before, decision);
       if (before.isClosed !== true) this.#checkEnd(before, decision);
       this.dependencies.promises.queueLost();
@@ -403,7 +422,7 @@ export class SimDemand {
     };
     const lose = (knownAfterMs: number, replace: () => void): void => {
       if (pod.isAlive && !pod.isStopping) world.after(1_000, replace);
-      this.#end(pod, knownAfterMs);
+      this.end(pod, knownAfterMs);
     };
     const freeze = (): void => {
       pod.freeze(forMs);

@@ -1,4 +1,5 @@
 /** Runs the real `TermAuthority` with a simulated list of pods, and connections to those pods. */
+import { AdmittedEvictions, waitOfEviction } from "../../../sidecar/terms/evictions.ts";
 import {
   type DemandPod,
   isLaterTerm,
@@ -49,6 +50,8 @@ export class SimOperator {
   /** When each pod is connected again after an outage, by its id. */
   readonly #backAtMs = new Map<string, number>();
   #authority = new TermAuthority();
+  #stored: Term | undefined;
+  #admitted = new AdmittedEvictions();
   #awayUntilMs = 0;
   #isPodPending = false;
 
@@ -85,6 +88,33 @@ export class SimOperator {
     for (const id of this.#pods.keys()) this.#backAtMs.set(id, backAtMs);
     // Its wait for the reports begins again with each start.
     if (this.hasLostStatus && this.#authority.term === undefined) this.loseStatus();
+  }
+
+  get needsInterimPods(): boolean {
+    return this.#authority.needsInterimPods;
+  }
+
+  /** The webhook's review of an eviction. @returns whether it is admitted. */
+  admits({ id }: SimPod): boolean {
+    const { nowMs } = this.#dependencies.world;
+    const { term, hasState } = this.#authority;
+    const pods = [...this.#pods.values()].map(({ entry }) => entry);
+    const queue = term && hasState && { term, pods, admitted: this.#admitted };
+    const wait = queue ? waitOfEviction(id, queue, nowMs) : undefined;
+    if (wait === undefined) this.#admitted.add(id, nowMs);
+    else this.#authority.refused(wait);
+    this.#decide();
+    return wait === undefined;
+  }
+
+  /** Another leader takes over at once, and knows only the stored term. */
+  replaceLeader(): void {
+    this.#authority = new TermAuthority(this.#dependencies.world.nowMs + patienceMs);
+    this.#authority.stored(this.#stored);
+    this.#admitted = new AdmittedEvictions();
+    this.edited();
+    for (const it of this.#pods.values())
+      Object.assign(it, { report: undefined, isReportDue: true });
   }
 
   /** The API server has a pod whose sidecar has not started, or no longer has one. */
@@ -127,6 +157,7 @@ export class SimOperator {
   /** The Demand's status is deleted while the operator restarts. */
   loseStatus(): void {
     this.hasLostStatus = true;
+    this.#stored = undefined;
     this.#authority = new TermAuthority(this.#awayUntilMs + patienceMs);
     this.#setPods();
     if (this.#dependencies.standbys !== "none") this.#told.clear();
@@ -143,7 +174,8 @@ export class SimOperator {
       listed.isReportDue ||= this.isAway;
       if (this.isAway || this.#pods.get(pod.id) !== listed || !this.#hasDemand(pod)) return;
       // The notice says which pods have reported, and which are stopping or have left.
-      const { isStopping, hasLeft } = listed.report ?? {};
+      const { isStopping, hasLeft, hasState } = listed.report ?? {};
+      if (this.#dependencies.startsInterimPods && hasState !== report.hasState) this.#told.clear();
       if (isStopping !== report.isStopping || hasLeft !== report.hasLeft) this.#told.clear();
       // A retiring standby is listed as stopping, unless it is being filled.
       if (!isSelected(pod)) this.#told.clear();
@@ -173,12 +205,14 @@ export class SimOperator {
       .filter(({ pod }) => !isSelected(pod))
       .map(({ pod, entry }) => ({
         ...entry,
+        isInterim: pod.isInterim,
         isEligible: this.hasStandbys && pod.worker !== undefined && pod.isSelectedWorker,
         mustLeave: !this.hasStandbys && pod.worker !== undefined && pod.isSelectedWorker,
         isConnected: pod.isAlive && !pod.isFrozen && !network.isCut(pod.id, operatorId),
       }));
     this.#authority.setPods(pods, {
       isPodPending: this.#isPodPending,
+      startsInterimPods: this.#dependencies.startsInterimPods,
       workers: { demand: demandName, pods: workers },
     });
   }
@@ -187,6 +221,7 @@ export class SimOperator {
     const { nowMs } = this.#dependencies.world;
     const decision = this.isAway ? undefined : this.#authority.decide(nowMs, nowMs);
     if (decision === undefined) return;
+    this.#stored = decision.term;
     this.#authority.stored(decision.term);
     this.#onTerm(decision);
     this.#told.clear();

@@ -32,6 +32,7 @@ export interface PodListener {
 export class SimPod extends CheckedPod {
   readonly engine: QueuePod;
   readonly isOfKubernetesJob: boolean;
+  readonly isInterim: boolean;
   /** Present if the pod is a worker's. Both end together. */
   readonly worker: SimWorker | undefined;
   /** Whether a Capability selects this worker's pod. */
@@ -62,13 +63,16 @@ export class SimPod extends CheckedPod {
     listener: PodListener,
     {
       isOfKubernetesJob = false,
+      isInterim = false,
       worker,
-    }: Partial<Pick<SimPod, "isOfKubernetesJob" | "worker">> = {},
+    }: Partial<Pick<SimPod, "isOfKubernetesJob" | "isInterim" | "worker">> = {},
   ) {
     super(self, dependencies);
     this.#dependencies = dependencies;
     this.#listener = listener;
     this.isOfKubernetesJob = isOfKubernetesJob;
+    this.isInterim = isInterim;
+    this.isSelectedProducer = !isInterim;
     this.worker = worker;
     const { calendar, schedules } = skewedSchedule(dependencies);
     const options = { ...dependencies.options, schedules };
@@ -90,9 +94,9 @@ export class SimPod extends CheckedPod {
       ? { demand: demandName, terms, calmMs: 2_000 }
       : undefined;
     const components = { self, idIssuer, random, options: () => options, createQueue, spread };
-    const { world, slice, others } = dependencies;
+    const { world, slice, others, saved } = dependencies;
     const memory = () => others && { ...self, limit, others, isCritical: false };
-    const engine = new QueuePod({ ...components, memory, sliceRecords: slice.records });
+    const engine = new QueuePod({ ...components, memory, saved, sliceRecords: slice.records });
     const paced = {
       begin: engine.begin.bind(engine),
       take: engine.take.bind(engine),

@@ -17,6 +17,15 @@
   verbs:
     - get
     - patch
+- apiGroups:
+    - admissionregistration.k8s.io
+  resources:
+    - validatingwebhookconfigurations
+  resourceNames:
+    - evictions.spillway.dev
+  verbs:
+    - get
+    - patch
 {{- end }}
 {{- define "spillway.rules.webhookWatched" -}}
 - apiGroups:

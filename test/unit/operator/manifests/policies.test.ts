@@ -4,6 +4,7 @@ import {
   installedPolicies,
   operatorBudgetPolicy,
   operatorDeletionPolicy,
+  operatorInterimPolicy,
   operatorRelayPolicy,
   operatorReliefPolicy,
 } from "../../../../operator/injection/index.ts";
@@ -22,6 +23,7 @@ import {
   evictionRefusal,
   deploymentDeletionRefusal,
   deputyRefusals,
+  interimRefusals,
   networkRefusals,
   podRefusals,
   refusingPolicies,
@@ -67,6 +69,7 @@ describe("the admission policies", () => {
     operatorReplicaSetPolicy,
     operatorReliefPolicy,
     operatorRelayPolicy,
+    operatorInterimPolicy,
     operatorBudgetPolicy,
     operatorDeletionPolicy,
   ])("%o applies only to the operator's service account", (policy) => {
@@ -86,6 +89,7 @@ describe("the table of policy refusals", () => {
   const [replicaSets] = operatorReplicaSetPolicy(operator);
   const [reliefs] = operatorReliefPolicy(operator);
   const [relays, network] = operatorRelayPolicy(operator).filter(isPolicy);
+  const [interim] = operatorInterimPolicy(operator);
   const [budgets] = operatorBudgetPolicy(operator);
   const [deletions] = operatorDeletionPolicy(operator);
 
@@ -100,6 +104,7 @@ describe("the table of policy refusals", () => {
       replicaSets: replicaSets?.metadata.name,
       reliefs: reliefs?.metadata.name,
       relays: relays?.metadata.name,
+      interim: interim?.metadata.name,
       network: network?.metadata.name,
       budgets: budgets?.metadata.name,
       deletions: deletions?.metadata.name,
@@ -117,6 +122,7 @@ describe("the table of policy refusals", () => {
     ["ReplicaSets", replicaSets, replicaSetRefusals],
     ["StatefulSets", reliefs, reliefRefusals],
     ["Deployments", relays, relayRefusals],
+    ["interim pods", interim, interimRefusals],
     ["NetworkPolicies", network, networkRefusals],
     ["deletions", deletions, [...deletionRefusals, deploymentDeletionRefusal, evictionRefusal]],
   ])("has every message of the policy on %s, and no other", (_, policy, refusals) => {

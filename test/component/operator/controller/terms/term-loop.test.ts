@@ -317,7 +317,7 @@ test("the term loop retains nothing for a pod that a Demand merely selects", asy
   const cluster = await syncedCluster();
   const ignore = () => undefined;
   const more = { recorder: { record: ignore }, leaderSinceMs: () => 0, onChange: ignore };
-  const loop = new TermLoop({ ...rig, ...more, cluster });
+  const loop = new TermLoop({ ...rig, ...more, onInterimChange: ignore, cluster });
   const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed);
   const beforeBytes = heapBytes();
   const { signal } = new AbortController();

@@ -10,6 +10,7 @@ import {
 import { issueServer } from "../../../../../runtime/identity/certificate-for-request.ts";
 import { createCa, type IssuedCertificate } from "../../../../../runtime/identity/certificate.ts";
 import {
+  type EvictionReviewer,
   type PodRequest,
   type AdmissionDecision,
   WebhookServer,
@@ -50,7 +51,7 @@ export interface WebhookResponse {
 }
 
 /** Starts a webhook server whose admission decision a test can replace. */
-export async function webhookRig(dnsName = webhookName) {
+export async function webhookRig(dnsName = webhookName, evictions?: EvictionReviewer) {
   const validity = { nowMs: Date.now(), validForMs: 3_600_000 };
   const ca = await createCa({ clusterId: "test", ...validity });
   const certificate = (): Promise<IssuedCertificate> =>
@@ -63,6 +64,7 @@ export async function webhookRig(dnsName = webhookName) {
   const server = new WebhookServer(
     {
       decide: (request) => decision.of(request),
+      evictions: () => evictions,
       clock: realClock,
       timers: realTimers,
       log: silentLogger,

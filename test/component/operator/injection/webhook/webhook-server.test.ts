@@ -133,6 +133,7 @@ test("a port that is in use gives an error that names the option to change", asy
   const other = new WebhookServer(
     {
       decide: () => ({ type: "allowed", patch: [] }),
+      evictions: () => undefined,
       clock: realClock,
       timers: realTimers,
       log: silentLogger,

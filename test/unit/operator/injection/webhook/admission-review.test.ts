@@ -21,7 +21,7 @@ describe("an admission request", () => {
 
   test.each([
     ["an update", { operation: "UPDATE" }],
-    ["a subresource", { subResource: "eviction" }],
+    ["a subresource", { subResource: "binding" }],
     ["another kind", { kind: { group: "apps", version: "v1", kind: "Deployment" } }],
     ["another version", { kind: { group: "", version: "v2", kind: "Pod" } }],
     ["no object", { object: null }],
