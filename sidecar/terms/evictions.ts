@@ -8,12 +8,12 @@
  * state. A pod whose eviction was just admitted does not stay, because a drain sends all at once.
  *
  * **The wait.** The first refusal is stored with the term, so it survives a change of leader. The
- * pod then no longer counts as staying for interim pods, which starts them. After ten minutes, every
- * eviction is admitted. Nothing tells us that a drain was cancelled. So the wait is forgotten ten
- * minutes after that, or as soon as its pod is stopping or no longer a member.
+ * pod then no longer counts as staying for interim pods, which starts them. After ten minutes,
+ * every eviction is admitted. Nothing tells us that a drain was cancelled. So the wait is forgotten
+ * ten minutes after that, or as soon as its pod is stopping or no longer a member.
  *
- * **Failures.** The webhook fails open. If no leader responds, any operator refuses an eviction whose
- * wait is stored already (operator/controller/terms/eviction-reviews.ts).
+ * **Failures.** The webhook fails open. If no leader responds, any operator refuses an eviction
+ * whose wait is stored already (operator/controller/terms/eviction-reviews.ts).
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import { livingMembers } from "./interim-pods.ts";

@@ -8,9 +8,9 @@
  * **State.** A primary reports whether its queue has any record that the manifest would not bring
  * back. A queue without one ends with its pods. While that is not known, the queue has state.
  *
- * **Wanted.** Interim pods are wanted while a queue has state, and no member of its term is a pod of
- * the application that stays. Other pods do not count, because they may be unreachable. The same
- * notice says that a pod is starting, so the stopping members wait for it.
+ * **Wanted.** Interim pods are wanted while a queue has state, and no member of its term is a pod
+ * of the application that stays. Other pods do not count, because they may be unreachable. The
+ * same notice says that a pod is starting, so the stopping members wait for it.
  *
  * **Rank.** They are standbys (standbys.ts), even if those are turned off, and rank as the pods of
  * Kubernetes Jobs do. So any pod of the application relieves them. They take neither of the

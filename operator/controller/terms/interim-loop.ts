@@ -2,9 +2,9 @@
  * Runs the interim pods of a namespace while one of its queues needs them.
  * sidecar/terms/interim-pods.ts has the rules.
  *
- * **One Deployment** serves all Demands of a namespace, because one for each could start hundreds of
- * pods. The Demands that need it own it. A new leader leaves an owner in place until it has reviewed
- * that queue, so it never deletes the pods that have one.
+ * **One Deployment** serves all Demands of a namespace, because one for each could start hundreds
+ * of pods. The Demands that need it own it. A new leader leaves an owner in place until it has
+ * reviewed that queue, so it never deletes the pods that have one.
  *
  * **A namespace that is being deleted** loses its pods first, and its Demands only when those have
  * ended. No pod can start there, so the last ones would wait for their whole grace period. Its

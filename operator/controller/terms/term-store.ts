@@ -81,7 +81,7 @@ export class TermStore {
     }
   }
 
-  /** Reads the whole pod of a member from the API server itself, if it exists. @throws {ApiError} */
+  /** Reads a member's whole pod from the API server itself, if it exists. @throws {ApiError} */
   async readPod(
     namespace: string,
     { pod: name, uid }: StoredTerm["primary"],

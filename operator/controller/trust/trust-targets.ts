@@ -98,7 +98,7 @@ export function webhookTarget(client: ApiClient): TrustTarget {
   };
 }
 
-/** The same for evictions, with the secret path. A value of the chart removes this configuration. */
+/** The same for evictions, with the secret path. A chart value removes this configuration. */
 export function evictionTarget(client: ApiClient, pathOf: () => string): TrustTarget {
   const name = ownObjects.evictionWebhook;
   const type = webhookConfigurations("ValidatingWebhookConfiguration");

@@ -21,6 +21,12 @@ const cpuRequest = "150m";
 /** A DaemonSet's pod tolerates this, but a cordoned node is about to be drained. */
 const cordonTaint = "node.kubernetes.io/unschedulable";
 
+/** A mesh's proxy would intercept the copy of a queue, and nobody can configure these pods. */
+const withoutMesh = {
+  labels: { "sidecar.istio.io/inject": "false" },
+  annotations: { "linkerd.io/inject": "disabled" },
+};
+
 type Scheduling = Pick<
   ReliefPodOptions,
   "priorityClassName" | "nodeSelector" | "tolerations" | "imagePullSecrets"
@@ -39,10 +45,12 @@ export interface FollowedSpec extends Scheduling {
   readonly initContainers?: readonly Container[];
 }
 
-/** Where a pod may run, and the memory of its sidecar. A size is 0 if it is not known. */
+/** Where a pod may run, and the memory of its sidecar. */
 export interface InterimOptions {
   readonly scheduling: Scheduling;
+  /** The memory request, or 0 if it is not known. */
   readonly requestBytes: number;
+  /** The memory limit, or 0 if it is not known. */
   readonly limitBytes: number;
 }
 
@@ -71,8 +79,8 @@ export function interimOptionsOf(spec: FollowedSpec = {}): InterimOptions {
 }
 
 /**
- * The limit is the sum of the primaries' limits. Each change replaces the pods, so the options change
- * only when that sum exceeds the limit that they have.
+ * The limit is the sum of the primaries' limits. Each change replaces the pods, so the options
+ * change only when that sum exceeds the limit that they have.
  */
 export function nextInterimOptions(
   existing: InterimOptions | undefined,
@@ -102,17 +110,19 @@ export function interimDeployment(
   settings: InjectionSettings,
 ): Manifest & { readonly spec: Json } {
   const roleLabels = { [labels.interim]: "true" };
-  const ownerReferences = demands.map(({ name, uid }) => ({
+  // An object has at most one controller. Without one, the policy for users' templates applies.
+  const ownerReferences = demands.map(({ name, uid }, index) => ({
     apiVersion,
     kind: "Demand",
     name,
     uid,
+    controller: index === 0,
   }));
   const resources = {
     requests: { cpu: cpuRequest, memory: formatMebibytes(requestBytes) },
     limits: { memory: formatMebibytes(limitBytes) },
   };
-  const role = { roleLabels, options: { ...scheduling, resources }, graceSeconds };
+  const role = { roleLabels, options: { ...withoutMesh, ...scheduling, resources }, graceSeconds };
   const template = podTemplate({ ...role, sessionMemory: "0", volumes: [], mounts: [] }, settings);
   const owned = { ownerReferences };
   return {

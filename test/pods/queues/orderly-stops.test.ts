@@ -1,6 +1,6 @@
 /**
- * One queue in memory goes through every kind of stop of all its pods, with the defaults and without
- * a disruption budget. The application runs on the far node, and the operator on the other.
+ * One queue in memory goes through every kind of stop of all its pods, with the defaults and
+ * without a disruption budget. The application runs on the far node, and the operator on the other.
  */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../support/eventually.ts";

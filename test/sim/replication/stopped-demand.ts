@@ -1,6 +1,7 @@
 /**
  * A Demand in a cluster whose pods are all stopped, again and again: by `Recreate`, by scaling to
- * zero, by a green release that is cut off, and by a drain without room. Interim pods hold its queue.
+ * zero, by a green release that is cut off, and by a drain without room. Interim pods hold its
+ * queue.
  */
 import { isMemberOf } from "../../../sidecar/terms/members.ts";
 import type { TermDecision } from "../../../sidecar/terms/queue-term.ts";
