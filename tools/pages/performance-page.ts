@@ -20,6 +20,10 @@ const questions: Readonly<Record<string, string>> = {
   queue:
     "A replicated queue in memory beside BullMQ and NATS JetStream, with jobs of 128 bytes. A job that is **in flight** is added, run, and returns its result. To **drain** is to work off a backlog.",
   work: "How long an add waits during a failover of a queue in memory.",
+  saving:
+    "How long `spillway up` takes to stop and to start, with two sidecars and a queue in memory that it saves and restores.",
+  before:
+    "Adds and drains beside those of the last release. The goal is 0.9 of each rate. Bulk adds for 1,000 tenants in memory miss it.",
   postgres:
     "What ten million rows and a failover change for a queue in PostgreSQL. [Workloads](#workloads) compares it with others.",
   sessions: "Shared sessions beside Redis, and how long calls wait after a fault.",
@@ -46,12 +50,15 @@ const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   redis: [/^(.*, 50 clients|a Django page .*)$/],
   django: [/(?<!CPU)$/],
+  before: [/^(Memory|Postgres): (?!.*, CPU)/],
 };
 
 /** The reports that are parts of another benchmark. */
 const commands: Readonly<Record<string, string>> = {
   tenants: "workloads tenants",
   listener: "workloads listener",
+  saving: "workloads saving",
+  before: "workloads before",
   queue: "work replicated backlog rest",
   work: "work general python faults many",
 };
@@ -60,6 +67,7 @@ const commands: Readonly<Record<string, string>> = {
 const titles: Readonly<Record<string, string>> = {
   listener: "Renewals",
   work: "Failover",
+  before: "Beside the last release",
   redis: "Redis protocol",
 };
 

@@ -20,6 +20,7 @@ import { sizes, slots } from "./jobs.ts";
 import { managed } from "./managed.ts";
 import { demands, postgres } from "./postgres.ts";
 import { plans } from "./rounds.ts";
+import { saving } from "./saving.ts";
 import { tenants } from "./tenants.ts";
 import { transactions } from "./transactions.ts";
 
@@ -47,6 +48,7 @@ if (import.meta.main) {
       tenants,
       managed,
       before,
+      saving,
       endurance: endurance({ hasKeys: false }),
       "endurance-keys": endurance({ hasKeys: true }),
     },
