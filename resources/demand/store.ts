@@ -4,8 +4,8 @@ import { celRule } from "../schema/rule.ts";
 import { exampleKeyword } from "../schema/string-format.ts";
 
 const stores =
-  "With Memory, the queue is in the sidecars, and lives as long as one pod of the application " +
-  "keeps running. With Postgres, jobs are rows in your database, and outlive all pods";
+  "With Memory, the queue is in two sidecars, and is lost if both crash. " +
+  "With Postgres, jobs are rows in your database, and outlive all pods";
 
 const choice = `\`store: Memory\` or \`store: Postgres\`. ${stores}`;
 

@@ -71,6 +71,7 @@ helm test spillway -n spillway-system
 | Deployment \`spillway-operator\`, PodDisruptionBudget | The operator: two replicas, on two nodes if possible. |
 | ConfigMap \`spillway-injection\` | Settings of the sidecars. The operator adds its trust bundle. |
 | MutatingWebhookConfiguration, Service \`spillway-webhook\` | They add sidecars to pods. |
+| ValidatingWebhookConfiguration | It makes the eviction of a queue's last replica wait. |
 | ValidatingAdmissionPolicies | They refuse misspelt labels and annotations, and Capabilities that scale what their author may not scale. They also limit what the operator can change. |
 | Service \`spillway-control\` | Here the sidecars reach the operator. |
 | Service \`spillway-metrics\` | The operator's metrics. |

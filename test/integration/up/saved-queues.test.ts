@@ -32,7 +32,7 @@ function project(replicas = 2) {
     const file = files.find((it) => /\bDemand\b/.test(readFileSync(it, "utf8"))) ?? "";
     writeFileSync(file, JSON.stringify(manifest));
   };
-  return { ...folders, spawn, start, setDemand, file: join(state, "queues/mails.queue") };
+  return { ...folders, sidecar, spawn, start, setDemand, file: join(state, "queues/mails.queue") };
 }
 
 /** A project whose last run has saved one job. */
@@ -102,6 +102,35 @@ test("the only sidecar keeps its queue through a restart of its own", async () =
   await eventually(() => up.sidecarPidOf("web-0") !== pid);
   expect(await mails.pull()).toMatchObject({ id });
   expect(up.stdout).not.toContain("lost");
+});
+
+test("a start that fails after the restore saves the queue again", async () => {
+  const { start, file, sidecar, ...folders } = project();
+  const first = await start();
+  const id = await first.mails.add("ready");
+  await first.stop();
+  const failsLate =
+    'case "$*" in *web-1*) while [ -e "$0" ]; do sleep 0.1; done; exit 2;; esac; exec "$@"';
+  const failed = new UpProcess({ ...folders, sidecar: ["sh", "-c", failsLate, file, ...sidecar] });
+  expect(await failed.ended, failed.stdout + failed.stderr).not.toBe(0);
+  expect(failed.stderr).toContain("web-1");
+  expect(await (await start()).mails.pull()).toMatchObject({ id });
+});
+
+test("a save that takes longer than a second shows its progress", async () => {
+  const { start, file } = project(1);
+  const { up, mails, stop } = await start();
+  await mails.add("ready");
+  // This is a sidecar that has written 3 MB, and whose disk then hangs.
+  const pid = up.sidecarPidOf("web-0");
+  process.kill(pid, "SIGSTOP");
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(`${file}.next`, Buffer.alloc(3e6));
+  const stopped = stop();
+  await eventually(() => up.stdout.includes("saving mails (3 MB so far)"));
+  process.kill(pid, "SIGCONT");
+  await stopped;
+  expect(up.stdout).toContain("saved mails (1 unfinished)");
 });
 
 test("a damaged file refuses the start, and only --empty deletes it", async () => {

@@ -29,7 +29,7 @@ function useSqs(manifest: Json, fields: object): void {
 
 const nightly = { name: "nightly", cron: "30 2 * * *" };
 const addStore =
-  "is missing. Add `store: Memory` or `store: Postgres`. With Memory, the queue is in the sidecars, and lives as long as one pod of the application keeps running. With Postgres, jobs are rows in your database, and outlive all pods.";
+  "is missing. Add `store: Memory` or `store: Postgres`. With Memory, the queue is in two sidecars, and is lost if both crash. With Postgres, jobs are rows in your database, and outlive all pods.";
 
 const demands: readonly BadManifest[] = [
   {

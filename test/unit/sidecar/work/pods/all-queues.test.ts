@@ -506,7 +506,7 @@ describe("a restored queue", () => {
     const { pause, settings } = tenantAt(restored, "ann") ?? {};
     expect([pause, settings?.weight]).toEqual([undefined, undefined]);
     expect(tenantAt(restored, "bob")).toMatchObject(managed);
-    expect(queueOf(restored).report(0).pauses).toEqual([]);
+    expect(queueOf(restored).report(0).pauses).toBeUndefined();
   });
 
   test("keeps its pauses beside a queue that has begun after its stop", async () => {
