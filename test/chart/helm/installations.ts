@@ -69,6 +69,7 @@ export const installations = {
     apis: monitoringApis,
     values: {
       crds: { enabled: false },
+      evictions: { wait: false },
       aggregatedRoles: false,
       networkPolicy: { enabled: false },
       monitoring: { enabled: false, rules: false },

@@ -92,6 +92,15 @@ rules:
       - get
       - patch
   - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingwebhookconfigurations
+    resourceNames:
+      - evictions.spillway.dev
+    verbs:
+      - get
+      - patch
+  - apiGroups:
       - spillway.dev
     resources:
       - demands
@@ -748,6 +757,14 @@ spec:
     - ports:
         - port: 16443
           protocol: TCP
+    - to:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: spillway
+              app.kubernetes.io/component: operator
+      ports:
+        - port: 29443
+          protocol: TCP
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -1108,6 +1125,20 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-interim.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: operator-network.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
@@ -1320,6 +1351,20 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: interim.operator-interim.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: namespace.injection-settings.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
@@ -1377,6 +1422,20 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: operator-deletions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-interim.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
     app.kubernetes.io/name: spillway
@@ -1612,3 +1671,45 @@ metadata:
     app.kubernetes.io/part-of: shop
     team: platform
 spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: evictions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: shop
+    team: platform
+webhooks:
+  - name: evictions.spillway.dev
+    admissionReviewVersions:
+      - v1
+    clientConfig:
+      service:
+        namespace: spillway-system
+        name: spillway-webhook
+        port: 443
+    failurePolicy: Ignore
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values:
+            - kube-system
+            - spillway-system
+    rules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - v1
+        operations:
+          - CREATE
+        resources:
+          - pods/eviction
+        scope: Namespaced
+    sideEffects: NoneOnDryRun
+    timeoutSeconds: 2

@@ -55,6 +55,15 @@ rules:
     verbs:
       - get
       - patch
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingwebhookconfigurations
+    resourceNames:
+      - evictions.spillway.dev
+    verbs:
+      - get
+      - patch
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -871,3 +880,48 @@ metadata:
     app.kubernetes.io/version: VERSION
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: evictions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+webhooks:
+  - name: evictions.spillway.dev
+    admissionReviewVersions:
+      - v1
+    clientConfig:
+      service:
+        namespace: spillway-system
+        name: spillway-webhook
+        port: 443
+    failurePolicy: Ignore
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values:
+            - kube-system
+            - spillway-system
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+            - shop
+            - bakery
+    rules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - v1
+        operations:
+          - CREATE
+        resources:
+          - pods/eviction
+        scope: Namespaced
+    sideEffects: NoneOnDryRun
+    timeoutSeconds: 2

@@ -9,6 +9,7 @@
 # without Namespace spillway-helm-test
 # without NetworkPolicy spillway-system/spillway-operator
 # without PodDisruptionBudget spillway-system/spillway-operator
+# without ValidatingWebhookConfiguration evictions.spillway.dev
 ---
 apiVersion: apps/v1
 kind: Deployment

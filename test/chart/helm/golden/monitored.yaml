@@ -54,6 +54,14 @@ spec:
           protocol: TCP
         - port: 6443
           protocol: TCP
+    - to:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: spillway
+              app.kubernetes.io/component: operator
+      ports:
+        - port: 9443
+          protocol: TCP
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -7,6 +7,7 @@
 # without ValidatingAdmissionPolicy injection-settings.spillway.dev
 # without ValidatingAdmissionPolicyBinding namespace.injection-settings.spillway.dev
 # without ValidatingAdmissionPolicyBinding pod.injection-settings.spillway.dev
+# without ValidatingWebhookConfiguration evictions.spillway.dev
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -86,6 +86,15 @@ rules:
       - get
       - patch
   - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingwebhookconfigurations
+    resourceNames:
+      - evictions.spillway.dev
+    verbs:
+      - get
+      - patch
+  - apiGroups:
       - spillway.dev
     resources:
       - demands
@@ -675,6 +684,14 @@ spec:
           protocol: TCP
         - port: 6443
           protocol: TCP
+    - to:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: spillway
+              app.kubernetes.io/component: operator
+      ports:
+        - port: 9443
+          protocol: TCP
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -944,6 +961,18 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: operator-interim.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: operator-network.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
@@ -1126,6 +1155,18 @@ spec: made
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: interim.operator-interim.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: namespace.injection-settings.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
@@ -1175,6 +1216,18 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: operator-deletions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: operator-interim.spillway.dev
   labels:
     helm.sh/chart: spillway-VERSION
     app.kubernetes.io/name: spillway
@@ -1376,3 +1429,43 @@ metadata:
     app.kubernetes.io/version: VERSION
     app.kubernetes.io/managed-by: Helm
 spec: made
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: evictions.spillway.dev
+  labels:
+    helm.sh/chart: spillway-VERSION
+    app.kubernetes.io/name: spillway
+    app.kubernetes.io/instance: spillway
+    app.kubernetes.io/version: VERSION
+    app.kubernetes.io/managed-by: Helm
+webhooks:
+  - name: evictions.spillway.dev
+    admissionReviewVersions:
+      - v1
+    clientConfig:
+      service:
+        namespace: spillway-system
+        name: spillway-webhook
+        port: 443
+    failurePolicy: Ignore
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values:
+            - kube-system
+            - spillway-system
+    rules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - v1
+        operations:
+          - CREATE
+        resources:
+          - pods/eviction
+        scope: Namespaced
+    sideEffects: NoneOnDryRun
+    timeoutSeconds: 2

@@ -34,9 +34,21 @@ spec:
           podSelector:
             matchLabels:
               app: tunnel
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: spillway
+              app.kubernetes.io/component: operator
   egress:
     - ports:
         - port: 443
           protocol: TCP
         - port: 6443
+          protocol: TCP
+    - to:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: spillway
+              app.kubernetes.io/component: operator
+      ports:
+        - port: 9443
           protocol: TCP
