@@ -12,7 +12,9 @@ export function describeInterimPods(
   pods: readonly Pod[],
   demands: readonly Pick<StoredDemand, "metadata" | "status">[],
 ): string | undefined {
-  const interim = pods.filter((it) => isInterimPod(it) && !hasFinished(it));
+  const interim = pods.filter(
+    (it) => isInterimPod(it) && !hasFinished(it) && it.status?.phase !== "Failed",
+  );
   if (interim.length === 0) return undefined;
   const uids = new Set(interim.map(({ metadata }) => metadata.uid));
   const held = demands
