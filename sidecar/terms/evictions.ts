@@ -8,12 +8,16 @@
  * state. A pod whose eviction was just admitted does not stay, because a drain sends all at once.
  *
  * **The wait.** The first refusal is stored with the term, so it survives a change of leader. The
- * pod then no longer counts as staying for interim pods, which starts them. After ten minutes,
- * every eviction is admitted. Nothing tells us that a drain was cancelled. So the wait is forgotten
- * ten minutes after that, or as soon as its pod is stopping or no longer a member.
+ * pod then no longer counts as staying, which starts the interim pods. After ten minutes, every
+ * eviction is admitted. Nothing tells us that a drain was cancelled. So the wait is forgotten when
+ * its eviction has not been repeated for two minutes, or its pod is stopping or no longer a member.
  *
- * **Failures.** The webhook fails open. If no leader responds, any operator refuses an eviction
- * whose wait is stored already (operator/controller/terms/eviction-reviews.ts).
+ * **Turns.** A disruption budget may refuse an eviction that we have admitted, again and again. The
+ * waiting member goes next then, because the other is refused while it waits. If the budget refuses
+ * that one too, the wait moves to the other, and keeps its start.
+ *
+ * **Failures.** The webhook fails open. But a drain may evict the leader too, so an operator
+ * without one refuses all members for a minute (operator/controller/terms/eviction-reviews.ts).
  */
 import type { NodeId } from "../../runtime/pure/ports.ts";
 import { livingMembers } from "./interim-pods.ts";
@@ -21,6 +25,9 @@ import { isMemberOf } from "./members.ts";
 import type { DemandPod, Term, WaitingEviction } from "./queue-term.ts";
 
 export const maxEvictionWaitMs = 600_000;
+
+/** Drains repeat an eviction every 5 to 60 s. */
+export const cancelledAfterMs = 120_000;
 
 /** The pod's deletion arrives sooner. If none does, a disruption budget has refused it. */
 const admittedForMs = 10_000;
@@ -52,35 +59,31 @@ export interface EvictedQueue {
   readonly admitted: AdmittedEvictions;
 }
 
-/** @returns the wait, or undefined if this queue admits the pod's eviction. */
+/** @returns the wait that holds this pod unless it `isOver`, or undefined if another one stays. */
 export function waitOfEviction(
   nodeId: NodeId,
   { term, pods, admitted }: EvictedQueue,
   nowEpochMs: number,
 ): WaitingEviction | undefined {
-  const [last, ...others] = livingMembers(term, pods).filter(
-    (it) =>
-      it.state === "running" && (it.nodeId === nodeId || !admitted.has(it.nodeId, nowEpochMs)),
-  );
-  if (last?.nodeId !== nodeId || others.length > 0) return undefined;
-  const { sinceEpochMs = nowEpochMs - (nowEpochMs % 1_000) } =
-    remainingEviction(term, pods, nowEpochMs) ?? {};
-  return nowEpochMs - sinceEpochMs < maxEvictionWaitMs ? { nodeId, sinceEpochMs } : undefined;
+  const running = livingMembers(term, pods).filter(({ state }) => state === "running");
+  if (!running.some((it) => it.nodeId === nodeId)) return undefined;
+  const stored = remainingEviction(term, pods);
+  const other = running.find((it) => it.nodeId !== nodeId && !admitted.has(it.nodeId, nowEpochMs));
+  if (other !== undefined) return other.nodeId === stored?.nodeId ? stored : undefined;
+  return { nodeId, sinceEpochMs: stored?.sinceEpochMs ?? nowEpochMs - (nowEpochMs % 1_000) };
 }
 
-/** When a wait is forgotten at the latest. */
-export function forgottenAtEpochMs(eviction: WaitingEviction | undefined): number {
-  return (eviction?.sinceEpochMs ?? Infinity) + 2 * maxEvictionWaitMs;
+export function isOver({ sinceEpochMs }: WaitingEviction, nowEpochMs: number): boolean {
+  return nowEpochMs - sinceEpochMs >= maxEvictionWaitMs;
 }
 
-/** @returns the term's eviction, unless it is to be forgotten. */
+/** @returns the term's eviction, while its pod is a running member. */
 export function remainingEviction(
   term: Term,
   pods: readonly DemandPod[],
-  nowEpochMs: number,
 ): WaitingEviction | undefined {
   const { eviction } = term;
-  if (eviction === undefined || nowEpochMs >= forgottenAtEpochMs(eviction)) return undefined;
+  if (eviction === undefined) return undefined;
   const isRunning = pods.some((it) => it.nodeId === eviction.nodeId && it.state === "running");
   return isRunning && isMemberOf(term, eviction) ? eviction : undefined;
 }

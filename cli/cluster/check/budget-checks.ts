@@ -32,7 +32,7 @@ export function checkBudgets(objects: BudgetObjects): CheckLine[] {
     const { namespace = "", name } = workload.metadata;
     return (
       `the pods of ${namespace}/${name} have no PodDisruptionBudget, so a drain may evict both ` +
-      `replicas of the queue ${demand.metadata.name} at once. Create one: kubectl create ` +
+      `replicas of the queue ${demand.metadata.name} at once while no operator responds. Create one: kubectl create ` +
       `poddisruptionbudget ${name}-spillway -n ${namespace} --max-unavailable=1 ` +
       `--selector='${formatSelector(selector)}'`
     );

@@ -1,10 +1,12 @@
 /** Decides whether the eviction of a pod must wait. sidecar/terms/evictions.ts has the rules. */
 import {
   AdmittedEvictions,
+  cancelledAfterMs,
+  isOver,
   maxEvictionWaitMs,
   waitOfEviction,
 } from "../../../sidecar/terms/evictions.ts";
-import type { Term, WaitingEviction } from "../../../sidecar/terms/queue-term.ts";
+import type { WaitingEviction } from "../../../sidecar/terms/queue-term.ts";
 import type { EventRecorder } from "../../kubernetes/index.ts";
 import { ownObjects } from "../../manifests/index.ts";
 import { formatTime } from "../../reconcile/index.ts";
@@ -15,14 +17,13 @@ import { recordEvents } from "../loops/resource-loop.ts";
 import type { Sidecars } from "../ports.ts";
 import { demandPodOf } from "./queue-pods.ts";
 import type { TermLoop } from "./term-loop.ts";
-import { termFromStored } from "./term-store.ts";
 
 export interface EvictionReviewsComponents {
   readonly cluster: ClusterCache;
   readonly sidecars: Pick<Sidecars, "stateOf">;
   readonly recorder: Pick<EventRecorder, "record">;
   /** Undefined unless this process leads. */
-  readonly terms: () => Pick<TermLoop, "authorityOf"> | undefined;
+  readonly terms: () => Terms | undefined;
   /** Called when the term of a Demand must store a wait. */
   readonly onRefused: (demand: CachedDemand) => void;
 }
@@ -34,35 +35,71 @@ export interface Eviction {
   readonly isDryRun: boolean;
 }
 
+type Terms = Pick<TermLoop, "authorityOf">;
+
+/** The Lease of a leader that has crashed ends after 15 s. */
+const leaderlessWaitMs = 60_000;
+
 export class EvictionReviews {
   readonly #components: EvictionReviewsComponents;
   readonly #admitted = new AdmittedEvictions();
+  /** The first and the last of a series of members' evictions that no leader has reviewed. */
+  #leaderless = { firstMs: -Infinity, lastMs: -Infinity };
 
   constructor(components: EvictionReviewsComponents) {
     this.#components = components;
   }
 
   /** @returns why the eviction must wait, or undefined if it is admitted. */
-  review({ namespace, name, isDryRun }: Eviction): string | undefined {
+  review(eviction: Eviction): string | undefined {
+    const { namespace, name, isDryRun } = eviction;
     const { cluster } = this.#components;
-    const uid = cluster.pods.get(`${namespace}/${name}`)?.metadata.uid;
-    if (uid === undefined) return undefined;
-    const waits = cluster.demands.byIndex("namespace", namespace).flatMap((demand) => {
-      const wait = isInMemory(demand) ? this.#waitOf(uid, demand) : undefined;
+    const { uid, deletionTimestamp } = cluster.pods.get(`${namespace}/${name}`)?.metadata ?? {};
+    if (uid === undefined || deletionTimestamp !== undefined) return undefined;
+    const demands = cluster.demands.byIndex("namespace", namespace).filter(isInMemory);
+    const terms = this.#components.terms();
+    if (terms === undefined) return this.#reviewWithoutLeader(eviction, uid, demands);
+    const waits = demands.flatMap((demand) => {
+      const wait = this.#waitOf(uid, demand, terms);
       return wait === undefined ? [] : [{ demand, wait }];
     });
+    // The ten minutes are the pod's, and not each queue's.
+    const [first] = waits.toSorted((a, b) => a.wait.sinceEpochMs - b.wait.sinceEpochMs);
+    const isAdmitted = first === undefined || isOver(first.wait, cluster.nowMs());
     if (!isDryRun) {
-      if (waits.length === 0) this.#admitted.add(uid, cluster.nowMs());
-      for (const { demand, wait } of waits) this.#store(name, demand, wait);
+      if (isAdmitted) this.#admitted.add(uid, cluster.nowMs());
+      for (const { demand, wait } of waits) {
+        if (wait.nodeId === uid) this.#store(name, demand, wait, terms);
+      }
     }
-    const [first] = waits;
-    return first && describeWait(name, first.demand, first.wait);
+    return isAdmitted ? undefined : describeWait(name, first.demand, first.wait);
   }
 
-  #waitOf(podUid: string, demand: CachedDemand): WaitingEviction | undefined {
+  /** Only a leader knows which pods stay, and no queue can move without one. */
+  #reviewWithoutLeader(
+    { name, isDryRun }: Eviction,
+    podUid: string,
+    demands: readonly CachedDemand[],
+  ): string | undefined {
+    const held = demands.find(
+      ({ term }) => !term?.closed && [term?.primary.uid, term?.backup?.uid].includes(podUid),
+    );
+    if (held === undefined) return undefined;
+    const nowMs = this.#components.cluster.nowMs();
+    const { firstMs: seriesMs, lastMs } = this.#leaderless;
+    const firstMs = nowMs - lastMs < cancelledAfterMs ? seriesMs : nowMs;
+    if (!isDryRun) this.#leaderless = { firstMs, lastMs: nowMs };
+    if (nowMs - firstMs >= leaderlessWaitMs) return undefined;
+    return (
+      `The pod ${name} has a replica of the queue of the Demand ${held.metadata.name}. Its ` +
+      "eviction waits until an operator of Spillway leads, and for at most a minute."
+    );
+  }
+
+  #waitOf(podUid: string, demand: CachedDemand, terms: Terms): WaitingEviction | undefined {
     const { cluster, sidecars } = this.#components;
-    const term = this.#termWithState(demand);
-    if (term === undefined) return undefined;
+    const { term, hasState } = terms.authorityOf(demand);
+    if (term === undefined || !hasState) return undefined;
     const pods = [term.primary, term.backup].flatMap((member) => {
       const cached = cluster.podOf(member?.nodeId ?? "");
       const state = sidecars.stateOf(member?.nodeId ?? "");
@@ -71,22 +108,14 @@ export class EvictionReviews {
     return waitOfEviction(podUid, { term, pods, admitted: this.#admitted }, cluster.nowMs());
   }
 
-  /** Only the leader can store a wait, and so limit it. Others go by one that is stored. */
-  #termWithState(demand: CachedDemand): Term | undefined {
-    const authority = this.#components.terms()?.authorityOf(demand);
-    if (authority !== undefined) return authority.hasState ? authority.term : undefined;
-    return demand.term?.eviction && termFromStored(demand.term);
-  }
-
-  #store(pod: string, demand: CachedDemand, wait: WaitingEviction): void {
-    const { terms, recorder, onRefused } = this.#components;
-    const authority = terms()?.authorityOf(demand);
-    if (authority === undefined) return;
+  #store(pod: string, demand: CachedDemand, wait: WaitingEviction, terms: Terms): void {
+    const { cluster, recorder, onRefused } = this.#components;
+    const authority = terms.authorityOf(demand);
     if (authority.term?.eviction?.nodeId !== wait.nodeId) {
       const note = describeWait(pod, demand, wait);
       recordEvents(recorder, demand, [{ type: "Normal", reason: "EvictionWaits", note }]);
     }
-    authority.refused(wait);
+    authority.waits(wait, cluster.nowMs());
     onRefused(demand);
   }
 }

@@ -137,11 +137,14 @@ export class InterimLoop {
       const held = known?.get(metadata.uid);
       if (held !== undefined) queues.set(metadata.uid, held);
       if (held !== undefined || term === undefined) continue;
-      const { primary } = term;
-      if (!pods.has(primary.uid)) {
-        pods.set(primary.uid, await this.#store.readPod(metadata.namespace, primary, signal));
-      }
-      const pod = pods.get(primary.uid);
+      const { primary, backup } = term;
+      const podOf = async (member: typeof primary) => {
+        if (!pods.has(member.uid)) {
+          pods.set(member.uid, await this.#store.readPod(metadata.namespace, member, signal));
+        }
+        return pods.get(member.uid);
+      };
+      const pod = (await podOf(primary)) ?? (backup && (await podOf(backup)));
       const reports = primaryReportsOf(this.#components.sidecars.stateOf(primary.uid));
       queues.set(metadata.uid, {
         // Each interim pod has the memory for all of their queues.
@@ -171,8 +174,8 @@ const startedEvent: ReconcileEvent = {
   type: "Normal",
   reason: "InterimPodsStarted",
   note:
-    "No pod of the application stays with the queue. The two pods of the Deployment " +
-    `${ownObjects.interimDeployment} hold it until one is back.`,
+    "No pod of the application stays with the queue. The Deployment " +
+    `${ownObjects.interimDeployment} asks for two pods that hold it until one is back.`,
 };
 
 function refusedEvent({ message }: ApiError): ReconcileEvent {

@@ -130,7 +130,7 @@ export class TermLoop {
   }
 
   /** The authority knows no pods outside a reconcile. */
-  authorityOf(demand: CachedDemand): Pick<TermAuthority, "term" | "hasState" | "refused"> {
+  authorityOf(demand: CachedDemand): Pick<TermAuthority, "term" | "hasState" | "waits"> {
     return this.#queueOf(demand).authority;
   }
 

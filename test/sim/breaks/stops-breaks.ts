@@ -88,15 +88,15 @@ export const stopsBreaks: readonly SourceBreak[] = [
     name: "admitted-evictions-are-not-counted",
     checker: "queue-lost",
     file: evictions,
-    from: "it.nodeId === nodeId || !admitted.has(it.nodeId, nowEpochMs)",
-    to: "true",
+    from: " && !admitted.has(it.nodeId, nowEpochMs)",
+    to: "",
   },
   {
     name: "every-eviction-waits-for-the-last-replica",
     checker: "needless-wait",
     file: evictions,
-    from: "last?.nodeId !== nodeId",
-    to: "last === undefined",
+    from: "!running.some((it) => it.nodeId === nodeId)",
+    to: "running.length === 0",
   },
   {
     name: "refusal-starts-no-interim-pods",
@@ -109,8 +109,8 @@ export const stopsBreaks: readonly SourceBreak[] = [
     name: "eviction-waits-for-ever",
     checker: "drain-ends",
     file: evictions,
-    from: "nowEpochMs - sinceEpochMs < maxEvictionWaitMs",
-    to: "true",
+    from: "nowEpochMs - sinceEpochMs >= maxEvictionWaitMs",
+    to: "false",
   },
   {
     name: "wait-is-not-stored",
@@ -122,8 +122,8 @@ export const stopsBreaks: readonly SourceBreak[] = [
   {
     name: "wait-is-never-forgotten",
     checker: "interim-is-last",
-    file: evictions,
-    from: " || nowEpochMs >= forgottenAtEpochMs(eviction)",
-    to: "",
+    file: authority,
+    from: "nowEpochMs < this.nextDeadlineEpochMs",
+    to: "true",
   },
 ].map((it) => ({ ...it, firstSeed: 8 }));

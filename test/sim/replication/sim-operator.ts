@@ -1,5 +1,5 @@
 /** Runs the real `TermAuthority` with a simulated list of pods, and connections to those pods. */
-import { AdmittedEvictions, waitOfEviction } from "../../../sidecar/terms/evictions.ts";
+import { AdmittedEvictions, isOver, waitOfEviction } from "../../../sidecar/terms/evictions.ts";
 import {
   type DemandPod,
   isLaterTerm,
@@ -101,10 +101,11 @@ export class SimOperator {
     const pods = [...this.#pods.values()].map(({ entry }) => entry);
     const queue = term && hasState && { term, pods, admitted: this.#admitted };
     const wait = queue ? waitOfEviction(id, queue, nowMs) : undefined;
-    if (wait === undefined) this.#admitted.add(id, nowMs);
-    else this.#authority.refused(wait);
+    const isAdmitted = wait === undefined || isOver(wait, nowMs);
+    if (isAdmitted) this.#admitted.add(id, nowMs);
+    if (wait?.nodeId === id) this.#authority.waits(wait, nowMs);
     this.#decide();
-    return wait === undefined;
+    return isAdmitted;
   }
 
   /** Another leader takes over at once, and knows only the stored term. */

@@ -186,7 +186,7 @@ export class StoppedDemand extends SimDemand {
         if (isRefused && !isHeld && this.weather === "rollouts") {
           throw new Violation("refusal-starts-pods", `${last.id} still has the only replica`);
         }
-        this.#settle(20 * minuteMs);
+        this.#settle(2 * minuteMs);
       });
     });
   }

@@ -107,6 +107,14 @@ describe("interim pods", () => {
     expect(rig.sidecars.notices.at(-1)?.isPodStarting).toBe(true);
   });
 
+  test("follow the backup if the pod of the primary is gone", async () => {
+    const backup = putPod("b", deleted, { nodeSelector: { pool: "b" } });
+    putQueue("mails", { primary: { pod: "a", uid: "gone", incarnation: 1 }, backup });
+    await rig.lead();
+    await rig.until(() => owners() === "mails", "the Deployment");
+    expect(interim().spec.template.spec.nodeSelector).toEqual({ pool: "b" });
+  });
+
   test("do not start for a queue without state, and end when the state has gone", async () => {
     const queue = putQueue("mails", { primary: putPod("a", deleted) });
     queue.report(false);
@@ -127,6 +135,7 @@ describe("interim pods", () => {
     await rig.lead();
     await rig.until(() => owners() === "mails,pings", "two owners");
     expect(limit()).toBe("1024Mi");
+    expect(interim().metadata.ownerReferences.filter((it: Json) => it.controller)).toHaveLength(1);
     putPod("b", deleted);
     await rig.until(() => owners() === "mails,pings,texts", "three owners");
     expect(limit()).toBe("2048Mi");
@@ -145,18 +154,25 @@ describe("interim pods", () => {
     expect(rig.sidecars.assignedResources("interim")).toEqual(["mails"]);
   });
 
-  test("are not deleted by a new leader that has not heard them", async () => {
-    const { uid } = putQueue("mails", { primary: putPod("interim", { labels: interimLabels }) });
-    const ownerReferences = [{ kind: "Demand", name: "mails", uid }];
-    put(deployments, {
-      metadata: { name: "spillway-interim", labels: interimLabels, ownerReferences },
-    });
-    await rig.lead();
-    await rig.time.elapse(60_000);
-    await settle();
-    expect(rig.server.requests.filter(({ method }) => method === "DELETE")).toEqual([]);
-    expect(owners()).toBe("mails");
-  });
+  test.each(["heard them", "reviewed their queue"])(
+    "are not deleted by a new leader that has not %s",
+    async (what) => {
+      const uncached = { pod: "late", uid: "late", incarnation: 1 };
+      const primary =
+        what === "heard them" ? putPod("interim", { labels: interimLabels }) : uncached;
+      rig.server.fail({ response: 500, matching: /^GET .*\/pods\?.*late/, times: Infinity });
+      const { uid } = putQueue("mails", { primary });
+      const ownerReferences = [{ kind: "Demand", name: "mails", uid }];
+      put(deployments, {
+        metadata: { name: "spillway-interim", labels: interimLabels, ownerReferences },
+      });
+      await rig.lead();
+      await rig.time.elapse(60_000);
+      await settle();
+      expect(rig.server.requests.filter(({ method }) => method === "DELETE")).toEqual([]);
+      expect(owners()).toBe("mails");
+    },
+  );
 
   test("do not start in a namespace that is being deleted, whose pods lose their Demands", async () => {
     rig.server.put("/api/v1/namespaces", { metadata: { name: "shop", ...deleted } });
@@ -231,16 +247,43 @@ describe("an eviction", () => {
     await rig.time.elapse(10_000);
     expect(evict("a")).toBeUndefined();
     await rig.until(() => owners() === "mails", "the Deployment");
-    await rig.time.elapse(600_000);
+    await rig.time.elapse(120_000);
     await rig.until(() => !queue.term().eviction && !interim(), "the end of a cancelled drain");
+    expect(evict("a"), "the next drain").toBeDefined();
   });
 
-  test("without a leader waits only if its wait is stored", async () => {
-    putWait(5_000);
-    putQueue("pings", { primary: putPod("b") });
+  test("waits ten minutes in all, however many queues its pod has", async () => {
+    putWait(590_000);
+    putQueue("pings", { primary: putPod("a") });
+    await rig.lead();
+    expect(evict("a")).toMatch(/Demand mails/);
+    for (let minute = 0; minute < 25; minute++) {
+      await rig.time.elapse(60_000);
+      expect(evict("a")).toBeUndefined();
+    }
+  });
+
+  test("takes turns with that of the other replica, if a budget refuses both", async () => {
+    await leadPair();
+    const admitted = [];
+    for (let round = 0; round < 8; round++) {
+      admitted.push(["b", "a"].filter((it) => !evict(it)).join());
+      await rig.time.elapse(5_000);
+    }
+    expect(admitted).toEqual(["b", "", "a", "", "b", "", "a", ""]);
+  });
+
+  test("of a member waits for a leader, for a minute", async () => {
+    const [primary, backup] = [putPod("a"), putPod("b"), putPod("c")];
+    putQueue("mails", { primary, backup });
     rig.loops.watch();
     await rig.until(() => rig.loops.hasSynced, "the caches");
-    expect([evict("a"), evict("b")]).toEqual([expect.any(String), undefined]);
+    const admitted = () => ["a", "b", "c"].filter((it) => !evict(it));
+    expect(admitted()).toEqual(["c"]);
+    await rig.time.elapse(60_000);
+    expect(admitted()).toEqual(["a", "b", "c"]);
+    await rig.time.elapse(120_000);
+    expect(admitted(), "the next drain").toEqual(["c"]);
   });
 });
 
