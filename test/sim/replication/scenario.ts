@@ -65,7 +65,7 @@ function run(
   const world = new World();
   const hasShortJobs = seed % 9 === 4;
   const isStopped = Pods === StoppedDemand || Pods === SavedDemand;
-  // A drain waits for ten minutes, and its wait is forgotten after twenty.
+  // A drain waits for ten minutes, and so does an evicted interim pod.
   const untilMs = isStopped ? 4 * endAtMs : endAtMs;
   // Limits stop workers from leasing ahead. And after a failover, a queue with three outcomes would
   // not recognize a result that is sent again.
@@ -82,8 +82,9 @@ function run(
   const promises = new Promises(world, options);
   const hasStandbys = seed % 3 === 0 || seed % 24 === 5 || Pods === SavedDemand;
   const recordMs = hasStandbys && seed % 9 !== 0 ? 15 : 0;
-  // The responses to a pod's adds wait behind the records that it is sent.
-  promises.maxWaitMs = maxWaitsMs[weather] + (recordMs > 0 ? maxFillMessageMs : 0);
+  // The responses to a pod's adds wait behind the records that it is sent. After a switchover, the
+  // next primary sends it records too.
+  promises.maxWaitMs = maxWaitsMs[weather] + (recordMs > 0 ? 2 * maxFillMessageMs : 0);
   if (isStopped) promises.maxWaitMs = Infinity;
   promises.isExtreme = extremes !== undefined;
   promises.mayInterrupt = weather !== "rollouts" || promises.isExtreme || isStopped;

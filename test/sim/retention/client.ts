@@ -27,7 +27,8 @@ export interface Target {
 
 const timeoutMs = 3_000;
 const retryMs = 500;
-const transientCodes: readonly string[] = ["QUEUE_AWAY", "DRAINING", "UNKNOWN_DEMAND"];
+/** A call that has timed out is not cancelled, so those at a full queue can reach its limit. */
+const transientCodes = ["QUEUE_AWAY", "DRAINING", "UNKNOWN_DEMAND", "TOO_MANY_WAITERS"];
 
 export class Client {
   readonly name: string;
