@@ -340,6 +340,7 @@ test("check passes on a working installation", async () => {
     "ok capability-scale.spillway.dev installed, and right for this version",
     ...[
       "pods",
+      "tiers",
       "configmaps",
       "secrets",
       "scale",
@@ -347,6 +348,7 @@ test("check passes on a working installation", async () => {
       "relief",
       "relay",
       "network",
+      "interim",
       "budgets",
       "deletions",
     ].map(

@@ -53,10 +53,11 @@ async function statusOf(namespace: string, plural: "demands" | "sessiontiers") {
 }
 
 /** A namespace with the Demand `jobs`, and its pods. */
-async function startProducers(namespace: string, names: readonly string[]) {
+async function startProducers(namespace: string, names: readonly string[], spec = {}) {
   await cluster.addNamespace(namespace);
   await cluster.admin.api.create(`/api/v1/namespaces/${namespace}/configmaps`, contractConfigMap());
   const manifest = demandManifest((it) => (it.metadata.name = "jobs"));
+  Object.assign(manifest.spec, spec);
   await cluster.admin.api.create(collection(namespace, "demands"), manifest);
   const started = await Promise.all(names.map((it) => startPod(namespace, it, { app: "web" })));
   await eventually(async () => (await statusOf(namespace, "demands")).term !== undefined, patient);
@@ -139,7 +140,8 @@ test(
       const ended = { status: { phase: "Succeeded" } };
       await cluster.admin.api.merge(`/api/v1/namespaces/job/pods/${pod.name}/status`, ended);
     };
-    const [finished] = await startProducers("job", ["job-0"]);
+    // An outcome would need interim pods, and this cluster has no node.
+    const [finished] = await startProducers("job", ["job-0"], { retention: { maxJobs: 0 } });
     if (finished === undefined) expect.fail("no pod");
     const id = await addReported(finished);
     // Only the report that the sidecar sends as it ends can say that nothing is left.
