@@ -370,7 +370,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
     checker: "silent-loss",
     firstSeed: 7,
     file: `${folder}roles/leading.ts`,
-    from: "jobs === 0 && ",
+    from: "jobs > 0 || ",
     to: "",
   },
   {
