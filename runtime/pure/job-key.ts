@@ -57,5 +57,5 @@ export function validateScheduleOptions(options: ScheduleOptions): string | unde
   if ((idempotencyKey ?? delayMs ?? runAtEpochMs ?? deadlineMs) !== undefined) {
     return "A schedule takes no delay, runAt, deadline or idempotencyKey. Leave them out.";
   }
-  return validateKey("cron", cron) ?? validateKey("timeZone", timeZone);
+  return validateKey("cron", cron.replaceAll("\t", " ")) ?? validateKey("timeZone", timeZone);
 }

@@ -346,6 +346,10 @@ def test_a_schedule_adds_a_run_at_each_of_its_times(environment: Environment) ->
         ("0 0 * * FRI#2", "01-01T00:00", "01-08T00:00"),
         ("0 0 * feb 5L", "01-01T00:00", "02-26T00:00"),
         ("@weekly", "01-01T00:00", "01-03T00:00"),
+        ("0 17 */1 * 1-5", "01-01T18:00", "01-04T17:00"),
+        ("5/20\t3 * * *", "01-01T03:25", "01-01T03:45"),
+        ("0 0 * * 1/2", "01-01T00:00", "01-04T00:00"),
+        ("0 0 * * 6-0", "01-02T00:00", "01-03T00:00"),
         ("30 2 * * *", "03-28T00:00", "03-28T03:00"),
         ("30 2 * * *", "10-31T02:30", "11-01T02:30"),
         ("*/30 2 * * *", "10-31T02:30", "10-31T02:00"),
@@ -358,7 +362,7 @@ def test_cron_times_are_those_of_the_reference(cron: str, after: str, expected: 
     assert f"{datetime.fromtimestamp(epoch_ms / 1000, zone):%m-%dT%H:%M}" == expected
 
 
-@pytest.mark.parametrize("cron", ["never", "0/15 * * * *", "* * * * * *", "0 0 16W * *"])
+@pytest.mark.parametrize("cron", ["never", "/15 * * * *", "* * * * * *", "0 0 16W * *"])
 def test_a_rule_that_is_invalid_or_cannot_be_imitated_is_refused(
     environment: Environment, cron: str
 ) -> None:

@@ -84,6 +84,39 @@ test("around a DST change, the next cron time is the same from any moment before
   await fc.assert(property, { numRuns: 200 });
 });
 
+test("no fixed time is lost or doubled at any change of the clocks in any zone", () => {
+  const start = Temporal.Instant.fromEpochMilliseconds(nowEpochMs);
+  const changes = Intl.supportedValuesOf("timeZone").flatMap((zone) => {
+    const first = start.toZonedDateTimeISO(zone).getTimeZoneTransition("next");
+    return [first ?? [], first?.getTimeZoneTransition("next") ?? []].flat();
+  });
+  const kinds = new Map(changes.map((it) => [it.toString({ timeZoneName: "never" }), it]));
+  expect(kinds.size).toBeGreaterThan(30);
+  for (const change of kinds.values()) {
+    for (let minutes = -150; minutes <= 150; minutes += 30) {
+      const wall = change.toPlainDateTime().add({ minutes });
+      const rule = { cron: `${wall.minute} ${wall.hour} * * *`, timeZone: change.timeZoneId };
+      const earlier = wall.toZonedDateTime(rule.timeZone, { disambiguation: "earlier" });
+      const { epochMilliseconds: expectedMs } = wall.equals(earlier) ? earlier : change;
+      const what = `${rule.cron} at ${change.toString()}`;
+      expect(nextCronEpochMs(rule, expectedMs - 36_000_000), what).toBe(expectedMs);
+      expect(nextCronEpochMs(rule, expectedMs), what).toBeGreaterThan(expectedMs + 72_000_000);
+    }
+  }
+});
+
+test.each([
+  ["0 17 */1 * 1-5", "0 17 * * 1-5"],
+  ["0 4 20 * */1", "0 4 20 * *"],
+  ["0/5 2/6 * * *", "*/5 2-23/6 * * *"],
+  ["0 0 * * 6-0", "0 0 * * 6,0"],
+  ["0 0 * * 0-0,fri-0", "0 0 * * 5,6,0"],
+  [" 17\t3 *\t\t* * ", "17 3 * * *"],
+])("%j means what %s means", (cron, plain) => {
+  expect(validateCronRule({ cron, timeZone: "UTC" }, nowEpochMs)).toBeUndefined();
+  expect(times(cron, "2027-01-01T02:45Z")).toEqual(times(plain, "2027-01-01T02:45Z"));
+});
+
 test("each example of the cron dialect in the docs first comes at the time shown", () => {
   const page = readFileSync(new URL("../../../docs/reference/jobs.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(/^\| `([^`]+)` \|.*\| (2027-[-\d]+) ([:\d]+) \|$/gm)];
@@ -95,8 +128,16 @@ test("each example of the cron dialect in the docs first comes at the time shown
 });
 
 test.each([
-  ["0/15 * * * *", "UTC", /^cron is /],
-  ["@every 5m", "UTC", /^cron is /],
+  ["/15 * * * *", "UTC", /^cron is .*a step needs/],
+  ["@every 5m", "UTC", /^cron is .*an interval.*"\*\/5 \* \* \* \*"/],
+  ["@minutely", "UTC", /^cron is .*"\* \* \* \* \*" for every minute/],
+  ["@reboot", "UTC", /^cron is .*the names are @hourly/],
+  ["CRON_TZ=America/Chicago 0 6 * * *", "UTC", /^cron is .*zone as timeZone/],
+  ["0 8 ? * 2-6 *", "UTC", /^cron is .*AWS.*1 is Sunday/],
+  ["0 8 1 * ? 2030", "UTC", /^cron is .*AWS/],
+  ["cron(0 8 ? * 2-6 *)", "UTC", /^cron is .*AWS/],
+  ["0 0 8 ? * 2-6", "UTC", /^cron is .*Quartz.*1 is Sunday/],
+  ["0 0 8 1 * ? *", "UTC", /^cron is .*Quartz/],
   ["61 * * * *", "UTC", /^cron is "61 \* \* \* \*": .*minute: 61\. Use five/],
   ["* * * * * *", "UTC", /^cron is .*6 fields/],
   ["0 9 * *", "UTC", /^cron is .*4 fields/],

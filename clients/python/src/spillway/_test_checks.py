@@ -18,7 +18,7 @@ _FORMS = {
     "batch": (r"[1-4]\.[-\w]+\.\d+\.[ -~]+", "the id of a batch"),
     "code": _KEY,
     "reason": _KEY,
-    "cron": _KEY,
+    "cron": (r"[^\x00-\x08\n-\x1f\x7f]{1,256}", _KEY[1]),
     "time_zone": _KEY,
 }
 _STATES = {

@@ -31,7 +31,9 @@ class Rule:
         self._cron, self._zone = cron, _zone_of(time_zone)
         fields = _NAMED.get(cron.strip().upper(), cron).upper().replace("?", "*").split()
         self._check(len(fields) == 5)
-        minutes, hours, days, months, weekdays = fields
+        minutes, hours = fields[:2]
+        days, months, weekdays = ("*" if it == "*/1" else it for it in fields[2:])
+        weekdays = re.sub(r"\b([1-6]|MON|TUE|WED|THU|FRI|SAT)-0\b", r"\1-7", weekdays)
         self._follows_clock = re.search("[*/]", minutes + hours) is not None
         self._needs_both_days = "*" in (days, weekdays) or weekdays.startswith("+")
         self._minutes, self._hours = self._values(minutes, 0, 59), self._values(hours, 0, 23)
@@ -77,9 +79,11 @@ class Rule:
             field = re.sub(rf"\b{name}\b", str(number), field)
         values: set[int] = set()
         for part in field.replace("*", f"{least}-{most}").split(","):
-            found = re.findall(r"^(\d+)(?:-(\d+)(?:/(\d+))?)?$", part, re.ASCII)
+            found = re.findall(r"^(\d+)(?:-(\d+))?(?:/(\d+))?$", part, re.ASCII)
             self._check(bool(found))
             first, last, step = found[0]
+            if step and not last:
+                last = max(int(first), 6) if names == _WEEKDAYS else most
             first, last, step = int(first), int(last or first), int(step or 1)
             self._check(least <= first <= last <= most and 1 <= step <= most - least + 1)
             values.update(range(first, last + 1, step))
