@@ -364,22 +364,26 @@ schedules.scenario(
 );
 
 schedules.scenario(
-  "from SQL an invalid rule makes a schedule dead, and a valid add starts it again",
+  "from SQL only an invalid add is dead, and the schedule of its key goes on",
   inSql,
   async (queue) => {
-    await queue.reaches(await queue.addInSql({}, { ...rare, cron: "never" }), "dead");
+    await queue.reaches(await queue.addInSql({}, { ...minutely, cron: "never" }), "dead");
+    const id = await addSchedule(queue, { name: "run" }, minutely);
     for (const rule of invalidRules) {
-      const id = await addSchedule(queue, {}, rare);
-      await queue.addInSql({}, { ...rare, ...rule });
-      expect(await queue.result(id)).toEqual({ system: "INVALID_PAYLOAD" });
-      const schedule = { ...rule, next: undefined };
-      expect(await queue.lookup(id)).toMatchObject({ state: "dead", schedule });
+      const typo = await queue.addInSql({ name: "typo" }, { ...minutely, ...rule });
+      expect(await queue.result(typo)).toEqual({ system: "INVALID_PAYLOAD" });
+      expect(await queue.lookup(typo)).toMatchObject({ state: "dead", schedule: rule });
+      expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });
     }
-    await queue.addInSql({ name: "run" }, minutely);
     await passMinute(queue);
     expect(queue.started).toEqual(["run"]);
   },
 );
+
+schedules.scenario("the fields of an expression may be separated by tabs", async (queue) => {
+  const id = await addSchedule(queue, {}, { ...rare, cron: rare.cron.replaceAll(" ", "\t") });
+  expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });
+});
 
 schedules.scenario(
   "a schedule counts against maxJobs in memory, but its runs are never refused",

@@ -1,4 +1,5 @@
 /** Adds a job through the program's own connection to PostgreSQL. It depends on no driver. */
+import { validateCronRule } from "../../../sidecar/work/shared-with-clients.ts";
 import { checkOptions } from "../option-types.ts";
 import { JobError, type Refusal } from "./job-error.ts";
 import { jobOptionTypes, validateAdd, type JobOptions } from "./job-options.ts";
@@ -51,6 +52,11 @@ export function checkSqlAdd(client: SqlClient, json: string, options: JobOptions
   }
   const refusal = validateAdd(Buffer.from(json), options);
   if (refusal !== undefined) throw new JobError(refusal);
+  const { cron, timeZone = "UTC" } = options;
+  const wrong = cron === undefined ? undefined : validateCronRule({ cron, timeZone }, Date.now());
+  if (wrong === undefined) return;
+  const message = `${wrong.field} ${wrong.problem}. ${wrong.remedy}`;
+  throw new JobError({ code: "INVALID_ARGUMENT", message });
 }
 
 /**

@@ -16,7 +16,8 @@
  *   delay postpone it by at most ten times that delay, counted from the first. If the delays keep
  *   changing, the limit is ten times the longest. Using the shortest would start a postponed job
  *   too early.
- * - **Schedules.** A schedule has the key of its runs, but a list of its own, in which it is alone.
+ * - **Schedules.** A schedule has the key of its runs, but a list of its own. Only an invalid
+ *   add from SQL joins it there, and ends at once.
  */
 import { checkpointBytes, type Debounce, isSchedule, type Job } from "../core/job.ts";
 import { type KeyScope, KeysByTenantAndKind } from "./scoped-keys.ts";

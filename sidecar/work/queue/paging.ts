@@ -1,6 +1,6 @@
 /** Moves jobs between PostgreSQL and the queue in memory. ../window/window.ts explains it. */
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
-import { Job, type KnownJob } from "../core/job.ts";
+import { isSchedule, Job, type KnownJob } from "../core/job.ts";
 import type { ReadyCounts } from "../jobs/tenants/limiter.ts";
 import type { RestoredRecord } from "../jobs/state-records.ts";
 import { startAfter } from "../jobs/unique-keys.ts";
@@ -87,16 +87,19 @@ export class Paging {
 
   /** @returns the sequence of the job that has taken the add, or undefined if none may. */
   merge(given: UnmergedAdd, nowMs: number): number | undefined {
+    const { scheduling } = this.#state;
     const { uniqueKeys } = this.#state.store.ready;
     const add = jobFromRecord(given.record, 0, given.recordedAtMs);
     if (given.keepsExisting) return uniqueKeys.last(add)?.sequence;
     const job = uniqueKeys.replaceable(add);
     if (job === undefined || job.sequence === given.runningSequence) return undefined;
+    // An invalid add becomes a dead job of its own, so that a typo ends no working schedule.
+    if (isSchedule(job) && (given.problem || !scheduling.acceptsRule(job, add))) return undefined;
     const { debounce, readyAtMs } = startAfter(timesOf(add, given), job);
     const { request, contractTag, options, deadlineAtMs, lifetimeMs } = add;
     const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
     const times = { addedAtMs: given.recordedAtMs, readyAtMs };
-    this.#state.scheduling.replace(job, replacement, times, nowMs);
+    scheduling.replace(job, replacement, times, nowMs);
     if (job.outcome === undefined) this.#reviewWaiting(job, given.problem, nowMs);
     return job.sequence;
   }

@@ -114,7 +114,7 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     ]);
   });
 
-  test("of TypeScript refuses what has no transaction, an unknown Demand and a missing schema", async () => {
+  test("of TypeScript refuses no transaction, an invalid rule, an unknown Demand and a missing schema", async () => {
     const pool = server.poolOf("shop");
     const other = await server.poolOf().connect();
     const client = await pool.connect();
@@ -128,11 +128,12 @@ skipUnless(hasPostgres(), needsPostgres)("an add in a transaction", () => {
     const codes = [
       mails.addInTransaction(pool, {}),
       mails.addInTransaction(client, "half of 😀".slice(0, -1)),
+      mails.addInTransaction(client, {}, { uniqueKey: "report", cron: "60 9 * * 1" }),
       new Demand("letters").addInTransaction(client, {}),
       mails.addInTransaction(other, {}),
     ].map((added) => added.catch(({ code }) => code));
     expect((await Promise.all(codes)).join()).toBe(
-      "INVALID_OPTION,INVALID_PAYLOAD,UNKNOWN_DEMAND,NOT_CONFIGURED",
+      "INVALID_OPTION,INVALID_PAYLOAD,INVALID_ARGUMENT,UNKNOWN_DEMAND,NOT_CONFIGURED",
     );
     expect(await takeRows()).toEqual([]);
   });

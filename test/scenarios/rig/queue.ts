@@ -90,10 +90,12 @@ export class Queue {
 
   /** Adds through `spillway.add`, and commits. It needs the feature `sql`. */
   addInSql(task: Task = {}, options: JobOptions = {}): Promise<string> {
+    // The client would refuse an invalid rule, and SQL does not. The rule is the last two values.
+    const { cron = null, timeZone = null, ...others } = options;
     const query = async (text: string, values: unknown[]) => ({
-      rows: await this.sql(text, ...values),
+      rows: await this.sql(text, ...values.slice(0, -2), cron, timeZone),
     });
-    return this.#fixture.driver.call("addInTransaction", { query }, task, options);
+    return this.#fixture.driver.call("addInTransaction", { query }, task, others);
   }
 
   /** Waits for the end of a job. */
