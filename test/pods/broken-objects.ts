@@ -176,12 +176,13 @@ export const firstObjects: readonly object[] = [
   capability("targetless", { scale: { ...scale, targetRef: { ...targetRef, name: "nowhere" } } }),
   deployment,
   ...both("first-scaler", { selector: podsOf("unplaced") }, { scale }),
-  tier("too-large", podsOf("asks"), 100_000),
-  tier("grown", podsOf("asks"), 30_000),
+  tier("too-large", podsOf("asks"), 100_000, { perPod: true }),
+  tier("grown", podsOf("asks"), 30_000, { perPod: true }),
   tier(
     "apart",
     { matchExpressions: [{ key: "app", operator: "In", values: ["asks", "works"] }] },
     100,
+    { perPod: true },
   ),
   // Nobody listens there.
   tier("valkey-away", podsOf("works"), 100, {
@@ -214,7 +215,7 @@ export function placedObjects(near: string, far: string): readonly object[] {
 
 /** What follows once the first ones are in force. */
 export const secondObjects: readonly object[] = [
-  tier("grown", podsOf("asks"), 31_000),
+  tier("grown", podsOf("asks"), 31_000, { perPod: true }),
   // The older Capability scales the target.
   capability("second-scaler", { scale }),
   capability("walled"),
