@@ -129,7 +129,11 @@ export function podTemplate(role: PodRole, installation: InjectionSettings): Jso
     },
     spec: {
       automountServiceAccountToken: false,
-      ...(graceSeconds !== undefined && { terminationGracePeriodSeconds: graceSeconds }),
+      // Process 1 ignores a SIGTERM that comes before its handler, and would use all of that time.
+      ...(graceSeconds !== undefined && {
+        terminationGracePeriodSeconds: graceSeconds,
+        shareProcessNamespace: true,
+      }),
       containers: [container],
       volumes,
       // A new disk belongs to root.

@@ -99,6 +99,7 @@ describe("interim pods", () => {
     const { replicas, template } = interim().spec;
     expect(replicas).toBe(2);
     expect(template.spec).toMatchObject({ ...followed, terminationGracePeriodSeconds: 600 });
+    expect(template.spec.shareProcessNamespace, "an early SIGTERM must end it").toBe(true);
     expect(template.spec.priorityClassName).toBeUndefined();
     expect(template.spec.containers[0].resources).toMatchObject({
       requests: { cpu: "150m" },
