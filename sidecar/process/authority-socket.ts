@@ -49,7 +49,10 @@ export class AuthoritySocket implements AuthorityLink {
       this.#unsent.set(demand, status);
       return;
     }
-    this.#socket.write(`${toJsonString(QueueStatusSchema, statusToMessage(demand, status))}\n`);
+    // Only interim pods depend on the state, and `up` starts none. It refuses unknown fields.
+    const { hasState: _hasState, ...report } = status.report;
+    const message = statusToMessage(demand, { ...status, report });
+    this.#socket.write(`${toJsonString(QueueStatusSchema, message)}\n`);
   }
 
   watch(demand: string, listener: (notice: TermNotice) => void): () => void {
