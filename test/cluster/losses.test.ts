@@ -140,8 +140,8 @@ test(
       const ended = { status: { phase: "Succeeded" } };
       await cluster.admin.api.merge(`/api/v1/namespaces/job/pods/${pod.name}/status`, ended);
     };
-    // An outcome would need interim pods, and this cluster has no node.
-    const [finished] = await startProducers("job", ["job-0"], { retention: { maxJobs: 0 } });
+    // An outcome that stays would need interim pods, and this cluster has no node.
+    const [finished] = await startProducers("job", ["job-0"], { retention: { maxAge: "1s" } });
     if (finished === undefined) expect.fail("no pod");
     const id = await addReported(finished);
     // Only the report that the sidecar sends as it ends can say that nothing is left.
