@@ -111,8 +111,8 @@ export const postgresBreaks: readonly SourceBreak[] = [
     name: "a-change-skips-a-time-that-is-near",
     checker: "every-time",
     file: "sidecar/work/queue/scheduling.ts",
-    from: "const epochMs = this.#nextTime(job, addedEpochMs);",
-    to: "const epochMs = this.#nextTime(job, addedEpochMs + 2_000);",
+    from: "this.#nextTime(job, addedEpochMs)",
+    to: "this.#nextTime(job, addedEpochMs + 2_000)",
   },
   {
     name: "a-late-change-forgets-the-last-run",
