@@ -34,7 +34,9 @@ const demand = new Demand({ request: Text, response: Text });
 demand.announce();
 await demand.close();`);
   expect(sources).toContain("clients/typescript/work/demand.ts");
-  const notNeeded = /^sidecar\/(node|peers)\/|^node_modules\/|^file:.*(webtransport|koffi|lmdb)/;
+  // `addInTransaction` checks a schedule. To load its parser then would let a commit overtake it.
+  const notNeeded =
+    /^sidecar\/(node|peers)\/|^node_modules\/(?!croner\/)|^file:.*(webtransport|koffi|lmdb)/;
   expect(sources.filter((path) => notNeeded.test(path))).toEqual([]);
 });
 
