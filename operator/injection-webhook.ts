@@ -19,7 +19,7 @@ export interface InjectionWebhookComponents {
   readonly log: Logger;
 }
 
-/** What a candidate of the election knows about evictions. */
+/** The inputs of an operator replica for reviewing evictions. */
 export interface EvictionSource {
   readonly authority: Pick<CertificateAuthority, "bundlePem" | "evictionPath">;
   /** The control address of the leader, if that is another replica. */

@@ -380,6 +380,11 @@ schedules.scenario(
   },
 );
 
+schedules.scenario("SQL takes an expression with tabs too", inSql, async (queue) => {
+  const cron = rare.cron.replaceAll(" ", "\t");
+  await queue.reaches(await queue.addInSql({}, { ...rare, cron }), "delayed");
+});
+
 schedules.scenario("the fields of an expression may be separated by tabs", async (queue) => {
   const id = await addSchedule(queue, {}, { ...rare, cron: rare.cron.replaceAll(" ", "\t") });
   expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });

@@ -44,7 +44,7 @@ export interface Dependencies extends SidecarComponents {
   readonly changesSelector?: boolean;
   /** Other Demands keep a pod that has left alive for this long. @default 0 */
   readonly lingerMs?: number;
-  /** What happens when no pod of the application stays. @default the queue ends */
+  /** Whether interim pods start once no pod of the application stays. @default false */
   readonly startsInterimPods?: boolean;
   /** The file of `spillway up`. */
   readonly saved?: SavedQueue | undefined;

@@ -49,7 +49,7 @@ export class StoppedDemand extends SimDemand {
     return all.filter((it) => it.isInterim === isInterim);
   }
 
-  /** What the operator and the Deployment do. */
+  /** Simulates the operator and the Deployment of interim pods. */
   #runInterimPods(): void {
     const { random, world } = this.dependencies;
     world.after(pollMs, () => this.#runInterimPods());
