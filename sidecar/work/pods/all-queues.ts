@@ -100,16 +100,20 @@ export async function passOn(
   return isSent && (await send([], true)).ok;
 }
 
-/** Takes from a restored queue the pauses and settings that calls have removed at the other one. */
+/**
+ * Takes from a restored queue the pauses and settings that calls have removed at the other one.
+ * @returns whether that one has answered every call.
+ */
 export async function repeatResumes(
   { from, to }: { readonly from: NodeId; readonly to: NodeId },
   at: CallAt,
-): Promise<void> {
+): Promise<boolean> {
   const report = await at(from, { case: "describe", value: true });
-  if (report.ok && !report.value.pauses?.some(({ by }) => by === "call")) {
+  if (!report.ok) return false;
+  if (!report.value.pauses?.some(({ by }) => by === "call")) {
     await at(to, { case: "setPaused", value: false });
   }
-  await forManagedTenants(to, at, async ({ name, pause }) => {
+  return forManagedTenants(to, at, async ({ name, pause }) => {
     const page = await at(from, {
       case: "readTenants",
       value: create(ReadTenantsSchema, { name }),

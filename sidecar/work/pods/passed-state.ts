@@ -72,6 +72,12 @@ export class PassedState {
     for (const queue of younger) if (!given.has(queueKey(queue))) void this.#give(queue);
   }
 
+  /** Tries again after a delay, for as long as the queue is open. */
+  async repeatUntilDone(attempt: () => Promise<boolean>): Promise<void> {
+    if ((await attempt()) || this.#isClosed) return;
+    this.#after(retryDelayMs, () => void this.repeatUntilDone(attempt));
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const cancel of this.#cancels) cancel();

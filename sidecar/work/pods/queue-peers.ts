@@ -178,8 +178,10 @@ export class QueuePeers {
   async #catchUp(host: DemandHost): Promise<void> {
     const { self, clock } = this.#components;
     await catchUp(host, clock.nowMs());
-    const from = host.ownStore?.witness;
-    if (from !== undefined) await repeatResumes({ from, to: self.nodeId }, this.calls.at(host));
+    await this.#stateOf(host)?.repeatUntilDone(async () => {
+      const from = host.ownStore?.witness;
+      return from === undefined || repeatResumes({ from, to: self.nodeId }, this.calls.at(host));
+    });
   }
 
   #noteLeaving(demand: string, staying: readonly OtherPod[]): void {

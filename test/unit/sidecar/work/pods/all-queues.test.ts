@@ -509,6 +509,27 @@ describe("a restored queue", () => {
     expect(queueOf(restored).report(0).pauses).toBeUndefined();
   });
 
+  test("asks again for the resumes if the other queue has not answered", async () => {
+    const nodes = new Nodes();
+    const other = await nodes.start("web-0");
+    const restart = await stopPaused(nodes, other);
+    await nodes.change(other, "ann", { case: "resume", value: true });
+    const { demands } = other.node;
+    const execute = demands.execute.bind(demands);
+    const failing = vi
+      .spyOn(demands, "execute")
+      .mockImplementation(async (host, call) =>
+        call.case === "readTenants" && call.value.name === "ann"
+          ? { ok: false, refusal: { code: "INTERNAL", detail: "It has failed." } }
+          : execute(host, call),
+      );
+    const restored = await restart(other);
+    expect(tenantAt(restored, "ann")?.pause).toBeDefined();
+    failing.mockRestore();
+    await nodes.cluster.time.elapse(5_000);
+    expect(tenantAt(restored, "ann")?.pause).toBeUndefined();
+  });
+
   test("keeps its pauses beside a queue that has begun after its stop", async () => {
     const nodes = new Nodes();
     const restart = await stopPaused(nodes);
