@@ -48,6 +48,14 @@ async function tryApply(manifest: object, namespace = "plain"): Promise<Said> {
   return await injecting.cluster.admin.tryKubectl(args, manifest);
 }
 
+/** The same for a policy that `InjectingCluster.start` has not waited for. */
+function firstWord(manifest: object): Promise<Said> {
+  return eventually(async () => {
+    const said = await tryApply(manifest);
+    return said.stderr !== "" && said;
+  }, inForce);
+}
+
 describe("a pod created by a controller", () => {
   test.each(["plain", "labelled"])(
     "is admitted with an annotation of a later version, in namespace %s",
@@ -70,7 +78,7 @@ describe("a pod created by a controller", () => {
       { apiVersion: "apps/v1", kind: "ReplicaSet", name: "later", uid: "1", controller: true },
     ];
     const pod = plainPod({}, { ...newerMark, ownerReferences });
-    const { code, stderr } = await tryApply(pod as object);
+    const { code, stderr } = await firstWord(pod as object);
     expect(code).toBe(0);
     expect(stderr).toContain("annotation spillway.dev/newer is not known");
     expect((await tryApply(plainPod({}, newerMark) as object)).code).toBe(1);
@@ -93,7 +101,7 @@ describe("a misplaced or invalid spillway.dev label or annotation", () => {
   const shm = { "spillway.dev/shm-size": "1Gi" };
 
   test("on a workload instead of its template is refused with the right location", async () => {
-    const { code, stderr } = await tryApply(deployment("web", { annotations: shm }));
+    const { code, stderr } = await firstWord(deployment("web", { annotations: shm }));
     expect(code).toBe(1);
     expect(stderr).toContain(
       "denied request: spillway.dev/shm-size stands on the workload itself, where nothing reads it. " +
