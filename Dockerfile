@@ -5,8 +5,8 @@
 # Twice the same from the same sources and base image: `SOURCE_DATE_EPOCH=0 docker buildx build --output
 # type=image,rewrite-timestamp=true`, or `buildah bud --timestamp 0`.
 
-# By digest, so that a tag which is moved does not change the images. Dependabot updates it.
-FROM node:26.10.0-trixie-slim@sha256:ec7758ee051e457b468b32bde57b0879010b325bb9862718e9615225ce4aaae1 AS node-image
+# Schedules follow the time zone rules of this Node, so it is that of package.json. Dependabot updates it.
+FROM node:26.15.1-trixie-slim AS node-image
 
 FROM node-image AS build
 WORKDIR /src

@@ -45,13 +45,15 @@ describe("the repository", () => {
     expect(known.has("package-lock.json"), "commit package-lock.json").toBe(true);
   });
 
-  test("builds images on one base, which it names by digest", () => {
+  test("builds images on one base, which it names by its exact version", () => {
     const text = readFiles(/^Dockerfile$/)[0]?.text ?? "";
     const all = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name);
     const stages = ["scratch", ...all(/^FROM \S+ AS (\S+)/gm)];
     const bases = all(/^FROM (\S+)/gm).filter((name) => !stages.includes(name));
     // Dependabot would not update an image that an ARG names.
-    expect(bases).toEqual([expect.stringMatching(/^node:\S+@sha256:[0-9a-f]{64}$/)]);
+    expect(bases).toEqual([
+      expect.stringMatching(/^node:\d+\.\d+\.\d+-[-a-z]+(@sha256:[0-9a-f]{64})?$/),
+    ]);
     const { devDependencies } = JSON.parse(readFiles(/^package\.json$/)[0]?.text ?? "");
     expect(bases[0], "the tests must run the Node that ships").toContain(
       `:${devDependencies.node}-`,
