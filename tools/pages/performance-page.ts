@@ -15,6 +15,10 @@ const questions: Readonly<Record<string, string>> = {
     "Jobs and sessions over a network, with 100 Demands, and with large jobs. Express runs in eight pods, and each request goes to a random one. **+1 ms** is a round trip that is added to all TCP, and the rows **an echo** show what it really took. All processes share the machine, with their default settings. Spillway has the SDK, real sidecars, TLS and replicas. Redis has neither TLS nor a replica.",
   tenants:
     "How long the jobs of 1,000 small tenants wait for one of 8 slots, alone and beside a flood. A wait counts as at most 2 s. Beside jobs that hang, Spillway has `maxRunning.perTenant: 6`. BullMQ and pg-boss get each job's place within its tenant as its priority, and pg-boss always limits a tenant to 6 slots.",
+  managed:
+    "Adds and drains of plain jobs beside 10,000 tenants that have settings, or a pause and a job. The goal is 0.9 of each rate.",
+  crowds:
+    "How long one tenant's jobs wait beside 10,000 other tenants that are paused, at their rate, or whose schedules are all due in the same minute.",
   listener:
     "Express with connect-redis in eight pods, on the Redis listener and on Redis. connect-redis renews the TTL in every request, and Spillway stores each renewal in its replicas before it replies. Redis has no replica.",
   queue:
@@ -56,6 +60,8 @@ const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
 /** The reports that are parts of another benchmark. */
 const commands: Readonly<Record<string, string>> = {
   tenants: "workloads tenants",
+  managed: "workloads managed",
+  crowds: "workloads crowds",
   listener: "workloads listener",
   saving: "workloads saving",
   before: "workloads before",
@@ -65,6 +71,7 @@ const commands: Readonly<Record<string, string>> = {
 
 /** The headings that are not the benchmark's name. */
 const titles: Readonly<Record<string, string>> = {
+  managed: "Managed tenants",
   listener: "Renewals",
   work: "Failover",
   before: "Beside the last release",

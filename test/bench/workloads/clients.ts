@@ -20,7 +20,7 @@ export interface Job {
 
 export type AddOptions = Pick<
   Sdk.JobOptions,
-  "tenant" | "priority" | "uniqueKey" | "idempotencyKey" | "maxAttempts"
+  "tenant" | "priority" | "uniqueKey" | "idempotencyKey" | "maxAttempts" | "cron" | "timeZone"
 > & { readonly runAt?: Date };
 
 export interface ClientSetup {

@@ -14,6 +14,7 @@ import { nextMessage } from "../children.ts";
 import { benchOf } from "../parts.ts";
 import type { BenchRun, BenchSize } from "../report.ts";
 import { before } from "./before.ts";
+import { crowds } from "./crowds.ts";
 import { endurance } from "./endurance.ts";
 import { express, listener } from "./express.ts";
 import { sizes, slots } from "./jobs.ts";
@@ -47,6 +48,7 @@ if (import.meta.main) {
       listener,
       tenants,
       managed,
+      crowds,
       before,
       saving,
       endurance: endurance({ hasKeys: false }),

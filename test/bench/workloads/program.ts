@@ -121,16 +121,48 @@ const commands = {
     await client.add(queue, [jobOf(128), ...others], (index) => ({ tenant: `m-${2 * index}` }));
   },
 
+  /** Gives each tenant a job that its pause or its rate holds back. */
+  async hold({ tenants, isPaused }: { tenants: number; isPaused: boolean }): Promise<void> {
+    const [queue = ""] = setup.queues;
+    const all = Array.from({ length: tenants }, (_, index) =>
+      client.tenant?.(queue, `tenant-${index}`),
+    );
+    const rateLimit = { perSecond: 0.001, burst: 1 };
+    await Promise.all(
+      all.map(async (it) => (isPaused ? it?.pause() : it?.configure({ rateLimit }))),
+    );
+    await commands.fill({ count: (isPaused ? 1 : 2) * tenants, sizeBytes: 128, tenants });
+  },
+
+  /** Gives each tenant a schedule, in one of a few zones. */
+  async schedule({ tenants, cron }: { tenants: number; cron: string }): Promise<void> {
+    const zones = ["UTC", "Europe/Berlin", "America/New_York", "Asia/Tokyo"];
+    const others = Array<Job>(tenants - 1).fill(jobOf(128));
+    await client.add(setup.queues[0] ?? "", [jobOf(128), ...others], (index) => ({
+      tenant: `tenant-${index}`,
+      uniqueKey: "report",
+      cron,
+      timeZone: zones[index % zones.length] ?? "UTC",
+    }));
+  },
+
   /** Starts a worker that stays, and notes how long its jobs have waited. */
   async work({ slots }: { slots: number }): Promise<void> {
-    await client.work(slots, async ({ addedAtMs = NaN }) => void waitsMs.push(nowMs() - addedAtMs));
+    await client.work(slots, async ({ addedAtMs }) => {
+      if (addedAtMs !== undefined) waitsMs.push(nowMs() - addedAtMs);
+    });
   },
 
   /** Adds single jobs to the first `queues` queues in turn. @returns the time of each add. */
-  trickle({ queues, ...rate }: Rate & { queues: number }): Promise<number[]> {
+  trickle({
+    queues,
+    tenant,
+    ...rate
+  }: Rate & { queues: number; tenant?: string }): Promise<number[]> {
     const job = jobOf(100);
+    const optionsOf = tenant === undefined ? undefined : () => ({ tenant });
     return atRate(rate, (index) =>
-      client.add(setup.queues[index % queues] ?? "", [{ ...job, addedAtMs: nowMs() }]),
+      client.add(setup.queues[index % queues] ?? "", [{ ...job, addedAtMs: nowMs() }], optionsOf),
     );
   },
 

@@ -28,6 +28,8 @@ const producerCommands = [
   "addSmall",
   "clear",
   "manage",
+  "hold",
+  "schedule",
   "commitAtRate",
   "commitToOthers",
 ];
