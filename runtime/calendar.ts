@@ -4,14 +4,7 @@
  * expression with `*` or a step in its minute or hour follows the clock through both changes.
  */
 import { Cron, CronPattern } from "croner";
-
-/** When something happens. */
-export interface CronRule {
-  /** Five fields (minute, hour, day of month, month, day of week), or a name such as `@daily`. */
-  readonly cron: string;
-  /** An IANA name, such as `Europe/Berlin` or `UTC`. */
-  readonly timeZone: string;
-}
+import { type CronRefusal, type CronRule, unknownZone, zonedTime } from "./pure/cron-rule.ts";
 
 /** @returns the first time after this one, or Infinity if there is none or the rule is invalid. */
 export function nextCronEpochMs(rule: CronRule, afterEpochMs: number): number {
@@ -22,21 +15,10 @@ export function nextCronEpochMs(rule: CronRule, afterEpochMs: number): number {
   }
 }
 
-/** Why a rule is refused. `problem` is a clause that follows the field's name. */
-export interface CronRefusal {
-  readonly field: keyof CronRule;
-  readonly problem: string;
-  readonly remedy: string;
-}
-
-/** @returns undefined if the rule is valid. */
+/** @returns undefined if its times can be computed. A new schedule must also pass `ambiguityOf`. */
 export function validateCronRule(rule: CronRule, nowEpochMs: number): CronRefusal | undefined {
   if (nextCronEpochMs({ ...rule, cron: "@daily" }, nowEpochMs) === Infinity) {
-    return {
-      field: "timeZone",
-      problem: `is ${JSON.stringify(rule.timeZone)}, which is not a time zone`,
-      remedy: "Use an IANA name, such as Europe/Berlin or UTC.",
-    };
+    return unknownZone(rule.timeZone);
   }
   const [, foreign, remedy = fiveFields] = foreignForms.find(([it]) => it.test(rule.cron)) ?? [];
   const problem = foreign ?? cronProblem(rule, nowEpochMs);
@@ -142,13 +124,4 @@ function skippedRun(
     if (next !== null && next.getTime() < changeEpochMs + skippedMs) return changeEpochMs;
   }
   return undefined;
-}
-
-/** @returns null for a name that ICU has, but IANA lacks. */
-function zonedTime(epochMs: number, timeZone: string): Temporal.ZonedDateTime | null {
-  try {
-    return Temporal.Instant.fromEpochMilliseconds(Math.floor(epochMs)).toZonedDateTimeISO(timeZone);
-  } catch {
-    return null;
-  }
 }

@@ -6,13 +6,17 @@
  * by `cli/up`, `cli/cluster` and `cli`.
  */
 export { jobStates } from "../../sidecar/work/core/job.ts";
-export { type EndResult, endSessions } from "./end-sessions.ts";
+export { type EndResult, endSessions } from "./sessions/end-sessions.ts";
 export { type ExplainResult, explainJob } from "./explain-job.ts";
-export { type ExplainedSession, explainSession } from "./explain-session.ts";
+export { type ExplainedSession, explainSession } from "./sessions/explain-session.ts";
 export { type ExplainedProgress, lookAtBatch } from "./explain-steps.ts";
 export { InspectError, type InspectErrorCode } from "./inspect-error.ts";
-export { listSessions, type SessionsResult, type SessionsRequest } from "./list-sessions.ts";
-export { fetchIndexes, searchSessions } from "./search-sessions.ts";
+export {
+  listSessions,
+  type SessionsResult,
+  type SessionsRequest,
+} from "./sessions/list-sessions.ts";
+export { fetchIndexes, searchSessions } from "./sessions/search-sessions.ts";
 export {
   type OpsResult,
   type OpsRequest,

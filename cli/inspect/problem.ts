@@ -24,6 +24,10 @@ export const problemCodes = [
   "KEYS_NEARLY_FULL",
   /** Schedules add no runs, because SQL has given them an invalid request, expression or zone. */
   "SCHEDULES_DEAD",
+  /** Stored schedules have an expression or a zone with several readings. They go on as before. */
+  "SCHEDULES_AMBIGUOUS",
+  /** Runs of a schedule wait for the jobs of a paused tenant. Later runs pass them. */
+  "RUNS_WAIT_FOR_TENANT",
   /** Unfinished jobs were lost in the last hour. */
   "JOBS_LOST",
   /** A Demand was removed, or its selector changed, before all jobs had ended. */
@@ -152,3 +156,6 @@ export function codeOfLoss({ cause }: Pick<JobLoss, "cause">): ProblemCode {
 export function sentence(text: string): string {
   return text.endsWith(".") ? text : `${text}.`;
 }
+
+/** Names and job ids come from sidecars. Only safe ones go into a command that users paste. */
+export const shellSafe = /^\w[-\w.]{0,255}$/;

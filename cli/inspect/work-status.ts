@@ -2,7 +2,8 @@
 import type { CapabilityReport } from "../../sidecar/reports/capability-report.ts";
 import { type DemandReport, unfinishedJobsOf } from "../../sidecar/reports/demand-report.ts";
 import { validateKind } from "../../runtime/pure/job-key.ts";
-import { type Problem, problem } from "./problem.ts";
+import { type Problem, problem, shellSafe } from "./problem.ts";
+import { scheduleProblems } from "./schedule-status.ts";
 import {
   auditProblems,
   databaseProblems,
@@ -338,9 +339,6 @@ function isSameRoute(left: Route, right: Route): boolean {
   return left.request === right.request && left.response === right.response;
 }
 
-/** Names and job ids come from sidecars. Only safe ones go into a command that users paste. */
-const shellSafe = /^\w[-\w.]{0,255}$/;
-
 /** Jobs and a free worker may wait for each other this long, as during a failover. */
 const stallSeconds = 60;
 
@@ -478,15 +476,6 @@ export function roomProblems({ name, keyRoom, deadRoom }: DemandReport, target: 
     problems.push(problem("DEAD_JOBS_FILL_QUEUE", shellSafe.test(name) ? text + commands : text));
   }
   return problems;
-}
-
-function scheduleProblems({ name, deadSchedules }: DemandReport, target: string): Problem[] {
-  if (!deadSchedules) return [];
-  const text = `The Demand ${name} has dead schedules, which add no runs: ${deadSchedules}`;
-  const commands =
-    `. spillway jobs ${target} ${name} --schedules --state dead lists them. Add each again with ` +
-    "a valid request, expression and zone, or discard it";
-  return [problem("SCHEDULES_DEAD", shellSafe.test(name) ? text + commands : text)];
 }
 
 /**

@@ -2,7 +2,15 @@
 import { z } from "zod";
 import { kindForm } from "../../runtime/pure/job-key.ts";
 import { countOrPercentage } from "../schema/count-or-percentage.ts";
-import { celRule, hasUniqueNames, refusedWith, sameNames, uniqueNames } from "../schema/rule.ts";
+import { dayFields, shortZones } from "../../runtime/pure/cron-rule.ts";
+import {
+  type CelRule,
+  celRule,
+  hasUniqueNames,
+  refusedWith,
+  sameNames,
+  uniqueNames,
+} from "../schema/rule.ts";
 import { formattedField, type StringFormat } from "../schema/string-format.ts";
 
 const maxCount = 1_000_000;
@@ -64,8 +72,34 @@ export const kindFormat: StringFormat = {
   maxLength: kindForm.maxLength,
 };
 
-const text = (maxLength: number, description: string) =>
-  z.string().min(1).max(maxLength).meta({ description });
+const text = (maxLength: number, description: string, rule?: CelRule) =>
+  z
+    .string()
+    .min(1)
+    .max(maxLength)
+    .meta({ description, ...(rule && { "x-kubernetes-validations": [rule] }) });
+
+/**
+ * These two rules have no refinement, because a stored Demand that breaks one must go on. The API
+ * server spares an unchanged list, and `spillway up` asks `ambiguityOf`.
+ */
+const oneReading = celRule(
+  `!self.matches(r'${dayFields.hasStarredStep.source}') || self.matches(r'${dayFields.hasOneReading.source}')`,
+  {
+    problem:
+      "has a step after * in one day field, and restricts the other. Kubernetes fires that on the " +
+      "days that match either, and Debian's cron only on those that match both",
+    remedy: "Write a range such as 1-31/2 for either, and put + before the weekdays for both.",
+  },
+);
+
+const ianaName = celRule(
+  `!self.matches('(?i)^([a-z]{3}|SystemV/.*)$') || self.matches('(?i)^(${shortZones})$')`,
+  {
+    problem: "is an abbreviation, which may mean another country than you think",
+    remedy: "Use an IANA name, such as Europe/London for BST, or America/Los_Angeles for PST.",
+  },
+);
 
 const schedule = z
   .strictObject({
@@ -73,8 +107,11 @@ const schedule = z
     cron: text(
       128,
       "Five fields (minute, hour, day of month, month, day of week) such as `30 2 * * *`, or a name such as `@daily`.",
+      oneReading,
     ),
-    timeZone: text(64, "The time zone of `cron`, such as `Europe/Berlin`.").default("UTC"),
+    timeZone: text(64, "The time zone of `cron`, such as `Europe/Berlin`.", ianaName).default(
+      "UTC",
+    ),
     request: text(
       2_048,
       "The request of each job, as a string of JSON that fits the contract.",

@@ -200,6 +200,11 @@ function withoutNames({ lastDead, progress, ...report }: DemandReport): DemandRe
     progress: progress && { ...progress, jobId: "" },
     stalledBatches: report.stalledBatches?.map((it) => ({ ...it, id: "" })),
     busiestTenants: report.busiestTenants?.map((it) => ({ ...it, name: undefined })),
+    awaitedTenants: report.awaitedTenants?.map(({ demand }) => ({ demand })),
+    ambiguousSchedules: report.ambiguousSchedules?.map(({ cron, timeZone }) => ({
+      cron,
+      timeZone,
+    })),
   };
 }
 

@@ -24,6 +24,18 @@ export const differences = {
         "500 new tenants come within one round, the later ones wait for the next round.",
     },
     {
+      subject: "tenants that are held back",
+      text:
+        "Paused tenants and those at a limit delay no other. Beside more than 500 of them, a job " +
+        "whose transaction commits after 1,000 later adds may wait 2 ms for each such tenant.",
+    },
+    {
+      subject: "calls that search",
+      text:
+        "Lists, counts, bulk changes and the status of a tenant take turns at one connection, by " +
+        "Demand and by tenant. Beyond 1,000 of a Demand they are refused with `TOO_MANY_WAITERS`.",
+    },
+    {
       subject: "jobs that are due at once",
       text:
         "They become ready 2,000 at a time, and some of each tenant with them. If more than " +
@@ -77,7 +89,9 @@ export const differences = {
       subject: "`queue.maxBytes`",
       text:
         "It limits only the jobs that the primary has in memory, including the running ones. A " +
-        "value above 64 MiB has the same effect as 64 MiB.",
+        "value above 64 MiB has the same effect as 64 MiB. Running jobs may exceed it by as much " +
+        "again, up to 16 MiB. Tenants share all that as they share a queue in memory, and " +
+        "`heldBackBy` names `queue.maxBytes` for one that has all its part.",
     },
     {
       subject: "counts",
@@ -114,6 +128,11 @@ export const differences = {
       subject: "schedules",
       lacks: "a wall clock",
       text: "They follow the test's clock. An expression with `W` is refused.",
+    },
+    {
+      subject: "runs of schedules",
+      lacks: "runs that step aside",
+      text: "A run that waits for the children of a paused tenant holds up the next one.",
     },
     {
       subject: "the Demand's settings",

@@ -209,13 +209,156 @@ schedules.scenario(
   },
 );
 
-schedules.scenario("a new run replaces one that waits for a retry", onClock, async (queue) => {
-  await queue.add({ failures: 1, retryMs: hourMs }, minutely);
-  const times = [await passMinute(queue), await passMinute(queue)];
-  expect(startedTimes(queue)).toEqual(times);
-  const { ready = 0, delayed = 0 } = await queue.counts({ isSchedule: false });
-  expect(ready + delayed).toBeLessThanOrEqual(1);
+const failing = { failures: 1, retryMs: hourMs };
+
+/** Lets a schedule add a run, and waits until that has failed. @returns the run's id. */
+async function failRun(queue: Queue, id: string): Promise<string> {
+  const before = queue.events("started").length;
+  await redrive(queue, id);
+  const run = await queue.until(() => queue.events("started")[before]?.id);
+  await queue.reaches(run, "delayed");
+  return run;
+}
+
+schedules.scenario(
+  "a failing run that the next replaces is dead, and only the newest stays, with a count",
+  async (queue) => {
+    const id = await addSchedule(queue, failing, rare);
+    const runs: string[] = [];
+    for (let count = 0; count < 4; count++) runs.push(await failRun(queue, id));
+    expect(new Set(runs).size).toBe(4);
+    expect(await queue.ids({ state: "dead" })).toEqual([runs[2]]);
+    const error = { code: "NOT_YET", details: { earlierDeadRuns: 2 } };
+    expect(await queue.result(runs[2] ?? "")).toMatchObject({ error });
+    expect(await queue.redriveMany({ state: "dead" })).toMatchObject({ changed: 0, skipped: 1 });
+  },
+);
+
+schedules.scenario("a run that succeeds erases no failure before it", async (queue) => {
+  const id = await addSchedule(queue, failing, rare);
+  const change = async (task: Task, cron: string) => {
+    await queue.add(task, { ...rare, cron });
+    await queue.until(async () => (await queue.lookup(id))?.schedule?.cron === cron);
+  };
+  const first = await failRun(queue, id);
+  await change({}, "1 0 29 2 *");
+  await redrive(queue, id);
+  await queue.until(async () => (await queue.counts()).done === 1);
+  expect(await queue.ids({ state: "dead" })).toEqual([first]);
+  if (queue.has("restart")) await queue.restart();
+  await change(failing, rare.cron);
+  const second = await failRun(queue, id);
+  await failRun(queue, id);
+  expect(await queue.ids({ state: "dead" })).toEqual([second]);
+  expect(await queue.result(second)).toMatchObject({ error: { details: { earlierDeadRuns: 1 } } });
 });
+
+schedules.scenario(
+  "a run that fails while the next one waits is dead too",
+  { needs: ["running jobs"] },
+  async (queue) => {
+    const id = await addSchedule(queue, { ...failing, hang: true }, rare);
+    await redrive(queue, id);
+    const first = await queue.until(() => queue.events("started")[0]?.id);
+    await redrive(queue, id);
+    await waitingRun(queue);
+    await queue.finish(first);
+    expect(await queue.result(first)).toMatchObject({ error: { code: "NOT_YET" } });
+    await queue.finish(await queue.until(() => queue.events("started")[1]?.id));
+  },
+);
+
+const stepsAside = { needs: ["steps", "runs that step aside"], concurrency: 4 } as const;
+const childOf = (tenant: string, task: Task = {}) => ({
+  batch: tenant,
+  tasks: [{ name: tenant, ...task }],
+  options: { tenant },
+});
+
+/** Adds a schedule whose runs serve ann, and wait for bob. @returns its id after three runs. */
+async function threeNights(queue: Queue, task: Task = {}): Promise<string> {
+  await queue.tenant("bob").pause();
+  const id = await addSchedule(queue, { steps: [childOf("ann"), childOf("bob")], ...task }, rare);
+  for (let night = 1; night <= 3; night++) {
+    await redrive(queue, id);
+    await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === night);
+  }
+  return id;
+}
+
+schedules.scenario(
+  "a run that waits for a paused tenant steps aside",
+  stepsAside,
+  async (queue) => {
+    await threeNights(queue);
+    expect(queue.started).toEqual(["ann", "ann", "ann"]);
+    if (queue.has("restart")) await queue.restart();
+    await queue.tenant("bob").resume();
+    await queue.until(async () => (await queue.counts({ uniqueKey })).done === 3);
+    expect(queue.started.slice(3)).toEqual(["bob", "bob", "bob"]);
+  },
+);
+
+schedules.scenario(
+  "runs that have stepped aside still never run beside another",
+  { ...stepsAside, needs: [...stepsAside.needs, "clock"] },
+  async (queue) => {
+    await queue.tenant("bob").pause();
+    const steps = [childOf("bob"), { step: "report", hang: true }] as const;
+    const id = await addSchedule(queue, { steps }, rare);
+    for (let night = 1; night <= 4; night++) {
+      await redrive(queue, id);
+      await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === night);
+    }
+    await queue.tenant("bob").resume();
+    for (let done = 0; done < 4; done++) {
+      await queue.wait(61_000);
+      expect(queue.events("step")).toHaveLength(done + 1);
+      const running = await queue.ids({ uniqueKey, state: "running" });
+      expect(running).toHaveLength(1);
+      await queue.finish(running[0] ?? "");
+    }
+  },
+);
+
+schedules.scenario(
+  "a cancel by key ends the runs that stepped aside",
+  stepsAside,
+  async (queue) => {
+    await threeNights(queue);
+    expect(await queue.cancelMany({ uniqueKey })).toMatchObject({ changed: 4 });
+  },
+);
+
+schedules.scenario(
+  "a run does not step aside while a child of another tenant is open",
+  { ...stepsAside, needs: [...stepsAside.needs, "clock"] },
+  async (queue) => {
+    await queue.tenant("bob").pause();
+    const steps = [{ all: [[childOf("ann", { snoozeMs: hourMs })], [childOf("bob")]] }];
+    const id = await addSchedule(queue, { steps }, rare);
+    await redrive(queue, id);
+    await queue.firstStarted(1);
+    await redrive(queue, id);
+    await queue.wait(5_000);
+    expect(queue.started).toEqual(["ann"]);
+    await queue.tenant("ann").pause();
+    await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === 2);
+  },
+);
+
+schedules.scenario(
+  "runs that have stepped aside take room like any job",
+  { needs: [...stepsAside.needs, "clock", "a full queue"], spec: { queue: { maxJobs: 10 } } },
+  async (queue) => {
+    await queue.tenant("bob").pause();
+    await queue.add({ steps: [childOf("bob")] }, minutely);
+    for (let count = 0; count < 12; count++) await passMinute(queue);
+    const { ready = 0, delayed = 0, running = 0 } = await queue.counts();
+    expect(ready + delayed + running).toBeLessThanOrEqual(10);
+    expect((await queue.counts({ tenant: "bob" })).ready).toBeGreaterThan(2);
+  },
+);
 
 schedules.scenario("a new run waits behind one that has a checkpoint", onClock, async (queue) => {
   await queue.add({ steps: [{ sleep: "rest", durationMs: hourMs }] }, minutely);
@@ -390,17 +533,88 @@ schedules.scenario("the fields of an expression may be separated by tabs", async
   expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });
 });
 
+const ambiguousRules = [
+  { cron: "0 0 */2 2 1" },
+  { cron: "0 0 29 2 */2" },
+  { cron: rare.cron, timeZone: "BST" },
+];
+
+schedules.scenario("a new rule with two readings is refused", async (queue) => {
+  for (const isStored of [false, true]) {
+    if (isStored) await addSchedule(queue, {}, rare);
+    for (const rule of ambiguousRules) {
+      expect(await refusalOf(queue.add({}, { uniqueKey, ...rule }))).toBe("INVALID_ARGUMENT");
+    }
+  }
+  expect((await queue.list()).jobs).toMatchObject([{ schedule: rare }]);
+});
+
+schedules.scenario("from SQL such an add is dead", { needs: ["sql"] }, async (queue) => {
+  for (const isStored of [false, true]) {
+    if (isStored) await addSchedule(queue, {}, rare);
+    for (const rule of ambiguousRules) {
+      const id = await queue.addInSql({}, { uniqueKey, ...rule });
+      expect(await queue.result(id)).toEqual({ system: "INVALID_PAYLOAD" });
+    }
+  }
+  expect((await queue.list({ state: "delayed" })).jobs).toMatchObject([{ schedule: rare }]);
+});
+
+schedules.scenario("a stored rule with two readings may be repeated", inSql, async (queue) => {
+  const rule = { ...minutely, timeZone: "BST" };
+  const id = await addSchedule(queue, { name: "first" }, minutely);
+  await queue.cancel(id);
+  // A sidecar of the release before has checked this add.
+  await queue.sql(
+    `insert into spillway.jobs (row_id, position, demand, secret, state, state_at, recorded_at,
+      added_at, ready_at, priority, tenant, unique_key, options, contract_tag, request)
+    select nextval('spillway.row_ids'), currval('spillway.row_ids'), id, '12345678', 'unmerged',
+      now(), now(), now(), now(), 4, '', $2, $3, 0, '{"name":"stored"}'
+    from spillway.demands where name = $1`,
+    queue.name,
+    uniqueKey,
+    { cron: rule.cron, timeZone: rule.timeZone },
+  );
+  await passMinute(queue);
+  for (const add of ["add", "addInSql"] as const) {
+    await queue[add]({ name: add }, rule);
+    await passMinute(queue);
+  }
+  expect(queue.started).toEqual(["stored", "add", "addInSql"]);
+});
+
 schedules.scenario(
-  "a schedule counts against maxJobs in memory, but its runs are never refused",
-  { ...onClock, spec: { queue: { maxJobs: 1 } } },
+  "in memory a schedule is charged for its run, which needs no more room",
+  { ...onClock, spec: { queue: { maxJobs: 3 } } },
   async (queue) => {
     await queue.add({ name: "run" }, minutely);
     const refusal = await refusalOf(queue.add({}, { ...rare, uniqueKey: "other" }));
     expect(refusal).toBe(queue.has("a full queue") ? "QUEUE_FULL" : undefined);
+    await queue.add({}, { delayMs: hourMs });
     await passMinute(queue);
     expect(queue.started).toEqual(["run"]);
   },
 );
+
+for (const [what, task] of [
+  ["wait", undefined],
+  ["die", { reject }],
+  ["fail", failing],
+] as const) {
+  schedules.scenario(
+    `a tenant whose runs all ${what} leaves room for the others`,
+    { needs: ["clock", "a full queue"], spec: { queue: { maxJobs: 90 } } },
+    async (queue) => {
+      if (task === undefined) await queue.tenant("acme").pause();
+      for (let count = 0; count < 60; count++) {
+        await refusalOf(queue.add(task, { ...minutely, tenant: "acme", uniqueKey: `${count}` }));
+      }
+      expect(await queue.counts()).toEqual({ delayed: 40 });
+      for (let count = 0; count < 3; count++) await passMinute(queue);
+      for (let count = 0; count < 8; count++) await queue.add({}, { delayMs: hourMs });
+    },
+  );
+}
 
 schedules.scenario(
   "the first time follows the add, however late it is merged",

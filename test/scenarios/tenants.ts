@@ -9,6 +9,29 @@ async function namesOf(page: ReturnType<Queue["tenants"]>): Promise<string[]> {
   return (await page).tenants.map(({ name }) => name);
 }
 
+tenants.scenario(
+  "a job that was leased ahead and given back uses no token",
+  { needs: ["clock", "running jobs"] },
+  async (queue) => {
+    const count = 120;
+    await queue.pause();
+    await queue.tenant("metered").configure({ rateLimit: { perSecond: 0.001, burst: count } });
+    const ids: string[] = [];
+    for (let at = 1; at <= count; at++) {
+      const task = at % 40 === 20 ? ({ hang: true } as const) : {};
+      ids.push(await queue.add(task, { tenant: "metered" }));
+    }
+    await queue.resume();
+    for (const id of ids.filter((_, at) => (at + 1) % 40 === 20)) {
+      await queue.seen("started", id);
+      await queue.wait(500);
+      await queue.finish(id);
+    }
+    await queue.wait(2_000);
+    expect(await queue.counts()).toEqual({ done: count });
+  },
+);
+
 tenants.scenario("a pause stops one tenant until it is resumed, and adds go on", async (queue) => {
   const acme = queue.tenant("acme");
   const pause = () => acme.pause({ reason: "unpaid invoice" });

@@ -107,6 +107,83 @@ window.scenario(
 );
 
 window.scenario(
+  "a tenant's large running jobs leave bytes for the others, and its status says so",
+  { spec: small, concurrency: 12 },
+  async (queue) => {
+    const ids = await addRows(queue, 10, { ...large, hang: true }, "tenant => 'big'");
+    await queue.wait(1_000);
+    const { counts, heldBackBy } = await queue.tenant("big").status();
+    expect([counts.running, heldBackBy]).toEqual([6, ["queue.maxBytes"]]);
+    const others = await addRows(queue, 3, { hang: true }, "tenant => 'small'");
+    for (const id of others) await queue.seen("started", id);
+    expect((await queue.tenant("small").status()).heldBackBy).toEqual([]);
+    for (const id of [...others, ...ids]) await queue.finish(id);
+  },
+);
+
+/** Gives 1,600 tenants a ready row each, which they may not run. */
+const holds = {
+  paused: async (queue: Queue) => {
+    const names = Array.from({ length: 1_600 }, (_, n) => `held-${n + 1}`);
+    for (let at = 0; at < names.length; at += 200) {
+      await Promise.all(names.slice(at, at + 200).map((it) => queue.tenant(it).pause()));
+    }
+  },
+  "at their rate": async (queue: Queue) => {
+    const rateLimit = { perSecond: 0.001, burst: 1 };
+    for (let at = 0; at < 1_600; at += 200) {
+      const some = Array.from({ length: 200 }, (_, n) => queue.tenant(`held-${at + n + 1}`));
+      await Promise.all(some.map((it) => it.configure({ rateLimit })));
+    }
+    const ids = await addRows(queue, 1_600, {}, "tenant => 'held-' || n");
+    await queue.until(async () => (await queue.counts()).done === ids.length);
+  },
+};
+
+for (const [how, hold] of Object.entries(holds)) {
+  window.scenario(`tenants that are ${how} delay no other`, { concurrency: 50 }, async (queue) => {
+    await hold(queue);
+    await addRows(queue, 1_600, { name: "held" }, "tenant => 'held-' || n");
+    await queue.wait(1_500);
+    const startEpochMs = queue.nowEpochMs;
+    const tookMs = () => queue.nowEpochMs - startEpochMs;
+    // None of these may wait for its page, of which one is turned each second.
+    for (const tenant of ["a", "held-5x", "held-9x", "z"]) {
+      await queue.addEnded({}, { tenant });
+      await queue.addEnded({}, { tenant: `${tenant}1`, uniqueKey: "unique" });
+    }
+    expect(tookMs()).toBeLessThan(500);
+    const delayed = await addRows(
+      queue,
+      1,
+      {},
+      "tenant => 'b', run_at => now() + interval '0.3 s'",
+    );
+    await queue.result(delayed[0] ?? "");
+    await queue.tenant("held-7").resume();
+    await queue.tenant("held-7").configure({});
+    expect(await queue.firstStarted(1)).toEqual(["held"]);
+    expect(tookMs()).toBeLessThan(1_200);
+  });
+}
+
+window.scenario("beside held tenants, a row that commits late is found at once", async (queue) => {
+  await holds.paused(queue);
+  await addRows(queue, 1_600, {}, "tenant => 'held-' || n");
+  for (const tenant of ["a", "held-5x", "z"])
+    await queue.add({ name: tenant }, { tenant, delayMs: hourMs });
+  await queue.addEnded();
+  await queue.wait(1_500);
+  await queue.sql(
+    `update spillway.jobs set state = 'ready', ready_at = now()
+    where state = 'delayed' and demand = (select id from spillway.demands where name = $1)`,
+    queue.name,
+  );
+  await queue.wait(250);
+  expect(queue.started).toHaveLength(3);
+});
+
+window.scenario(
   "the jobs of keys at their limit leave room for others, and come back",
   { spec: { ...small, maxRunning: { perTenant: 1 } }, concurrency: 12 },
   async (queue) => {

@@ -22,6 +22,7 @@ import {
 } from "../../../resources/index.ts";
 import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import { resolveContract } from "../../../sidecar/contract/contract.ts";
+import { ambiguityOf } from "../../../runtime/pure/cron-rule.ts";
 import { encodeSchedules } from "../../../sidecar/contract/encode-schedules.ts";
 import type { Problem } from "../local-error.ts";
 import { fieldProblem } from "./located-document.ts";
@@ -99,7 +100,12 @@ function scheduleProblems({ resource, document, descriptorSet }: Resolved<Demand
   // The other checks report a contract that cannot be used.
   if (!resolved.ok) return [];
   const encoded = encodeSchedules(schedules, resolved.contract.request, Date.now());
-  if (encoded.ok) return [];
+  if (encoded.ok) {
+    return schedules.flatMap((schedule, index) => {
+      const wrong = ambiguityOf(schedule);
+      return wrong ? fieldProblem(document, ["spec", "schedules", index, wrong.field], wrong) : [];
+    });
+  }
   const { field, problem, remedy } = encoded;
   return [fieldProblem(document, ["spec", "schedules", ...field], { problem, remedy })];
 }

@@ -1,7 +1,7 @@
 /**
  * Finds a parent's batches in the checkpoint of a client (clients/typescript/work/steps/). They are
- * displayed, and an erasure seals them. A worker may save any bytes. The rest of a checkpoint is as
- * secret as a payload, so only each batch's name, Demand and id are exposed.
+ * displayed, an erasure seals them, and a run steps aside by them. A worker may save any bytes. The
+ * rest of a checkpoint is as secret as a payload, so only what is read here is exposed.
  */
 import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { parseBatchId } from "./batch-id.ts";
@@ -20,11 +20,34 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** @returns them in the order of their entries. It skips whatever has another form. */
 export function batchesIn(checkpoint: Uint8Array | undefined): JobBatch[] {
+  return entriesIn(checkpoint, '"batch"').flatMap((entry) => batchOf(entry) ?? []);
+}
+
+/** A tenant, and the Demand in which it is paused. */
+export interface AwaitedTenant {
+  readonly name: string;
+  readonly demand: string;
+}
+
+/** @returns one of the tenants, if each unfinished batch waits only for paused ones. */
+export function awaitedTenantIn(checkpoint: Uint8Array | undefined): AwaitedTenant | undefined {
+  const awaited = entriesIn(checkpoint, '"pausedTenant"').flatMap((entry) => {
+    const demand = batchOf(entry)?.demand;
+    const hasEnded = propertyOf(entry, "result") ?? propertyOf(entry, "failure");
+    if (demand === undefined || hasEnded !== undefined) return [];
+    const name = propertyOf(propertyOf(entry, "batch"), "pausedTenant");
+    return [isText(name) ? { name, demand } : undefined];
+  });
+  return awaited.includes(undefined) ? undefined : awaited[0];
+}
+
+/** @param member a checkpoint without this text is not parsed. */
+function entriesIn(checkpoint: Uint8Array | undefined, member: string): unknown[] {
   if (checkpoint === undefined) return [];
   try {
     const text = utf8.decode(checkpoint);
-    const steps = text.includes('"batch"') ? propertyOf(JSON.parse(text), "steps") : undefined;
-    return Array.isArray(steps) ? steps.flatMap((entry) => batchOf(entry) ?? []) : [];
+    const steps = text.includes(member) ? propertyOf(JSON.parse(text), "steps") : undefined;
+    return Array.isArray(steps) ? steps : [];
   } catch {
     // It is not JSON.
     return [];

@@ -3,6 +3,7 @@ import type { Refusal } from "../../refusals/refusal.ts";
 import type { JobIdParts } from "../core/job-id.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { validateCronRule } from "../../../runtime/calendar.ts";
+import { formatCronRefusal } from "../../../runtime/pure/cron-rule.ts";
 import { validateScheduleOptions } from "../../../runtime/pure/job-key.ts";
 import type { WallClock } from "../../../runtime/index.ts";
 import type { AddOptions } from "../core/add-options.ts";
@@ -24,7 +25,7 @@ export function validateRule(options: AddOptions, wallClock: WallClock): WorkRef
   const problem = validateScheduleOptions(options);
   if (problem !== undefined) return invalid(problem);
   const wrong = validateCronRule({ cron, timeZone }, wallClock.nowEpochMs());
-  return wrong && invalid(`${wrong.field} ${wrong.problem}. ${wrong.remedy}`);
+  return wrong && invalid(formatCronRefusal(wrong));
 }
 
 const notInQueue: Refusal = {

@@ -10,7 +10,7 @@ import { type JobInfo, jobStates } from "../core/job.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
 import { droppedChildren, listedBatch } from "../jobs/batch-lists.ts";
 import { noJobs, totalOf } from "../jobs/kinds.ts";
-import type { RowCounts, RowFilter, Upkeep } from "../postgres/index.ts";
+import type { RowCounts, RowFilter, Search } from "../postgres/index.ts";
 import { batchToSeal, maxChangedJobs, parseBulkCursor } from "../queue/job-changes.ts";
 import { effectiveFilter, keyOfTenantRefusal, unconfirmedKeys } from "../jobs/job-filter.ts";
 import { listedBytes } from "../service/job-pages.ts";
@@ -23,10 +23,11 @@ export type PinnedAction<T> = (
   sequences: NonNullable<Pinned["sequences"]>,
 ) => Result<T> | Promise<Result<T>>;
 
-/** The access of a primary to rows that may be outside its window. */
+/** The access of one call at a primary to rows that may be outside its window. */
 export interface Rows {
-  /** Asks the upkeep for some rows. */
-  find<T>(ask: (upkeep: Upkeep) => Promise<T>): Promise<Result<T>>;
+  find<T>(ask: (search: Search) => Promise<T>): Promise<Result<T>>;
+  /** Takes an erased tenant out of the last counts. */
+  forget(tenant: string): void;
   /**
    * Runs `act` while the queue has these rows. Large ones come in several parts, and it runs for
    * each, until it is refused.
@@ -60,7 +61,7 @@ export async function listRows(
   const batch = listedBatch(filter);
   if (!listed.ok || batch === undefined) return listed;
   // The sweep marks a record before it deletes a child, so this must follow the page.
-  const isWhole = await store.find((upkeep) => upkeep.hasAllChildren(batch));
+  const isWhole = await store.find((search) => search.hasAllChildren(batch));
   if (!isWhole.ok) return isWhole;
   return isWhole.value ? listed : refused(droppedChildren);
 }
@@ -77,7 +78,7 @@ async function pageOfRows(
   let bytes = 0;
   for (;;) {
     const range = { after };
-    const found = await store.find((upkeep) => upkeep.list(filter, range, limit + 1));
+    const found = await store.find((search) => search.list(filter, range, limit + 1));
     if (!found.ok) return found;
     const rowIds = found.value.slice(0, limit);
     let pinned = 0;
@@ -113,7 +114,7 @@ export async function bulkOfRows(
     const { keys, states, narrowedFilter } = unconfirmed;
     if (cursor === undefined) {
       const ofTenants = { ...keys, states, hasTenant: true } as const;
-      const named = await store.find((upkeep) => upkeep.list(ofTenants, { after: 0 }, 1));
+      const named = await store.find((search) => search.list(ofTenants, { after: 0 }, 1));
       if (!named.ok) return named;
       if (named.value.length > 0) return refused(keyOfTenantRefusal(bulk, keys));
     }
@@ -140,11 +141,11 @@ async function sliceOfRows(host: StoreHost, store: Rows, bulk: Bulk): Promise<Re
   const [after, through] = cursor === undefined ? [0] : (parseBulkCursor(cursor) ?? []);
   if (after === undefined) return refused(invalidCursor);
   const most = Math.min(limit, action === "count" ? maxCountedRows : maxChangedJobs);
-  const found = await store.find(async (upkeep) => {
+  const found = await store.find(async (search) => {
     // The slices must cover every page that has come before the seal.
     const sealed = batchToSeal(bulk);
-    if (sealed !== undefined) await upkeep.cancelBatch(sealed);
-    return upkeep.find(rowFilterOf(bulk), { after, through }, most);
+    if (sealed !== undefined) await search.cancelBatch(sealed);
+    return search.find(rowFilterOf(bulk), { after, through }, most);
   });
   if (!found.ok) return found;
   const { rowIds, last, counts: rows } = found.value;
@@ -179,8 +180,8 @@ async function eraseRows(
   const erase: PinnedAction<BulkSlice> = async (sequences) => {
     const own = { filter: narrowed(host, filter, sequences), cursor: allSequences };
     const batches = batchesOfOpenJobs(host, filter, sequences);
-    const sealed = await store.find(async (upkeep) => {
-      for (const it of batches) await upkeep.cancelBatch(it);
+    const sealed = await store.find(async (search) => {
+      for (const it of batches) await search.cancelBatch(it);
     });
     const cancelled = sealed.ok ? await host.bulk({ action: "cancel", ...own }) : sealed;
     const deleted = cancelled.ok ? await host.bulk({ action: "erase", ...own }) : cancelled;
@@ -194,9 +195,10 @@ async function eraseRows(
   const erased = rowIds.length === 0 ? undefined : await store.withPinned(rowIds, erase);
   if (erased?.ok === false) return erased;
   const { tenant = "" } = filter;
-  const rest = await store.find(async (upkeep) => {
-    if (rowIds.length > 0) await upkeep.eraseKeys(tenant, rowIds);
-    if (slice.next === undefined) await upkeep.finishTombstone(tenant);
+  const rest = await store.find(async (search) => {
+    if (rowIds.length > 0) await search.eraseKeys(rowIds);
+    store.forget(tenant);
+    if (slice.next === undefined) await search.finishTombstone(tenant);
   });
   return rest.ok ? { ok: true, value: slice } : rest;
 }
@@ -221,7 +223,7 @@ export async function tenantsOfRows(
   { name, managed }: ReadTenants,
   page: TenantPage,
 ): Promise<Result<TenantPage>> {
-  const rows = await store.find((upkeep) => upkeep.countTenants(page.tenants.map((it) => it.name)));
+  const rows = await store.find((search) => search.countTenants(page.tenants.map((it) => it.name)));
   if (!rows.ok) return rows;
   const tenants = page.tenants.map((tenant, index) => {
     const { oldestReadySeconds = 0, ...own } = rows.value[index] ?? {};
@@ -237,6 +239,22 @@ export async function tenantsOfRows(
     ({ counts: one }, { counts: other }) => other.ready - one.ready || other.running - one.running,
   );
   return { ok: true, value: { ...page, tenants: busy } };
+}
+
+/** See `Batch.pausedTenant`. Most batches need only the first statement. */
+export async function pausedTenantOfRows(
+  host: StoreHost,
+  store: Rows,
+  batch: string,
+  nowMs: number,
+): Promise<Result<string | undefined>> {
+  const paused = host.queue().paging.pausedTenants(nowMs);
+  if (paused.length === 0) return { ok: true, value: undefined };
+  return store.find(async (search) => {
+    const tenant = await search.tenantOfBatch(batch, []);
+    if (tenant === undefined || !paused.includes(tenant)) return undefined;
+    return (await search.tenantOfBatch(batch, paused)) === undefined ? tenant : undefined;
+  });
 }
 
 /** Selects only the rows that the action can change. */

@@ -119,7 +119,7 @@ export class QueueInspector implements InspectionService {
     const range = { after: 0, through: after - 1 };
     const found: { readonly host: PostgresHost; readonly rowId: number }[] = [];
     for (const host of hosts) {
-      const rowIds = await host.store.find((upkeep) => upkeep.list(filter, range, limit + 1));
+      const rowIds = await host.store.find((it) => it.list(filter, range, limit + 1), search);
       if (!rowIds.ok) return rowIds;
       found.push(...rowIds.value.map((rowId) => ({ host, rowId })));
     }

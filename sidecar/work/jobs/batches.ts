@@ -101,6 +101,8 @@ class Batch implements Recorded {
   refusedAtMs = -Infinity;
   /** Its jobs in a final state, while the queue retains them. */
   children: Set<EndedJob> | undefined;
+  /** The number of its open jobs, by their tenant, while it has any. */
+  openByTenant: Map<string, number> | undefined;
   /** A limit has forced one of its jobs out. Undefined until `endRestore`, if no record says. */
   hasDropped: boolean | undefined = false;
   /** Its `idleSinceMs` when it joined its list. */
@@ -260,6 +262,12 @@ export class Batches {
     return { ...state, fence: state.pages === 0 ? sequence : undefined };
   }
 
+  /** @returns a tenant of its open jobs, if all those tenants are paused. */
+  pausedTenantOf(id: string, isPaused: (tenant: string) => boolean): string | undefined {
+    const tenants = this.#byId.get(id)?.openByTenant;
+    return tenants?.keys().every(isPaused) ? tenants.keys().next().value : undefined;
+  }
+
   hasRecord(id: string | undefined): boolean {
     return this.#recorded(id) !== undefined;
   }
@@ -320,6 +328,11 @@ export class Batches {
     const batch = this.#batch(id);
     batch.state.open += change;
     this.usageOf(id).count(tenant, request.length, change);
+    const tenants = batch.openByTenant ?? new Map<string, number>();
+    const own = (tenants.get(tenant ?? "") ?? 0) + change;
+    if (own === 0) tenants.delete(tenant ?? "");
+    else tenants.set(tenant ?? "", own);
+    batch.openByTenant = tenants.size === 0 ? undefined : tenants;
     if (batch.state.open <= 1) this.#review(batch);
   }
 

@@ -26,7 +26,14 @@ import { refusalIf } from "../core/refusal.ts";
 import { parseJobId } from "../core/job-id.ts";
 import type { OwnQueues } from "../replication/index.ts";
 import { callAll, type CallAt } from "./all-queues.ts";
-import { type Call, type Caller, type CallResult, hasJobId, isResultOf } from "../service/calls.ts";
+import {
+  type Call,
+  type Caller,
+  type CallResult,
+  hasJobId,
+  isResultOf,
+  isSearch,
+} from "../service/calls.ts";
 
 export interface QueueCallsComponents extends Pick<HostComponents, "self" | "clock" | "timers"> {
   readonly clientFor: (queue: OtherQueue) => QueueClient;
@@ -141,7 +148,8 @@ export class QueueCalls {
     const untilMs = clock.nowMs() + failoverMs;
     for (;;) {
       const result = await this.#attempt(demand, call);
-      if (!isAway(result) || clock.nowMs() >= untilMs || this.#local.isClosed) return result;
+      const isOver = clock.nowMs() >= untilMs || this.#local.isClosed;
+      if (!isAway(result) || isOver || (isSearch(call) && call.signal?.aborted)) return result;
       await this.#pause();
     }
   }
@@ -171,9 +179,7 @@ export class QueueCalls {
   /** @returns undefined if the pod does not respond, or is not the primary. */
   async #ask(nodeId: NodeId, demand: string, call: Call): Promise<CallResult | undefined> {
     const { clientFor, clock } = this.#components;
-    // A database may have to scan many rows for these.
-    const mayScan = call.case === "list" || call.case === "bulk" || call.case === "readTenants";
-    const isSlow = mayScan && this.#local.hosts.get(demand)?.store.isExternal === true;
+    const isSlow = isSearch(call) && this.#local.hosts.get(demand)?.store.isExternal === true;
     const queue = { demand, nodeId };
     const response = await clientFor(queue).request(call, isSlow ? maxWaitMs : call.waitMs);
     const result = response && resultOf(response, queue, clock.nowMs());

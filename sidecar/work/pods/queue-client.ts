@@ -4,8 +4,8 @@ import {
   ReconnectingChannel,
   type ReconnectingChannelComponents,
 } from "../../peers/named-channels.ts";
-import { decodeResponse, encodeRequest } from "../wire/queue-messages.ts";
-import type { Call } from "../service/calls.ts";
+import { decodeResponse, encodeAbandon, encodeRequest } from "../wire/queue-messages.ts";
+import { type Call, isSearch } from "../service/calls.ts";
 
 /** The service name of the channels between the queues of one Demand. */
 export const queuesService = "queues";
@@ -76,10 +76,12 @@ export class QueueClient {
   }
 
   /**
-   * Sends a request as soon as the channel is open.
+   * Sends a request as soon as the channel is open. It tells the pod if a search is given up.
    * @param waitMs how long the request asks the other pod to wait. It extends the timeout.
    */
   request(request: Call, waitMs = 0): Promise<Response> {
+    const signal = isSearch(request) ? request.signal : undefined;
+    if (signal?.aborted) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       const { timers } = this.#components;
       this.#lastNumber += 1;
@@ -97,8 +99,14 @@ export class QueueClient {
       });
       const finish = (response: Response): void => {
         cancelTimer();
+        signal?.removeEventListener("abort", abandon);
+        if (response === undefined && call.isSent && isSearch(request)) {
+          this.#channel.send(encodeAbandon(number));
+        }
         resolve(response);
       };
+      const abandon = (): void => this.#finish(number, undefined);
+      signal?.addEventListener("abort", abandon);
       const call: PendingCall = { bytes, finish, isSent: false };
       this.#calls.set(number, call);
       this.#send(call);
@@ -106,8 +114,8 @@ export class QueueClient {
   }
 
   close(): void {
-    this.#channel.close();
     for (const number of [...this.#calls.keys()]) this.#finish(number, undefined);
+    this.#channel.close();
   }
 
   #send(call: PendingCall): void {

@@ -10,7 +10,7 @@ import {
   type QueueResponse,
   responseOf,
 } from "../wire/queue-messages.ts";
-import type { Call } from "../service/calls.ts";
+import { type Call, isSearch } from "../service/calls.ts";
 
 /** The longest wait of one request. A client that wants to wait longer repeats it. */
 export const maxWaitMs = 10_000;
@@ -31,6 +31,8 @@ export class QueueResponder implements ChannelHandler {
   readonly #demands: Demands;
   readonly #components: QueueResponderComponents;
   readonly #closed = new AbortController();
+  /** The running searches, by the ids of their requests. */
+  readonly #searches = new Map<bigint, AbortController>();
 
   constructor(demand: string, demands: Demands, components: QueueResponderComponents) {
     this.#demand = demand;
@@ -44,10 +46,15 @@ export class QueueResponder implements ChannelHandler {
       this.#components.channels.refuse(channel, "the call to a queue cannot be read");
       return;
     }
+    if (message.isAbandoned) {
+      this.#searches.get(message.call)?.abort();
+      return;
+    }
     const { channels } = this.#components;
     // An error becomes a response, so that it cannot end the process.
     const responded = this.#respond(message).catch((error) => this.#errorResponse(error));
     void responded.then((response) => {
+      this.#searches.delete(message.call);
       channels.sendLazily(channel, payloadBytesOf(response), () =>
         this.#encode(message.call, response),
       );
@@ -56,18 +63,21 @@ export class QueueResponder implements ChannelHandler {
 
   onLost(): void {
     this.#closed.abort();
+    for (const search of this.#searches.values()) search.abort();
   }
 
   async #respond(message: ToQueue): Promise<QueueResponse> {
     const kind = message.kind.case === "app" ? message.kind.value.kind : message.kind;
     // The sender of a newer version expects that older pods do not know its call.
     if (kind.case === undefined) return notHere;
+    const search = isSearch(kind) ? new AbortController() : undefined;
+    if (search !== undefined) this.#searches.set(message.call, search);
     const call: Call = {
       ...kind,
       // A pod of one Demand must not access the jobs of other Demands.
       demand: this.#demand,
       waitMs: Math.min(message.waitMs, maxWaitMs),
-      signal: this.#closed.signal,
+      signal: (search ?? this.#closed).signal,
       contractTag: message.contractTag,
     };
     const host = this.#demands.guard(call, "pod");

@@ -7,4 +7,6 @@ export { Database, oldestServer } from "./database.ts";
 export { DemandRows } from "./demand-rows.ts";
 export { DatabaseError } from "./problems.ts";
 export { dropSql, schemaSql, schemaVersion } from "./schema.ts";
-export { type RowFilter, Upkeep } from "./upkeep.ts";
+export type { RowFilter, Search } from "./search.ts";
+export { type SearchCaller, SearchRefused } from "./search-line.ts";
+export { Upkeep } from "./upkeep.ts";

@@ -2,9 +2,11 @@
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { jobCodec, recordCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import type { Job as JobRecord } from "../../../proto/gen/spillway/queues/v1/queues_pb.ts";
+import { ambiguityOf, formatCronRefusal } from "../../../runtime/pure/cron-rule.ts";
 import { type AddOptions, defaultPriority, optionsMessage } from "../core/add-options.ts";
 import { blankRecord } from "../jobs/state-records.ts";
 import {
+  hasLeftKey,
   type Row,
   type RowChange,
   type RowName,
@@ -39,7 +41,7 @@ export interface Columns {
   readonly idempotency_key: string | null;
   readonly kind: string | null;
   readonly batch: string | null;
-  readonly options: AddOptions | null;
+  readonly options: (AddOptions & { readonly isRun?: true }) | null;
   readonly request: Buffer | null;
   readonly record: Buffer | null;
 }
@@ -113,7 +115,11 @@ export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: R
   const row = { rowId, jobId, state, priority, key, fromUs, uniqueKey, job };
   if (state !== "unmerged") return row;
   const keepsExisting = columns.keeps_existing === true;
-  return { ...row, keepsExisting, runningRowId: columns.running_row_id ?? undefined };
+  const { cron, timeZone = "UTC" } = columns.options ?? {};
+  const isUnchecked = cron !== undefined && contract_tag === null;
+  const wrong = isUnchecked ? ambiguityOf({ cron, timeZone }) : undefined;
+  const ambiguity = wrong && formatCronRefusal(wrong);
+  return { ...row, keepsExisting, ambiguity, runningRowId: columns.running_row_id ?? undefined };
 }
 
 /** None of its parts can have a control character. A schedule's key is not that of its runs. */
@@ -149,6 +155,7 @@ function newRecord(columns: Columns): JobRecord {
   record.readyMsAgo = -columns.ready_in_ms;
   record.lifetimeMs = columns.deadline_in_ms ?? undefined;
   record.batch = columns.batch ?? undefined;
+  record.isRun = columns.options?.isRun;
   record.options = optionsMessage({
     $typeName: "spillway.app.v1.AddOptions",
     priority: columns.priority === defaultPriority ? undefined : columns.priority,
@@ -201,7 +208,8 @@ export function writeArguments(writes: readonly EncodedWrite[]): Arguments {
 }
 
 function moveOf({ record, isRedriven, goesBack, isUnserved }: RowChange): string | undefined {
-  if (record?.isSuperseded === true) return "superseded";
+  if (record !== undefined && hasLeftKey(record)) return "superseded";
+  if (record?.isAside === true) return "aside";
   if (isRedriven) return "redriven";
   if (isUnserved) return "unserved";
   return goesBack ? "back" : undefined;

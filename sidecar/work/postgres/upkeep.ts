@@ -1,31 +1,22 @@
 /**
- * Besides maintaining its window, a primary counts rows, deletes old ones, and finds rows for lists
- * and bulk changes. A counter row would be simpler, but every add would queue on it.
+ * Besides maintaining its window, a primary counts rows and deletes old ones. A counter row would
+ * be simpler, but every add would queue on it.
  */
 import type { Timers } from "../../../runtime/index.ts";
-import type { Clock, Random } from "../../../runtime/pure/ports.ts";
+import type { Random } from "../../../runtime/pure/ports.ts";
 import type { DatabaseAudit } from "../../reports/demand-report.ts";
-import { type JobState, jobStates } from "../core/job.ts";
 import { tombstoneLifetimeMs } from "../core/tombstone.ts";
 import { stalledLimits } from "../jobs/batches.ts";
 import type { DemandOptions } from "../jobs/demand-options.ts";
 import type { FailureGroup } from "../jobs/failure-counts.ts";
 import { kindLimits } from "../jobs/kinds.ts";
 import { tenantLimits } from "../jobs/tenants/tenant-records.ts";
-import type { JobFilter } from "../jobs/job-filter.ts";
-import { nextMultipleMs, rowIdOf, StatementSize } from "../window/index.ts";
-import { parentArguments } from "./batch-calls.ts";
-import type {
-  Counted,
-  EndedCounts,
-  LabelCounts,
-  RowCounts,
-  TenantRows,
-  WaitingCounts,
-} from "./counts.ts";
+import type { AmbiguousSchedule } from "../queue/scheduling.ts";
+import { nextMultipleMs, StatementSize } from "../window/index.ts";
+import type { Counted, EndedCounts, LabelCounts, WaitingCounts } from "./counts.ts";
 import type { DemandRows } from "./demand-rows.ts";
-import { DatabaseError } from "./problems.ts";
-import { storable } from "./rows.ts";
+import { Search, type SearchComponents } from "./search.ts";
+import type { SearchCaller } from "./search-line.ts";
 import {
   type Arguments,
   type DemandArguments,
@@ -35,7 +26,7 @@ import {
 
 /** Each task runs for at most its share of the time, and at most once a second. */
 const shares = { count: 0.01, sweep: 0.2 } as const;
-const pauseMs = { busy: 1_000, audit: 5_000, idle: 10_000 } as const;
+const pauseMs = { busy: 1_000, audit: 5_000, idle: 10_000, rules: 3_600_000 } as const;
 const sweptRows = { alone: 5_000, shared: 150 } as const;
 
 /** A count that has taken this long shares its next statement with no other Demand. */
@@ -44,52 +35,10 @@ const slowCountMs = 100;
 /** A count is sent at most this many restricted tenants. It takes the rows of others for free. */
 const maxRestricted = 2 * tenantLimits.recordsOfCalls;
 
-/**
- * A search waits until the adds that have come before it are merged, so a program sees its own. One
- * that only reads then goes on without the rest, as during an import. One for a change fails.
- */
-const maxMergeMs = { read: 2_000, change: 8_000 } as const;
-
 /** A scan that takes this long is reported for a minute. */
 const slowScan = { tookMs: 1_000, shownMs: 60_000 } as const;
 
-export interface RowFilter extends JobFilter {
-  /** The states that count if there is no `state`. @default all */
-  readonly states?: readonly (JobState | "merged" | "dropped")[] | undefined;
-  /** Any key. */
-  readonly key?: string | undefined;
-  /** Only rows of named tenants. */
-  readonly hasTenant?: true | undefined;
-  /** Only rows whose last delay was that of a retry. */
-  readonly isRetry?: true | undefined;
-  /** The result needs no row ids. */
-  readonly isCount?: true | undefined;
-  readonly isDescending?: true | undefined;
-  /** Nothing is changed because of the result, so it may lack unmerged adds. */
-  readonly isRead?: true | undefined;
-}
-
-/** The row ids above `after` and up to `through`, which by default is the last that exists. */
-export interface RowRange {
-  readonly after: number;
-  readonly through?: number | undefined;
-}
-
-export interface FoundRows {
-  readonly rowIds: readonly number[];
-  readonly counts: RowCounts;
-  /** The last row id that was tested. Null if no row follows. */
-  readonly last: number | null;
-  readonly through: number;
-}
-
-interface UnmergedRows {
-  readonly addRowIds: readonly number[];
-  readonly through: number;
-}
-
-export interface UpkeepComponents {
-  readonly clock: Clock;
+export interface UpkeepComponents extends Omit<SearchComponents, "isClosed"> {
   readonly timers: Timers;
   readonly random: Random;
   readonly options: () => DemandOptions;
@@ -99,8 +48,6 @@ export interface UpkeepComponents {
   readonly kinds: () => readonly string[];
   /** The grants of the engine so far. Undefined while a pause or a limit holds free rows back. */
   readonly grantCount: () => number | undefined;
-  /** Has the window merge these adds. Their write may still follow. */
-  readonly merge: (addRowIds: readonly number[]) => Promise<unknown>;
 }
 
 /** It lasts for one term. All methods that return a promise may throw a `DatabaseError`. */
@@ -111,6 +58,7 @@ export class Upkeep {
   ended: Counted<EndedCounts> | undefined;
   labels: Counted<LabelCounts> | undefined;
   audit: DatabaseAudit | undefined;
+  ambiguousSchedules: readonly AmbiguousSchedule[] = [];
   readonly #demand: DemandRows;
   readonly #components: UpkeepComponents;
   /** The functions that end each running sleep, and whether a change does so too. */
@@ -150,6 +98,7 @@ export class Upkeep {
     for (const count of [countWaiting, countEnded, countLabels]) void this.#keepCounting(count);
     void this.#keepSweeping();
     void this.#keepAuditing();
+    void this.#keepCheckingRules();
   }
 
   /** A sentence about a scan of the last minute that was slow. */
@@ -189,7 +138,9 @@ export class Upkeep {
       sentence: `${took} Check the database's load and its oldest transaction.`,
       atMs,
     };
-    const ageMs = await this.#value<number | null>("oldest_snapshot_ms", {}).catch(() => null);
+    const ageMs = await this.searchFor({})
+      .oldestSnapshotMs()
+      .catch(() => undefined);
     if (!ageMs || ageMs < 10 * tookMs) return;
     const cause = `A transaction has been open for ${seconds(ageMs)}, and stops vacuum. End it.`;
     this.#slowScan = { sentence: `${took} ${cause}`, atMs };
@@ -215,66 +166,6 @@ export class Upkeep {
     return groups.sort((one, other) => other.count - one.count).slice(0, 100);
   }
 
-  /** Finds up to `limit` rows with one statement, which tests a limited number of rows. */
-  async find(filter: RowFilter, range: RowRange, limit: number): Promise<FoundRows> {
-    const { state, states = jobStates, ...fields } = filter;
-    const wanted = (state === undefined ? states : [state])
-      // A done row has no code, and without those an index may find the rest.
-      .filter((it) => it !== "done" || filter.code === undefined)
-      .flatMap((it) => (it === "ready" ? [it, "blocked"] : [it]));
-    const named = filter.ids?.flatMap((it) => rowIdOf(it) ?? []);
-    const { id } = await this.#demand.registration();
-    const { clock, merge } = this.#components;
-    const untilMs = clock.nowMs() + (filter.isRead ? maxMergeMs.read : maxMergeMs.change);
-    let { through } = range;
-    // A read has waited at its first page.
-    let skipsUnmerged = range.after > 0 ? filter.isRead : undefined;
-    while (!this.#isClosed) {
-      const found = await this.#value<FoundRows | UnmergedRows>("find", {
-        demand_id: id,
-        filter: storableJson({ ...fields, skipsUnmerged }),
-        states: wanted,
-        named_row_ids: named,
-        after_row_id: range.after,
-        through_row_id: through,
-        max_rows: limit,
-      });
-      if (found === undefined) throw new DatabaseError("AWAY", "The database has returned no row.");
-      if ("rowIds" in found) return limit === 0 ? { ...found, last: range.after } : found;
-      through = found.through;
-      if (clock.nowMs() < untilMs) await merge(found.addRowIds);
-      else if (filter.isRead) skipsUnmerged = true;
-      else break;
-    }
-    throw new DatabaseError("AWAY", "Earlier adds with unique keys are not merged yet. Try again.");
-  }
-
-  /** The row ids of the first `limit` rows that match, or of all. It may take many statements. */
-  async list(filter: RowFilter, range: RowRange, limit: number): Promise<number[]> {
-    const read = { ...filter, isRead: true } as const;
-    const rowIds: number[] = [];
-    for (let rest = range; ;) {
-      const { rowIds: found, last, through } = await this.find(read, rest, limit - rowIds.length);
-      rowIds.push(...found);
-      if (last === null || rowIds.length >= limit) return rowIds;
-      rest = filter.isDescending ? { ...rest, through: last - 1 } : { after: last, through };
-    }
-  }
-
-  /** Seals a batch as cancelled, so that no page follows. */
-  async cancelBatch(batch: string): Promise<void> {
-    const { id } = await this.#demand.registration();
-    const parent = parentArguments(batch, this.#demand.name);
-    await this.#value("cancel_batch", { demand_id: id, batch_id: batch, ...parent });
-  }
-
-  /** Whether no child of a batch has been deleted for its age so far. */
-  async hasAllChildren(batch: string): Promise<boolean> {
-    const { id } = await this.#demand.registration();
-    const named = { demand_id: id, batch_id: storable(batch) };
-    return (await this.#value<boolean>("has_all_children", named)) === true;
-  }
-
   /** See `Store.setTombstone`. It takes the connection of the adds, so that no count delays it. */
   async setTombstone(name: string, isSet: boolean): Promise<boolean> {
     const { id } = await this.#demand.registration();
@@ -284,39 +175,23 @@ export class Upkeep {
     return row?.value === true;
   }
 
-  /** Call it after a pass of an erasure. sql/tombstones.sql explains it. */
-  async finishTombstone(name: string): Promise<void> {
-    const { id } = await this.#demand.registration();
-    await this.#value("finish_tombstone", { demand_id: id, name });
+  /** The searches of one call. */
+  searchFor(caller: SearchCaller): Search {
+    const { clock, merge } = this.#components;
+    return new Search(this.#demand, caller, { clock, merge, isClosed: () => this.#isClosed });
   }
 
-  /** Counts the rows of each of these tenants now. */
-  async countTenants(tenants: readonly string[]): Promise<readonly TenantRows[]> {
-    const { id } = await this.#demand.registration();
-    return (await this.#value<TenantRows[]>("count_tenants", { demand_id: id, tenants })) ?? [];
-  }
-
-  /** Deletes those of a tenant's rows that have only keys left. The last counts forget it too. */
-  async eraseKeys(tenant: string, rowIds: readonly number[]): Promise<void> {
-    await this.#value("erase_keys", { row_ids: rowIds });
+  /** Takes an erased tenant out of the last counts. */
+  forget(tenant: string): void {
     this.readyByTenant.delete(tenant);
     // A group may quote the message of one of its jobs.
     this.ended &&= { ...this.ended, counts: { ...this.ended.counts, failures: [] } };
-  }
-
-  /** The id of the row that this one waits for because of its ordering key. */
-  async rowBefore(rowId: number): Promise<number | undefined> {
-    return (await this.#value<number | null>("row_before", { waiting_row_id: rowId })) ?? undefined;
+    this.ambiguousSchedules = this.ambiguousSchedules.filter((it) => it.tenant !== tenant);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const wake of this.#sleeps.keys()) wake();
-  }
-
-  async #value<Value>(name: string, named: Arguments): Promise<Value | undefined> {
-    const { upkeep } = this.#demand.database;
-    return (await upkeep.queryLate<{ value: Value }>(() => selectOf(name, named)))[0]?.value;
   }
 
   async #count<Counts>(
@@ -378,6 +253,21 @@ export class Upkeep {
     }
   }
 
+  /** Only an older sidecar adds such a schedule, so it looks rarely unless it has found one. */
+  async #keepCheckingRules(): Promise<void> {
+    const { clock } = this.#components;
+    await this.#sleep(pauseMs.busy, clock.nowMs() + pauseMs.busy);
+    while (!this.#isClosed) {
+      const startMs = clock.nowMs();
+      const found = await this.searchFor({})
+        .ambiguousSchedules()
+        .catch(() => undefined);
+      this.ambiguousSchedules = found ?? this.ambiguousSchedules;
+      const periodMs = found?.length === 0 ? pauseMs.rules : pauseMs.idle;
+      await this.#sleep(periodMs, startMs + (clock.nowMs() - startMs) / shares.count);
+    }
+  }
+
   async #sweep(ages: Arguments, maxRows: number, share: number): Promise<number> {
     const { id } = await this.#demand.registration();
     const named = { demand_id: id, ...ages, max_rows: maxRows };
@@ -406,10 +296,4 @@ export class Upkeep {
     this.#sleeps.delete(resolve);
     cancel();
   }
-}
-
-function storableJson(value: object): string {
-  return JSON.stringify(value, (_, it: unknown) =>
-    typeof it === "string" ? storable(it.toWellFormed()) : it,
-  );
 }

@@ -47,8 +47,8 @@ export function handleBatch(
   accept: (add: Add, batch: string) => void,
   nowMs: number,
 ): WorkResult<Batch> {
-  const { batches, retainedKeys } = state.store;
-  const { id, page, isSaved, unpins } = input.batch;
+  const { batches, retainedKeys, tenants } = state.store;
+  const { id, page, isSaved, unpins, findsPause } = input.batch;
   const nowEpochMs = state.components.calendar?.nowEpochMs() ?? 0;
   const { pages, added, isSealed } = batches.look(id);
   const isNext = page?.number === pages && !isSealed && !batches.isFenced(id, page.fence);
@@ -70,7 +70,10 @@ export function handleBatch(
   }
   if (unpins === true) batches.unpin(id);
   if (isSaved) batches.markSaved(id, nowMs);
-  return { ok: true, value: batches.look(id) };
+  const value = batches.look(id);
+  if (findsPause)
+    value.pausedTenant = batches.pausedTenantOf(id, (it) => tenants.isPaused(it, nowMs));
+  return { ok: true, value };
 }
 
 /** @returns why a batch that has no record cannot get one now. Records outlive their jobs. */

@@ -4,7 +4,7 @@
  * room. If the manifest sets `deadLetter.maxJobs`, they are evicted beyond that, and count only in
  * the pod's memory.
  *
- * Some adds need no free room: one that waits for it, the run of a schedule, and the page of an
+ * Some adds need no free room: one that waits for it, the run after a dead one, and the page of an
  * empty level. These still stop where dead jobs alone leave none, because no worker will make any.
  */
 import { TenantUsage, usedShareOf } from "../../../runtime/pure/tenant-room.ts";
@@ -32,15 +32,19 @@ export function deadAdvice(count: number): string {
   return `Dead jobs take room too, and there are ${String(count)}: redrive or discard them. `;
 }
 
-/** @returns why a tenant's jobs would not even fit if all open jobs had ended, if so. */
+/**
+ * @param ownGrowth the tenant's part of the growth.
+ * @returns why a tenant's jobs would not even fit if all open jobs had ended, if so.
+ */
 export function deadRefusal(
   state: DemandState,
   tenant: string | undefined,
   growth: Growth,
+  ownGrowth = growth,
 ): WorkRefusal | undefined {
   const { usage } = state.store.dead;
   if (usage.jobs === 0 || (growth.jobs === 0 && growth.bytes <= 0)) return undefined;
-  if (shareAfter(state, tenant, growth) <= 1) return undefined;
+  if (shareAfter(state, tenant, growth, ownGrowth) <= 1) return undefined;
   const { maxJobs, maxBytes } = state.options.queue;
   const own = usage.partOf(tenant);
   const detail =
@@ -60,12 +64,17 @@ export function deadRoomOf(state: DemandState): DemandReport["deadRoom"] {
 }
 
 /** The part of a tenant's room that the dead jobs and this growth would take. */
-function shareAfter(state: DemandState, tenant: string | undefined, growth: Growth): number {
+function shareAfter(
+  state: DemandState,
+  tenant: string | undefined,
+  growth: Growth,
+  ownGrowth = growth,
+): number {
   const { queue } = state.options;
   const inRoom = deadInRoom(state);
   const own = inRoom.partOf(tenant);
   const shareOf = (part: keyof Growth, limit: number): number =>
-    usedShareOf(inRoom[part] + growth[part], own ? own[part] + growth[part] : 0, limit);
+    usedShareOf(inRoom[part] + growth[part], own ? own[part] + ownGrowth[part] : 0, limit);
   const ofLimits = Math.max(shareOf("jobs", queue.maxJobs), shareOf("bytes", queue.maxBytes));
   return Math.max(inRoom.jobs === 0 ? 0 : ofLimits, memoryShareOf(state, tenant));
 }

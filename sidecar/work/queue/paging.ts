@@ -10,6 +10,7 @@ import { jobFromRecord } from "./job-record.ts";
 import { restoreJob, restoreRecord } from "./restore.ts";
 import { busiestTenants } from "./views/tenant-views.ts";
 import type { OwnAdd } from "./scheduling.ts";
+import { lacksWindowBytes } from "./window-bytes.ts";
 
 type RestoredRow = RestoredRecord<JobRecord>;
 
@@ -25,6 +26,8 @@ export interface LoadOptions {
 /** The row of an add with a unique key. ../window/merges.ts explains it. */
 export interface UnmergedAdd extends Omit<RestoredRow, "sequence">, Pick<LoadOptions, "problem"> {
   readonly keepsExisting: boolean;
+  /** No sidecar has checked its rule, which only a schedule that has it already may keep. */
+  readonly hasAmbiguousRule?: boolean;
   /** A job that has had a lease since the add was made. */
   readonly runningSequence: number | undefined;
 }
@@ -41,10 +44,6 @@ export class Paging {
   get waitingJobs(): number {
     const { ready, delayed } = this.#state.store.counts();
     return ready + delayed;
-  }
-
-  get hasLeases(): boolean {
-    return this.#state.store.counts().running > 0;
   }
 
   /** Whether any ready row could be granted now, unless its tenant is restricted. */
@@ -81,7 +80,9 @@ export class Paging {
     if (record.state !== "running" || job?.state === "running") store.unmarkChanged(sequence);
     if (job?.state !== "ready" && job?.state !== "delayed") return;
     if (isAdd) job.debounce = startAfter(timesOf(job, restored)).debounce;
-    this.#reviewWaiting(job, problem, nowMs);
+    // An invalid schedule ends also behind a working one, whose key it would never get.
+    if (isAdd && isSchedule(job) && problem !== undefined) this.#endInvalid(job, problem, nowMs);
+    else this.#reviewWaiting(job, problem, nowMs);
     if (isAdd) this.#state.scheduling.start(job, restored.recordedAtMs, nowMs);
   }
 
@@ -91,13 +92,17 @@ export class Paging {
     const { uniqueKeys } = this.#state.store.ready;
     const add = jobFromRecord(given.record, 0, given.recordedAtMs);
     if (given.keepsExisting) return uniqueKeys.last(add)?.sequence;
-    const job = uniqueKeys.replaceable(add);
+    const job = uniqueKeys.replaceable(add, add.isRun);
     if (job === undefined || job.sequence === given.runningSequence) return undefined;
     // An invalid add becomes a dead job of its own, so that a typo ends no working schedule.
-    if (isSchedule(job) && (given.problem || !scheduling.acceptsRule(job, add))) return undefined;
+    const { problem, hasAmbiguousRule = false } = given;
+    if (isSchedule(job) && (problem || !scheduling.acceptsRule(job, add, hasAmbiguousRule))) {
+      return undefined;
+    }
     const { debounce, readyAtMs } = startAfter(timesOf(add, given), job);
-    const { request, contractTag, options, deadlineAtMs, lifetimeMs } = add;
-    const replacement = { request, contractTag, options, deadlineAtMs, lifetimeMs, debounce };
+    const { request, contractTag, options, deadlineAtMs, lifetimeMs, isRun } = add;
+    const limits = { deadlineAtMs, lifetimeMs, debounce };
+    const replacement = { request, contractTag, options, isRun, ...limits };
     const times = { addedAtMs: given.recordedAtMs, readyAtMs };
     scheduling.replace(job, replacement, times, nowMs);
     if (job.outcome === undefined) this.#reviewWaiting(job, given.problem, nowMs);
@@ -185,6 +190,22 @@ export class Paging {
     return known !== undefined && limiter.isBlocked(known);
   }
 
+  /** Scans the tenants that have a record. */
+  pausedTenants(nowMs: number): string[] {
+    const tenants = this.#state.store.tenants.records.tenants();
+    return tenants.filter((it) => it.pausedUntilMs > nowMs).map(({ name }) => name);
+  }
+
+  /** Whether a tenant has all its bytes of the window, so that none of its rows is loaded. */
+  lacksBytes(tenant: string): boolean {
+    return lacksWindowBytes(this.#state, tenant);
+  }
+
+  /** Sets the limit of `lacksBytes`. */
+  setMaxBytes(maxBytes: number): void {
+    this.#state.windowBytes = maxBytes;
+  }
+
   /** The number of jobs that wait for their turn in a lane. */
   jobsOf(priority: number, key: string): number {
     const lanes = this.#state.store.tenants.find(key)?.lanes;
@@ -219,17 +240,16 @@ export class Paging {
    * instead, and so is loaded again when it is the first.
    */
   #reviewWaiting(job: Job, problem: string | undefined, nowMs: number): void {
-    const { store, settler } = this.#state;
-    if (this.#isSecond(job)) store.ready.parked.add(job.sequence);
-    else if (problem !== undefined) {
-      // A key has only one dead job that may be redriven.
-      store.supersedeDead(job);
-      settler.withdraw(job, "dead", { code: "INVALID_PAYLOAD", message: problem }, nowMs);
-    }
+    if (this.#isSecond(job)) this.#state.store.ready.parked.add(job.sequence);
+    else if (problem !== undefined) this.#endInvalid(job, problem, nowMs);
+  }
+
+  #endInvalid(job: Job, message: string, nowMs: number): void {
+    this.#state.settler.withdraw(job, "dead", { code: "INVALID_PAYLOAD", message }, nowMs);
   }
 
   #isSecond(job: Job): boolean {
-    return (this.#state.store.ready.uniqueKeys.first(job) ?? job) !== job;
+    return !job.isAside && (this.#state.store.ready.uniqueKeys.first(job) ?? job) !== job;
   }
 }
 

@@ -3,6 +3,7 @@ export { StatementSize } from "./statement-size.ts";
 export { nextMultipleMs, restAfterMs } from "./scans.ts";
 export {
   type EndedStatement,
+  hasLeftKey,
   type Lane,
   pageLanes,
   type ResultOf,

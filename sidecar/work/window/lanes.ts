@@ -1,12 +1,14 @@
 /** Decides which lanes are scanned and loaded next. window.ts explains it. */
 import type { Paging } from "../queue/paging.ts";
+import { type KnownLane, Level, type LevelView } from "./level.ts";
 import {
   type Lane,
   type LaneName,
-  pageLanes,
+  type Mark,
+  maxFreedLanes,
+  type ResultOf,
   type Row,
   type Statement,
-  type ScannedLane,
 } from "./statements.ts";
 
 /** The lanes of one priority share this many jobs, or fewer if they are large. */
@@ -14,96 +16,77 @@ const levelJobs = 1_000;
 
 const priorities = [9, 8, 7, 6, 5, 4, 3, 2, 1, 0];
 
-type View = Pick<Paging, "isBlocked" | "jobsOf" | "lanesOf">;
+type View = LevelView & Pick<Paging, "jobsOf" | "lacksBytes">;
 type Wanted = Statement<"load">["lanes"];
-
-interface KnownLane extends Lane {
-  /** No row that is not loaded is known to be earlier. */
-  fromUs: number;
-  /** It is loaded when it is down to half its share. */
-  isWanted: boolean;
-  /** Its last load has not reached its end. */
-  hasMore: boolean;
-  /** The number of the last load that has brought a row of it. */
-  servedIn: number;
-}
-
-class Level {
-  readonly priority: number;
-  lanes = new Map<string, KnownLane>();
-  /** The last key of the last page. Undefined if that page had all lanes. */
-  cursor: string | undefined;
-  /** When its round began, and how many lanes of the round have become ready since. */
-  round = { fromUs: Infinity, newLanes: 0 };
-  /** No load has been planned since its last page came. */
-  isNew = false;
-  /** Its last page has brought rows, so the next one need not wait for a poll. */
-  hasProgress = false;
-
-  constructor(priority: number) {
-    this.priority = priority;
-  }
-}
+type ScanPlan = Pick<Statement<"scan">, "cursors" | "news">;
 
 /** The lanes that the scans have found. */
 export class Lanes {
   readonly #view: View;
   readonly #maxJobs: () => number;
-  readonly #levels = new Map(priorities.map((it) => [it, new Level(it)]));
+  readonly #levels: ReadonlyMap<number, Level>;
+  #mark: Mark | undefined;
   /** The mean size of a request in the last load. */
   #jobBytes = 0;
   #loads = 0;
+  /** The lanes as they were when the last load was planned. A scan replaces those that it finds. */
+  #planned = new Set<KnownLane>();
 
   /** @param maxJobs the number of jobs for which the window has room. */
   constructor(view: View, maxJobs = () => Infinity) {
     this.#view = view;
     this.#maxJobs = maxJobs;
+    this.#levels = new Map(priorities.map((it) => [it, new Level(it, view)]));
   }
 
   /** Whether a priority with many lanes has room for their next page. */
   get wantsPage(): boolean {
-    for (const level of this.#levels.values()) {
-      if (level.cursor !== undefined && level.hasProgress && this.#hasRoom(level)) return true;
-    }
+    for (const level of this.#levels.values()) if (level.wantsPage) return true;
     return false;
   }
 
-  /** The cursors of the next scan. */
-  cursors(): Statement<"scan">["cursors"] {
-    const levels = [...this.#levels.values()].filter((it) => this.#hasRoom(it));
-    return levels.map(({ priority, cursor, round }) => ({
-      priority,
-      ...(cursor !== undefined && { key: cursor }),
-      ...(cursor !== undefined && round.newLanes >= pageLanes && { untilUs: round.fromUs }),
-    }));
+  planScan(nowMs: number): ScanPlan {
+    const levels = [...this.#levels.values()];
+    const cursors = levels.flatMap((it) => it.nextCursor(this.#mark?.rowId ?? 0, nowMs) ?? []);
+    if (!levels.some(({ wantsNews }) => wantsNews)) return { cursors };
+    const lanes = levels.flatMap((it) =>
+      it.takeNamed(nowMs).map((key) => ({ priority: it.priority, key })),
+    );
+    return { cursors, news: { since: this.#mark, lanes } };
   }
 
+  /** @param result is undefined if the scan has failed. */
   scanned(
-    { cursors, maxLanes }: Pick<Statement<"scan">, "cursors" | "maxLanes">,
-    lanes: readonly ScannedLane[],
+    { cursors, maxLanes, news }: ScanPlan & Pick<Statement<"scan">, "maxLanes">,
+    result: Pick<ResultOf<"scan">, "lanes" | "news"> | undefined,
   ): void {
-    const pages = Map.groupBy(lanes, ({ priority }) => priority);
+    this.#mark = result?.news?.mark;
+    if (result === undefined) return this.#doubt();
+    const pages = Map.groupBy(result.lanes, ({ priority }) => priority);
+    const hasNews = news?.since !== undefined;
     for (const { priority } of cursors) {
-      const level = this.#levels.get(priority);
-      if (level !== undefined) this.#turnPage(level, pages.get(priority) ?? [], maxLanes);
+      this.#levels.get(priority)?.turnPage(pages.get(priority) ?? [], maxLanes, hasNews);
     }
+    for (const lane of result.news?.lanes ?? []) this.#levels.get(lane.priority)?.found(lane);
   }
 
   /** Notes rows that have become ready, so that they need not wait for a scan. */
   freed(lanes: readonly Lane[]): void {
-    for (const lane of lanes) {
-      const level = this.#levels.get(lane.priority);
-      const known = level?.lanes.get(lane.key);
-      // Among many lanes, each waits for its page.
-      if (level === undefined || (level.cursor !== undefined && known === undefined)) continue;
-      const fromUs = Math.min(lane.fromUs, known?.fromUs ?? Infinity);
-      level.lanes.set(lane.key, wantedLane({ ...lane, fromUs }, known));
-    }
+    for (const lane of lanes) this.#levels.get(lane.priority)?.found(lane);
+    if (lanes.length >= maxFreedLanes) this.#doubt();
   }
 
-  /** Forgets the lanes until the next scan, because jobs before their hints were dropped. */
+  /** A ready job has left the window. */
+  left({ priority, key }: LaneName): void {
+    this.#levels.get(priority)?.name(key);
+  }
+
+  /** Forgets where the lanes begin, because jobs before those times were dropped. */
   clear(): void {
-    for (const level of this.#levels.values()) level.lanes.clear();
+    for (const level of this.#levels.values()) {
+      for (const key of level.lanes.keys()) level.name(key);
+      level.lanes.clear();
+    }
   }
 
   /** The share of each lane of a priority whose key is not blocked. */
@@ -116,6 +99,7 @@ export class Lanes {
   plan(bytes: { readonly used: number; readonly max: number }): Wanted {
     const view = this.#view;
     const wanted: (KnownLane & { readonly count: number })[] = [];
+    this.#planned = new Set();
     for (const level of this.#levels.values()) {
       const { priority, lanes, cursor } = level;
       level.isNew = false;
@@ -126,10 +110,12 @@ export class Lanes {
       const hasSpare = cursor === undefined && bytes.used < bytes.max / 2;
       const blockedShare = hasSpare ? this.#share(lanes.size, bytes.max) : 0;
       for (const lane of lanes.values()) {
-        if (!lane.isWanted) continue;
+        if (!lane.isWanted || view.lacksBytes(lane.key)) continue;
         const own = view.isBlocked(lane.key) ? blockedShare : share;
         const jobs = view.jobsOf(priority, lane.key);
-        if (own > 0 && jobs <= own / 2) wanted.push({ ...lane, count: own - jobs });
+        if (own === 0 || jobs > own / 2) continue;
+        wanted.push({ ...lane, count: own - jobs });
+        this.#planned.add(lane);
       }
     }
     return wanted.sort((one, other) => one.servedIn - other.servedIn);
@@ -147,9 +133,10 @@ export class Lanes {
       const isServed = own.some((it) => it.job !== undefined);
       lane.hasMore = own.length === count || cut !== undefined;
       // Among many lanes, each gets one share in a round.
-      lane.isWanted = lane.hasMore && (level.cursor === undefined || !isServed);
-      // A scan or a write may have found an earlier row meanwhile.
-      if (lane.fromUs < asked.fromUs) lane.isWanted = true;
+      lane.isWanted = lane.hasMore && (level.knowsAll || !isServed);
+      // A scan or a write may have found an earlier row meanwhile. The news name a row only once.
+      const isNews = level.wantsNews && !this.#planned.has(lane);
+      if (isNews || lane.fromUs < asked.fromUs) lane.isWanted = lane.hasMore = true;
       else lane.fromUs = (cut ?? own.at(-1) ?? lane).fromUs;
       if (isServed) lane.servedIn = this.#loads;
       level.hasProgress ||= own.length > 0;
@@ -164,35 +151,9 @@ export class Lanes {
     return Math.max(1, Math.floor(jobs / Math.max(1, lanes)));
   }
 
-  #hasRoom({ priority, cursor, isNew }: Level): boolean {
-    return cursor === undefined || (!isNew && this.#view.lanesOf(priority) < pageLanes);
+  #doubt(): void {
+    for (const level of this.#levels.values()) level.doubt();
   }
-
-  #turnPage(level: Level, page: readonly ScannedLane[], maxLanes: number): void {
-    for (const { fromUs, roundUs } of page) {
-      if (roundUs !== undefined) level.round = { fromUs: roundUs, newLanes: 0 };
-      else if (fromUs > level.round.fromUs) level.round.newLanes += 1;
-    }
-    const earlier = level.lanes;
-    level.lanes = new Map(page.map((it) => [it.key, wantedLane(it, earlier.get(it.key))]));
-    level.cursor = page.length < maxLanes ? undefined : page.at(-1)?.key;
-    level.isNew = true;
-    level.hasProgress = false;
-    if (level.cursor === undefined) return;
-    // Free lanes of earlier pages take the places of blocked keys, or a free key would get only one
-    // share in each round.
-    let places = page.filter(({ key }) => this.#view.isBlocked(key)).length;
-    for (const lane of earlier.values()) {
-      if (places === 0) break;
-      if (!lane.hasMore || level.lanes.has(lane.key) || this.#view.isBlocked(lane.key)) continue;
-      level.lanes.set(lane.key, wantedLane(lane, lane));
-      places -= 1;
-    }
-  }
-}
-
-function wantedLane({ priority, key, fromUs }: Lane, known: KnownLane | undefined): KnownLane {
-  return { priority, key, fromUs, isWanted: true, hasMore: true, servedIn: known?.servedIn ?? 0 };
 }
 
 function nameOf({ priority, key }: LaneName): string {

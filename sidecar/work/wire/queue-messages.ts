@@ -39,6 +39,11 @@ export function encodeRequest(number: number, call: Call): Uint8Array {
   return toQueueCodec.encode(message);
 }
 
+/** See `ToQueue.isAbandoned`. */
+export function encodeAbandon(number: number): Uint8Array {
+  return toQueueCodec.encode(create(ToQueueSchema, { call: BigInt(number), isAbandoned: true }));
+}
+
 /** A case that the schema of gRPC has travels in its message, and any other beside it. */
 function embedded(schema: DescMessage, kind: { readonly case: string }) {
   return Object.hasOwn(schema.field, kind.case) ? { case: "app", value: { kind } } : kind;

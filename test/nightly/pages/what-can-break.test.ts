@@ -14,6 +14,7 @@ import {
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
 import { stringify } from "yaml";
+import { Capability, config, Demand } from "../../../clients/typescript/index.ts";
 import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/state/credentials.ts";
 import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state/state-folder.ts";
@@ -158,6 +159,8 @@ async function brokenFolder(): Promise<FolderContent> {
       "mistyped.yaml": stringify(capabilityManifest(mistyped)),
       "unknown-kind.yaml": stringify(demandManifest(atWeb("unknown-kind"))),
       "lacking.yaml": stringify(capabilityManifest(atWeb("unknown-kind"))),
+      "awaited-tenant.yaml": stringify(demandManifest(atWeb("awaited-tenant"))),
+      "awaiting.yaml": stringify(capabilityManifest(atWeb("awaited-tenant"))),
       "stalled-a.yaml": stringify(stalled("stalled-delivery-a")),
       "stalled-b.yaml": stringify(stalled("stalled-delivery-b")),
       "dead-schedule.yaml": stringify(
@@ -247,6 +250,19 @@ async function lackKind(): Promise<void> {
     if (job === undefined) await post(`${path}/jobs`, {});
     else await post(`/v1/leases/${job.lease}/release`, { unknownKind: true });
   }
+}
+
+/** The runs of a schedule add a child for a paused tenant. The worker stays until `up` ends. */
+async function awaitPausedTenant(): Promise<void> {
+  config.useSidecar(up.program("web-0").sidecar.socketPath);
+  const jobs = new Demand("awaited-tenant");
+  const worker = new Capability("awaited-tenant", (_, job) =>
+    job.batch("all", jobs, [{}], { tenant: "bob" }),
+  );
+  atEnd(async () => void (await Promise.all([worker.close(), jobs.close()])));
+  await jobs.tenant("bob").pause();
+  await jobs.add({}, { uniqueKey: "nightly", cron: "@yearly" });
+  await jobs.redriveMany({ state: "delayed", isSchedule: true });
 }
 
 /** A worker may serve only one of two queues. It empties that, and pulls until `up` ends. */
@@ -353,6 +369,7 @@ beforeAll(async () => {
   void starve().catch(() => undefined);
   await addToOldName();
   await addInvalidSchedule();
+  await awaitPausedTenant();
   await lackKind();
   await post("/v1/demands/called-off/pause", {});
   await vanish();

@@ -135,8 +135,8 @@ export const extremePostgresBreaks: readonly SourceBreak[] = [
   {
     name: "a-small-window-is-always-full",
     checker: "liveness",
-    file: `${folder}window.ts`,
-    from: "used >= max + Math.min(max, maxLoadBytes) && this.queue.paging.hasLeases",
-    to: "used + maxLoadBytes > max",
+    file: "sidecar/work/queue/window-bytes.ts",
+    from: "if (free <= 0) return store.counts().running > 0;",
+    to: "if (free <= 16 * 1_048_576) return true;",
   },
 ];

@@ -105,8 +105,8 @@ export const workBreaks: readonly SourceBreak[] = [
     name: "adds-ignore-dead-jobs",
     checker: "bounds",
     file: "sidecar/work/queue/queue-full.ts",
-    from: "jobs: pendingJobs + dead.jobs, bytes: pendingBytes + dead.bytes",
-    to: "jobs: pendingJobs, bytes: pendingBytes",
+    from: "jobs: pendingJobs + dead.jobs + jobs, bytes: pendingBytes + dead.bytes + bytes",
+    to: "jobs: pendingJobs + jobs, bytes: pendingBytes + bytes",
   },
   {
     name: "dead-letter-unbounded",

@@ -9,6 +9,7 @@ import { unknownBatch } from "../../../sidecar/work/jobs/batches.ts";
 import { rowOf, RowJobIdIssuer } from "../../../sidecar/work/postgres/rows.ts";
 import {
   type EndedStatement,
+  hasLeftKey,
   type Lane,
   type ResultOf,
   type Row,
@@ -80,6 +81,8 @@ export class DatabaseModel {
   readonly #rows = new Map<number, StoredRow>();
   /** The same rows, while they are open. */
   readonly #open = new Set<StoredRow>();
+  /** The rows that were committed or woken since the last scan. */
+  readonly #fresh = new Set<StoredRow>();
   readonly #states = new Map<number, StateChange & { readonly atMs: number }>();
   readonly #batches = new Map<string, Batch>();
   /** By tenant. None ends within a run. */
@@ -114,6 +117,7 @@ export class DatabaseModel {
       if (isRefused) return;
       this.#rows.set(row.rowId, row);
       this.#open.add(row);
+      this.#fresh.add(row);
     };
     return { ...name, commit };
   }
@@ -361,7 +365,9 @@ export class DatabaseModel {
     const { priority = 4, tenant: key = "", uniqueKey = "", runAtEpochMs = Infinity } = options;
     if (typeof request === "number") this.onRun?.(source.request, runAtEpochMs);
     const delayMs = Math.min(0, runAtEpochMs - this.#world.nowMs);
-    this.insert({ request: source.request, priority, key, uniqueKey, options, delayMs }).commit();
+    const marked = typeof request === "number" ? { ...options, isRun: true } : options;
+    const row = { request: source.request, priority, key, uniqueKey, options: marked, delayMs };
+    this.insert(row).commit();
   }
 
   /** @returns the row, if it has left its place in its ordering key. */
@@ -376,7 +382,7 @@ export class DatabaseModel {
     if (isRedriven || row.state === "unmerged") row.position = ++this.#lastId;
     else if (record.state === "running" && row.orderingKey !== undefined) row.position = 0;
     row.isUnserved = change.isUnserved;
-    row.isSuperseded = record.isSuperseded;
+    row.isSuperseded = hasLeftKey(record);
     if (!(row.isSuperseded && isDead(row))) {
       row.stateAtMs = nowMs + (record.state === "delayed" ? record.readyInMs : 0);
     }
@@ -406,7 +412,8 @@ export class DatabaseModel {
     if (batch !== undefined && end !== undefined) batch[end] += change;
   }
 
-  #scan({ cursors, maxLanes, unservedKinds, probes }: Statement<"scan">): ResultOf<"scan"> {
+  #scan(scan: Statement<"scan">): ResultOf<"scan"> {
+    const { cursors, maxLanes, unservedKinds, probes } = scan;
     const { nowMs } = this.#world;
     const overdueRowIds: number[] = [];
     const probesLeft = new Map(unservedKinds.map((it) => [it, probes]));
@@ -419,6 +426,7 @@ export class DatabaseModel {
       const left = row.isUnserved ? probesLeft.get(row.kind ?? "") : undefined;
       if (row.state === "delayed" && row.stateAtMs <= nowMs && left !== 0) {
         row.state = "ready";
+        this.#fresh.add(row);
         if (left !== undefined) probesLeft.set(row.kind ?? "", left - 1);
       }
       if (row.deadlineAtMs <= nowMs && isWaiting(row)) overdueRowIds.push(row.rowId);
@@ -439,7 +447,15 @@ export class DatabaseModel {
     const addRowIds = [...this.#open]
       .filter(({ state }) => state === "unmerged")
       .map(({ rowId }) => rowId);
-    return { lanes, overdueRowIds, addRowIds, hasMoreDue: false };
+    const news = scan.news && this.#news([...scan.news.lanes, ...this.#fresh]);
+    this.#fresh.clear();
+    return { lanes, overdueRowIds, addRowIds, hasMoreDue: false, news };
+  }
+
+  #news(named: readonly Omit<Lane, "fromUs">[]): ResultOf<"scan">["news"] {
+    const names = new Set(named.map(({ priority, key }) => `${priority}${key}`));
+    const heads = this.#ready().filter(({ priority, key }) => names.delete(`${priority}${key}`));
+    return { lanes: heads.map(laneOf), mark: { rowId: this.#lastId, transaction: 0 } };
   }
 
   #ready(): StoredRow[] {

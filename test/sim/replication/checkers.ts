@@ -63,6 +63,7 @@ export class Promises {
   readonly #world: World;
   readonly #options: DemandOptions;
   readonly #runs = new Map<string, Job>();
+  readonly #returnsMs: number[] = [];
   readonly #grantsMs: number[] = [];
   readonly #grantCounts = new Map<string | undefined, number>();
   readonly #calls = new Set<Call>();
@@ -228,6 +229,11 @@ export class Promises {
     this.#grantsMs.push(sentAtMs);
   }
 
+  /** Such a job returns its token. */
+  returnedUnstarted(atMs: number): void {
+    this.#returnsMs.push(atMs);
+  }
+
   checkRate(): void {
     const { burst, perSecond } = this.#options.rateLimit?.demand ?? {
       burst: Infinity,
@@ -238,6 +244,10 @@ export class Promises {
     for (const atMs of this.#grantsMs.toSorted((one, other) => one - other)) {
       tokens = Math.min(burst, tokens + ((atMs - lastMs) * perSecond) / 1_000) - 1;
       lastMs = atMs;
+      if (tokens < -1e-6 && (this.#returnsMs[0] ?? Infinity) <= atMs) {
+        this.#returnsMs.shift();
+        tokens += 1;
+      }
       if (tokens < -1e-6) throw new Violation("rate", `too many grants at ${atMs.toFixed(0)} ms`);
     }
   }

@@ -1,5 +1,5 @@
 /** A worker's pod: a `CapabilityPool`, and a program that stops when its lease has ended. */
-import type { ToWorker } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
+import type { Lease, ToDemand, ToWorker } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
 import type {
   CapabilityEffect,
@@ -28,6 +28,8 @@ export class SimWorker extends SimSidecar {
   /** Without a presence the program sends heartbeats. */
   readonly #presence: { readonly presence?: string };
   readonly #replies = new Map<number, (reply: CapabilityReply) => void>();
+  /** The leases that it has started or given back. */
+  readonly #seen = new Set<string>();
   readonly #running = new Set<string>();
   #lastCall = 0;
   #isDraining = false;
@@ -78,6 +80,7 @@ export class SimWorker extends SimSidecar {
 
   #perform(effect: CapabilityEffect): void {
     this.carryForPool(effect);
+    if (effect.type === "send") this.#countReturn(effect.message);
     if (effect.type === "reply") {
       this.#replies.get(effect.call)?.(effect.reply);
       this.#replies.delete(effect.call);
@@ -86,6 +89,14 @@ export class SimWorker extends SimSidecar {
       this.#dependencies.promises.runEnded(effect.lease, "interrupted");
       this.act(effect.lease, { kind: "release", reason: "it was told to stop" });
     }
+  }
+
+  #countReturn({ kind }: ToDemand): void {
+    const nameOf = (lease?: Lease): string => `${lease?.sequence}.${lease?.delivery}`;
+    if (kind.case === "started") for (const it of kind.value.leases) this.#seen.add(nameOf(it));
+    if (kind.case !== "release" || this.#seen.has(nameOf(kind.value.lease))) return;
+    this.#seen.add(nameOf(kind.value.lease));
+    this.#dependencies.promises.returnedUnstarted(this.world.nowMs);
   }
 
   #pull(): void {

@@ -143,6 +143,23 @@ const attempts: readonly Situation[] = [
     reproducedBy: "folder",
   },
   {
+    name: "ambiguous-schedule",
+    what: "A schedule of an earlier release has a zone such as `BST`, or days that crons read differently.",
+    says: { status: ["SCHEDULES_AMBIGUOUS", "goes on as before"] },
+    next: "Add it again, or change the manifest, with the value that `status` suggests.",
+    reproducedBy: {
+      file: "test/unit/cli/inspect/schedule-status.test.ts",
+      test: "status names a stored schedule whose rule has several readings",
+    },
+  },
+  {
+    name: "awaited-tenant",
+    what: "The runs of a schedule wait for the children of a paused tenant, and pile up.",
+    says: { status: ["RUNS_WAIT_FOR_TENANT", "Later runs pass them"] },
+    next: "Resume the tenant, or cancel its jobs. Let the runs add no children for suspended customers.",
+    reproducedBy: "folder",
+  },
+  {
     name: "unknown-kind",
     what: "No worker has the code for a kind, so its jobs come back again and again.",
     says: { status: ["KIND_UNKNOWN", "have no code for"], alert: "SpillwayKindUnknown" },

@@ -94,6 +94,7 @@ class Parent:
         record = yield from (self._begin() if entry is None else self._look(entry["batch"]))
         while not record.is_sealed:
             record = yield from self._add_page(record)
+        yield from self._save_pause(record)
         if record.open > 0:
             raise self._wait()
         id, counts = self._saved["id"], {name: getattr(record, name) for name in _COUNTS}
@@ -101,6 +102,12 @@ class Parent:
         yield from self.steps.put({"name": self.name, "batch": self._saved, "result": result})
         self._notify(pb.BatchCall(id=id, is_saved=True))
         return self._read_result(result)
+
+    def _save_pause(self, record: pb.Batch) -> Flow[None]:
+        """Lets the queue start a schedule's next run while this one waits for paused tenants."""
+        tenant = record.paused_tenant if record.HasField("paused_tenant") else None
+        if tenant != self._saved.get("pausedTenant"):
+            yield from self._update(pausedTenant=tenant)
 
     def _notify(self, call: pb.BatchCall) -> None:
         with suppress(SpillwayError):  # Without this, the queue only retains the record for longer.
@@ -141,7 +148,8 @@ class Parent:
                 f"was begun in the Demand {saved['demand']}, and cannot go on in "
                 f"{self.demand.name}. Use another name"
             )
-        record = self._record_of((yield from self._send(None, [])))
+        is_run = self.steps.job.HasField("scheduled_epoch_ms")
+        record = self._record_of((yield from self._send(None, [], finds_pause=is_run or None)))
         if record.pages > saved["pages"] or record.HasField("fence"):
             yield from self._update(pages=record.pages)
         self._unpin(record)
@@ -263,11 +271,11 @@ class Parent:
         return own
 
     def _send(
-        self, page: pb.BatchPage | None, options: list[AddOptions]
+        self, page: pb.BatchPage | None, options: list[AddOptions], finds_pause: bool | None = None
     ) -> Flow[pb.Called | SpillwayError]:
         # The source may have taken long, and a parent that was erased meanwhile must add nothing.
         self.steps.raise_if_over()
-        call = pb.Call(batch=pb.BatchCall(id=self._saved["id"], page=page))
+        call = pb.Call(batch=pb.BatchCall(id=self._saved["id"], page=page, finds_pause=finds_pause))
         try:
             return (yield from self.demand._call(call, options))
         except SpillwayError as error:  # The Demand is closed.
@@ -301,7 +309,7 @@ class Parent:
         except KeyError, TypeError:
             raise self._reject("has saved no valid counts. Redrive the job with restart") from None
 
-    def _update(self, **change: int) -> Flow[None]:
+    def _update(self, **change: int | str | None) -> Flow[None]:
         self._saved |= change
         return self.steps.put({"name": self.name, "batch": self._saved})
 

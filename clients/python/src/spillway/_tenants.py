@@ -83,8 +83,8 @@ class TenantStatus:
         pause: None if it is not paused.
         held_back_by: What would keep its next job from starting now. Its own causes are
             `tenant.pause`, `tenant.maxRunning` and `tenant.rateLimit`. Those of the Demand are
-            `demand.pause`, `maxRunning.perTenant`, `rateLimit.perTenant`, `maxRunning.demand` and
-            `rateLimit.demand`.
+            `demand.pause`, `maxRunning.perTenant`, `rateLimit.perTenant`, `maxRunning.demand`,
+            `rateLimit.demand`, and `queue.maxBytes` with PostgreSQL.
     """
 
     name: str

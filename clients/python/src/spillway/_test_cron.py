@@ -36,6 +36,9 @@ class Rule:
         weekdays = re.sub(r"\b([1-6]|MON|TUE|WED|THU|FRI|SAT)-0\b", r"\1-7", weekdays)
         self._follows_clock = re.search("[*/]", minutes + hours) is not None
         self._needs_both_days = "*" in (days, weekdays) or weekdays.startswith("+")
+        has_one_reading = self._needs_both_days or "*/" not in (days[:2], weekdays[:2])
+        wanted = "a range in place of */ beside the other day field, or + before the weekdays"
+        check_option("cron", cron, has_one_reading, wanted)
         self._minutes, self._hours = self._values(minutes, 0, 59), self._values(hours, 0, 23)
         self._months = self._values(months, 1, 12, _MONTHS)
         self._has_last_day = "L" in days.split(",")

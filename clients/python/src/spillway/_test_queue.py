@@ -77,7 +77,7 @@ class AddedJob:
         self._pauses = 0
         self._is_discarded = self._is_retry = self._is_sleep = self._is_woken = False
         self._goes_to_handler = self.batch_id is None and "cron" not in self.options
-        self._is_superseded = False
+        self._is_superseded = self._is_run = self._is_replaced_run = False
         self._rule: Rule | None = None
         self._expiry_epoch_ms = math.inf
         # When its adds began to have each of their delays, by that delay.
@@ -105,6 +105,7 @@ class AddedJob:
             self.attempts = self._failed_attempts = self._all_failures = self._pauses = 0
         self.request, self.options, self._add = new.request, new.options, new._add
         self._rule, self._expiry_epoch_ms = new._rule, new._expiry_epoch_ms
+        self._is_run = new._is_run
         now_epoch_ms, wake_epoch_ms = new._created_epoch_ms, new._wake_epoch_ms
         if not (self._debounce and new._debounce):
             self._debounce = new._debounce
@@ -266,8 +267,22 @@ class Queues:
             if job.state == "ready" and job._add.options.unique_key:
                 first = self.ahead_of(job) or job
                 has_failed = first._failed_attempts + first._pauses > 0 and not first._checkpoint
-                if first is not job and has_failed and first.state != "running":
+                if first is job or not has_failed or first.state == "running":
+                    continue
+                if job._is_run and first._failed_attempts and "idempotency_key" not in first.options:
+                    self._end_replaced_run(first)
+                else:
                     self._withdraw(first, "cancelled", "SUPERSEDED", "A newer request is ready.")
+
+    def _end_replaced_run(self, job: AddedJob) -> None:
+        """Only the newest such dead job of a key stays."""
+        earlier = [it for it in self.jobs if it._is_replaced_run and it._line() == job._line()]
+        for it in earlier:
+            it._is_discarded = True
+        job._is_replaced_run = job._is_superseded = True
+        details = json.dumps({"earlierDeadRuns": len(earlier)})
+        error = {**(job._failure or {}), "retryable": True, "details": details}
+        block_on(job._end("dead", self.now_epoch_ms, error=error))
 
     def token_epoch_ms(self, tenant: _TenantKey) -> int:
         """Returns when the tenant's rate allows its next job."""
@@ -295,7 +310,8 @@ class Queues:
         last = same[-1] if same else None
         if last and options.keep_existing:
             return last
-        if last and last._run == 1 and last.state != "running" and not last._checkpoint:
+        waits = last and last._run == 1 and last.state != "running" and not last._checkpoint
+        if last and waits and not (new._is_run and last._failed_attempts):
             last._replace(new)
         else:
             new._entry.id = new.id
@@ -508,7 +524,7 @@ class Queues:
             add.options.ClearField(name)
         add.options.run_at_epoch_ms = epoch_ms
         run = self._new_job(schedule._demand, Entry(add, options=options))
-        run._goes_to_handler = False
+        run._goes_to_handler, run._is_run = False, True
         self._merge(run)
 
     def _check_tenants(self, name: str, bulk: pb.Bulk) -> None:

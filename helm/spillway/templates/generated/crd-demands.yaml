@@ -550,11 +550,17 @@ spec:
                         minLength: 1
                         maxLength: 128
                         description: Five fields (minute, hour, day of month, month, day of week) such as `30 2 * * *`, or a name such as `@daily`.
+                        x-kubernetes-validations:
+                          - rule: "!self.matches(r'^\\s*(\\S+\\s+){2}((\\S+\\s+){2})?[*][/]') || self.matches(r'^\\s*(\\S+\\s+){2}(([?]|[*]([/]1)?)\\s|(\\S+\\s+){2}([?]|[*]([/]1)?|[+]\\S*)\\s*$)')"
+                            message: has a step after * in one day field, and restricts the other. Kubernetes fires that on the days that match either, and Debian's cron only on those that match both. Write a range such as 1-31/2 for either, and put + before the weekdays for both.
                       timeZone:
                         type: string
                         minLength: 1
                         maxLength: 64
                         description: The time zone of `cron`, such as `Europe/Berlin`.
+                        x-kubernetes-validations:
+                          - rule: "!self.matches('(?i)^([a-z]{3}|SystemV/.*)$') || self.matches('(?i)^(CET|EET|EST|GMT|HST|MET|MST|PRC|ROC|ROK|UCT|UTC|WET)$')"
+                            message: is an abbreviation, which may mean another country than you think. Use an IANA name, such as Europe/London for BST, or America/Los_Angeles for PST.
                         default: UTC
                       request:
                         type: string

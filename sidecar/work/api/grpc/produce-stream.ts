@@ -165,6 +165,7 @@ class Producer implements OpenStreamHandler<ProduceCommand, ProduceEvent> {
   onClose(): void {
     this.#isClosed = true;
     this.#openJobs.close();
+    this.#calls.close();
     // Newest first. Otherwise a small add could overtake a large one that was just withdrawn.
     for (const waiting of [...this.#waiting].reverse()) waiting.abort();
     for (const event of this.#unread.keys()) this.#markRead(event);

@@ -1,4 +1,5 @@
 /** Responds to the `call` commands of one `Produce` stream. work.proto describes them. */
+import { setMaxListeners } from "node:events";
 import type {
   BatchCall,
   Call,
@@ -28,6 +29,7 @@ export class ProducerCalls {
   readonly #work: WorkService;
   readonly #demand: string;
   readonly #contract: ProgramContract;
+  readonly #closed = new AbortController();
   /** The size of the pages that have no response yet. */
   #pageBytes = 0;
 
@@ -35,13 +37,19 @@ export class ProducerCalls {
     this.#work = work;
     this.#demand = demand;
     this.#contract = contract;
+    setMaxListeners(apiLimits.pendingCalls, this.#closed.signal);
+  }
+
+  /** The program has gone. */
+  close(): void {
+    this.#closed.abort();
   }
 
   async respond(call: Call["kind"]): Promise<Response> {
     if (call.case === undefined) return refusalResponse(unexpectedCommand);
     const result = await (call.case === "batch"
       ? this.#batch(call.value)
-      : this.#work.call({ ...call, demand: this.#demand }));
+      : this.#work.call({ ...call, demand: this.#demand, signal: this.#closed.signal }));
     if (!result.ok) return refusalResponse(result.refusal);
     if (result.case === "page") return this.#pageResponse(result.value);
     if (result.case !== "job") return { kind: result };

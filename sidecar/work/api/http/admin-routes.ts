@@ -117,7 +117,7 @@ export async function runBulk(
   for (;;) {
     const { all, restart } = input;
     const bulk = { action, filter: filter.value, all, restart, limit, cursor };
-    const slice = await work.call(bulkCall(demand, bulk));
+    const slice = await work.call({ ...bulkCall(demand, bulk), signal });
     if (!slice.ok) {
       const changed = action === "count" ? 0 : totalOf(sum.counts);
       const detail = `${slice.refusal.detail} Jobs that the call had changed: ${changed}.`;

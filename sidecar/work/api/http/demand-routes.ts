@@ -2,6 +2,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { DemandReport } from "../../../reports/demand-report.ts";
 import type { WorkContext } from "./work-context.ts";
+import { untilClientGone } from "../../../http/server/client-gone.ts";
 import { limitNames } from "../../jobs/tenants/limiter.ts";
 import { cursorAfter, listedBytes } from "../../service/job-pages.ts";
 import { encodeJobJson } from "./job-json.ts";
@@ -193,6 +194,22 @@ const demandSchema = {
     },
     schedules: { type: "array", description: "Those of the manifest.", items: scheduleSchema },
     deadSchedules: { ...number, description: "The dead schedules that no valid add has followed." },
+    ambiguousSchedules: {
+      type: "array",
+      description: "Up to ten stored schedules whose rules a new add could not have.",
+      items: {
+        type: "object",
+        required: ["cron", "timeZone"],
+        properties: { uniqueKey: text, tenant: text, cron: text, timeZone: text },
+      },
+    },
+    awaitedTenants: {
+      type: "array",
+      description:
+        "Up to ten paused tenants for whose jobs the runs of schedules wait, each with the " +
+        "Demand of those jobs.",
+      items: { type: "object", required: ["demand"], properties: { name: text, demand: text } },
+    },
     recent: {
       type: "object",
       description:
@@ -353,7 +370,10 @@ function jobsRoute(app: FastifyInstance, context: WorkContext): void {
       const filter = parseFilter(request.query);
       if (!filter.ok) return sendProblem(reply, filter.refusal);
       const call = listCall(request.params.demand, { limit, filter: filter.value, cursor });
-      const found = await context.node.work.call(call);
+      const found = await context.node.work.call({
+        ...call,
+        signal: untilClientGone(reply).signal,
+      });
       if (!found.ok) return sendProblem(reply, found.refusal);
       const page = found.value;
       const resultBytes = page.jobs.reduce((sum, job) => sum + listedBytes(job), 0);

@@ -19,6 +19,7 @@ import { sendProblem } from "../../../http/problems/problem.ts";
 import type { Result } from "../../../refusals/refusal.ts";
 import type { TenantSettings } from "../../core/fairness.ts";
 import { totalOf } from "../../jobs/kinds.ts";
+import { untilClientGone } from "../../../http/server/client-gone.ts";
 import { limitNames } from "../../jobs/tenants/limiter.ts";
 import { settingsMessage, settingsOf } from "../../jobs/tenants/tenant-records.ts";
 import { runBulk, sliceFields, sliceResponse } from "./admin-routes.ts";
@@ -67,7 +68,7 @@ const statusSchema = {
     heldBackBy: {
       type: "array",
       description: "What would keep its next job from starting now.",
-      items: { ...text, enum: [...limitNames, "demand.pause"] },
+      items: { ...text, enum: [...limitNames, "queue.maxBytes", "demand.pause"] },
     },
   },
 } as const;
@@ -87,9 +88,19 @@ function statusJson(status: TenantStatus) {
   };
 }
 
-function read({ node }: WorkContext, demand: string, query: Partial<ReadTenants>) {
+function read(
+  { node }: WorkContext,
+  reply: FastifyReply,
+  demand: string,
+  query: Partial<ReadTenants>,
+) {
   const value = { $typeName: "spillway.app.v1.ReadTenants", managed: false, ...query } as const;
-  return node.work.call({ demand, case: "readTenants", value });
+  return node.work.call({
+    demand,
+    case: "readTenants",
+    value,
+    signal: untilClientGone(reply).signal,
+  });
 }
 
 function listRoute(app: FastifyInstance, context: WorkContext): void {
@@ -119,7 +130,7 @@ function listRoute(app: FastifyInstance, context: WorkContext): void {
       },
     },
     handler: async ({ params: { demand }, query }, reply) => {
-      const page = await read(context, demand, query);
+      const page = await read(context, reply, demand, query);
       if (!page.ok) return sendProblem(reply, page.refusal);
       return reply.send({ tenants: page.value.tenants.map(statusJson), next: page.value.next });
     },
@@ -140,7 +151,7 @@ function statusRoute(app: FastifyInstance, context: WorkContext): void {
       response: { 200: jsonResponse("The tenant.", statusSchema), ...problems },
     },
     handler: async ({ params: { demand }, query }, reply) => {
-      const page = await read(context, demand, { name: query.tenant });
+      const page = await read(context, reply, demand, { name: query.tenant });
       if (!page.ok) return sendProblem(reply, page.refusal);
       return reply.send(page.value.tenants.map(statusJson)[0]);
     },

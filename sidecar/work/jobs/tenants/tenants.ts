@@ -63,6 +63,10 @@ export class Tenants {
     return name === "" ? this.unnamed : this.#named.get(name);
   }
 
+  isPaused(name: string, nowMs: number): boolean {
+    return (this.find(name)?.pausedUntilMs ?? -Infinity) > nowMs;
+  }
+
   /** The tenant as it would be at its next job. This adds none. */
   peek(name: string): Tenant<Job> {
     return this.find(name) ?? this.#blank(name);

@@ -14,6 +14,14 @@ begin
     order by row_id + 0 desc limit 1) is not null;
 end $$;
 
+-- The tenant of the last open row of a batch that has none of `except_tenants`, or null.
+create or replace function spillway.tenant_of_batch(demand_id int, batch_id text, except_tenants text[])
+returns text language plpgsql stable as $$
+begin
+  return (select tenant from spillway.jobs where demand = demand_id and batch = batch_id and state < 'done'
+    and tenant not in (select unnest(except_tenants)) order by row_id + 0 desc limit 1);
+end $$;
+
 -- The rows say whether any is open, and the counts only how many. So a look costs the same for a
 -- million children as for one, and a wrong count could neither wake a parent nor keep it asleep.
 create or replace function spillway.open_rows(demand_id int, batch_id text, b spillway.batches)

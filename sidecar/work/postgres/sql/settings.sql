@@ -18,7 +18,7 @@ begin
     'start_rows', 'load', 'load_packed', 'fetch', 'write', 'scan', 'sweep', 'count_waiting',
     'count_ended', 'count_labels', 'find', 'call_batch', 'cancel_batch', 'row_before',
     'oldest_snapshot_ms', 'key_rows', 'block', 'poll', 'audit', 'count_tenants', 'erase_keys',
-    'set_tombstone', 'finish_tombstone', 'has_all_children']
+    'set_tombstone', 'finish_tombstone', 'has_all_children', 'tenant_of_batch', 'records_of']
   loop
     execute format('alter function spillway.%I security definer
       set search_path = pg_catalog, pg_temp set jit = off

@@ -152,6 +152,8 @@ export class QueuePlayer {
     const candidates = this.inState(...states);
     const job = candidates[pick % candidates.length];
     if (job === undefined) return;
+    // Without a start, a release would return its token.
+    if (action === "release") this.worker.started(this.leaseOf(job));
     if (action === "cancel") this.rig.cancel(this.sequenceOf(job));
     else if (action !== "redrive") this.worker[action](this.leaseOf(job));
     else if (this.rig.redrive(this.sequenceOf(job))?.kind === "redriven") {

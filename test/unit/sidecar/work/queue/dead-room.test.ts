@@ -64,7 +64,7 @@ test("a schedule whose runs die stops at the limit, says so, and goes on after a
     if (queue.take() !== undefined) queue.worker.reject();
   }
   const { counts, fullRefusals } = rig.queue.report(rig.nowMs);
-  expect([counts.dead, fullRefusals]).toEqual([3, full.detail]);
+  expect([counts.dead, fullRefusals]).toEqual([2, full.detail]);
   rig.bulk("discard");
   rig.elapse(10_000);
   expect(queue.take()).toBeDefined();

@@ -70,7 +70,7 @@ test("through outages, changes and skewed clocks, each time that has come runs o
 });
 
 test("one tick adds the run and moves its schedule on, even in a full queue", () => {
-  const rig = rigOf({ queue: { maxJobs: 1 } });
+  const rig = rigOf({ queue: { maxJobs: 2 } });
   rig.add(own, schedule.request);
   rig.queue.trackChanges(true);
   rig.elapse(minuteMs - rig.nowMs - 1);
@@ -255,5 +255,75 @@ describe.each([false, true])("with a wrong date (at a failover: %s)", (failsOver
     setClock(-stepMinutes, failsOver);
     pass(stepMinutes);
     expect(minutes).toEqual([day]);
+  });
+});
+
+test("a schedule takes the bytes and the memory of its run from its add on", () => {
+  const rig = rigOf({ queue: { maxBytes: 250_000 } });
+  rig.add(own, new Uint8Array(100_000));
+  const before = rig.queue.charge.totalBytes;
+  expect(before).toBeGreaterThan(200_000);
+  const refusal = { code: "QUEUE_FULL", detail: expect.stringContaining("next runs") };
+  expect(rig.tryAdd({}, new Uint8Array(60_000))).toMatchObject({ refusal });
+  rig.elapse(minuteMs);
+  expect(runsOf(rig)).toHaveLength(1);
+  expect(rig.queue.charge.totalBytes - before).toBeLessThan(2_000);
+});
+
+test("a stored schedule with an ambiguous rule goes on, and the report names it", () => {
+  const before = rigOf({});
+  before.add({ ...own, tenant: "ann", timeZone: "BST" });
+  const rig = restoreQueue(before, rigOf({}));
+  rig.elapse(minuteMs);
+  expect(work(rig)).toEqual([1]);
+  const named = () => rig.queue.report(rig.nowMs).ambiguousSchedules;
+  expect(named()).toEqual([{ ...own, tenant: "ann", timeZone: "BST" }]);
+  rig.add({ ...own, tenant: "ann", timeZone: "Europe/London" });
+  expect(named()).toBeUndefined();
+});
+
+describe("a run that waits for a paused tenant", () => {
+  const checkpoint = JSON.stringify({
+    steps: [{ name: "all", batch: { demand: "mails", id: "1.a.0.all", pausedTenant: "bob" } }],
+  });
+  let workers = 0;
+
+  /** Lets the one job that can be granted look at its batch, and sleep. */
+  function look(rig: DemandRig): void {
+    const worker = rig.worker(`worker-${++workers}`, 5);
+    worker.credit(-5);
+    expect(worker.deliveries()).toHaveLength(1);
+    worker.started();
+    worker.save(checkpoint);
+    worker.sleep(100_000);
+  }
+
+  test("names that tenant in the report, for as long as it looks", () => {
+    const rig = rigOf({});
+    rig.add(own);
+    rig.elapse(minuteMs);
+    look(rig);
+    const awaited = () => rig.queue.report(rig.nowMs).awaitedTenants;
+    expect(awaited()).toEqual([{ name: "bob", demand: "mails" }]);
+    rig.elapse(2 * minuteMs);
+    expect(awaited()).toBeUndefined();
+  });
+
+  test("stays aside through a failover, and returns behind the run that has passed it", () => {
+    const before = rigOf({ lease: { durationMs: 10 * minuteMs } });
+    before.add(own);
+    before.elapse(minuteMs);
+    look(before);
+    before.elapse(minuteMs);
+    const [older, newer] = runsOf(before);
+    expect(before.worker("newer", 1).deliveries()).toMatchObject([{ id: newer?.id }]);
+    const next = rigOf({ lease: { durationMs: 10 * minuteMs } });
+    next.nowMs = before.nowMs;
+    const rig = restoreQueue(before, next);
+    const worker = rig.worker("free", 5);
+    rig.elapse(50_000);
+    expect(worker.deliveries()).toEqual([]);
+    rig.cancel(newer?.sequence ?? 0);
+    expect(worker.deliveries()).toMatchObject([{ id: older?.id }]);
   });
 });

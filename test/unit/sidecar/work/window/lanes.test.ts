@@ -25,15 +25,16 @@ function scanned(keys: string[]) {
     isBlocked: (key) => queue.blocked.has(key),
     jobsOf: () => queue.jobs,
     lanesOf: () => queue.lanes,
+    lacksBytes: () => false,
   });
   const scan = (found: string[]) =>
     lanes.scanned(
       { cursors: [{ priority: 4 }], maxLanes: pageLanes },
-      found.map((it) => lane(it)),
+      { lanes: found.map((it) => lane(it)) },
     );
   const plan = (used = 0) => lanes.plan({ used, max: maxBytes });
   const counts = (used = 0) => Object.fromEntries(plan(used).map((it) => [it.key, it.count]));
-  const cursor = () => lanes.cursors().find(({ priority }) => priority === 4);
+  const cursor = () => lanes.planScan(0).cursors.find(({ priority }) => priority === 4);
   scan(keys);
   return { lanes, queue, scan, plan, counts, cursor };
 }
@@ -115,7 +116,7 @@ test("a round takes in one page of lanes that are newer than it, so rising keys 
   const { lanes, plan, cursor } = scanned([]);
   const untilUsAfter = (fromUs: number, first = {}) => {
     const found = page("a").map((key, at) => ({ ...lane(key, fromUs), ...(at === 0 && first) }));
-    lanes.scanned({ cursors: [{ priority: 4 }], maxLanes: pageLanes }, found);
+    lanes.scanned({ cursors: [{ priority: 4 }], maxLanes: pageLanes }, { lanes: found });
     plan();
     return cursor()?.untilUs;
   };
@@ -135,4 +136,68 @@ test("free lanes of the last page take the places of blocked keys", () => {
   scan(page("b"));
   expect(Object.keys(counts())).toEqual([...page("b").slice(1), "a2"]);
   expect(lanes.wantsPage).toBe(false);
+});
+
+/** A database with one ready row of each key, and the scans of its primary, one each 100 ms. */
+function beside(held: string[]) {
+  const { lanes, queue, plan } = scanned([]);
+  const keys = [...held].sort();
+  for (const key of held) queue.blocked.add(key);
+  let nowMs = 0;
+  /** @returns how many lanes it has visited. */
+  const scan = (news: string[] = []): number => {
+    const planned = lanes.planScan((nowMs += 100));
+    const cursor = planned.cursors.find(({ priority }) => priority === 4);
+    const all = keys.map((key, at) => ({ ...lane(key), ...(at === 0 && { roundUs: 20 }) }));
+    const from = keys.findIndex((it) => it > (cursor?.key ?? ""));
+    const found = cursor ? [...all.slice(Math.max(0, from)), ...all].slice(0, pageLanes) : [];
+    const named = [...news, ...(planned.news?.lanes.map(({ key }) => key) ?? [])];
+    const mark = { rowId: 1, transaction: 1 };
+    const result = {
+      lanes: found,
+      news: planned.news && { lanes: named.map((it) => lane(it)), mark },
+    };
+    lanes.scanned({ ...planned, maxLanes: pageLanes }, result);
+    plan();
+    return found.length + named.length;
+  };
+  const visitsOfSecond = () => Array.from({ length: 10 }, () => scan()).reduce((a, b) => a + b);
+  return { lanes, queue, plan, scan, visitsOfSecond };
+}
+
+test.each([4, 40])("%i pages of held lanes cost the scans one page a second", (pages) => {
+  const { lanes, scan, visitsOfSecond } = beside(
+    Array.from({ length: pages }, (_, at) => page(`${at}-`)).flat(),
+  );
+  scan();
+  expect(lanes.wantsPage).toBe(true);
+  for (let count = 0; count < 3 * pages; count++) scan();
+  expect([lanes.wantsPage, visitsOfSecond()]).toEqual([false, pageLanes]);
+});
+
+test("a lane of the news is loaded until its end, and so is one that is free again", () => {
+  const { lanes, queue, plan, scan } = beside([...page("a"), ...page("b")]);
+  for (let count = 0; count < 8; count++) scan();
+  scan(["new"]);
+  lanes.loaded(plan(), rows("new", 1_000));
+  queue.blocked.delete("b7");
+  scan();
+  expect(plan().map(({ key }) => key)).toEqual(["b7", "new"]);
+});
+
+test("news that come during a load of their lane are not lost", () => {
+  const { lanes, plan, scan } = beside([...page("a"), ...page("b")]);
+  for (let count = 0; count < 8; count++) scan();
+  scan(["new"]);
+  const running = plan();
+  lanes.freed([lane("new", 30)]);
+  lanes.loaded(running, rows("new", 1));
+  expect(plan()).toMatchObject([lane("new")]);
+});
+
+test("the rounds go on when the free lanes find no places", () => {
+  const { scan, visitsOfSecond } = beside([...page("a"), ...page("b")]);
+  for (let count = 0; count < 8; count++) scan();
+  scan([...page("new"), "one more"]);
+  expect(visitsOfSecond()).toBeGreaterThan(2 * pageLanes);
 });

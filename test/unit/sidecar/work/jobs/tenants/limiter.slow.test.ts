@@ -293,3 +293,14 @@ test("the snapshot counts the jobs that limits stop, and names only limits that 
     limited: { jobs: 3, by: ["maxRunning.demand", "maxRunning.perTenant"] },
   });
 });
+
+test.each(["demand", "perTenant"])("only a job that has started uses a token of %s", (scope) => {
+  const rig = new DemandRig({ rateLimit: { [scope]: { perSecond: 0.01, burst: 1 } } });
+  rig.add({ tenant: "a" });
+  const worker = rig.worker("worker-0", 9);
+  rig.elapse(100_000);
+  worker.release();
+  worker.started();
+  worker.release();
+  expect(rig.queue.grantCount).toBe(2);
+});

@@ -1,9 +1,9 @@
 /** Lists the sessions with a tag, such as those of one user, across all pods of a tier. */
 import { z } from "zod";
-import { formatSeconds } from "../../runtime/pure/duration-format.ts";
-import { seeStatus, InspectError } from "./inspect-error.ts";
-import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
-import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
+import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
+import { seeStatus, InspectError } from "../inspect-error.ts";
+import type { SidecarEndpoint } from "../sidecar-endpoint.ts";
+import { parseProblem, describeFailure, throwIfBadInput } from "../sidecar-problem.ts";
 
 const session = z.object({
   handle: z.string(),

@@ -1,8 +1,8 @@
 /** `spillway explain --session`: asks each pod of a tier why it has a session, or does not. */
 import { z } from "zod";
-import { seeStatus, InspectError } from "./inspect-error.ts";
-import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
-import { parseProblem, describeFailure, throwIfBadInput } from "./sidecar-problem.ts";
+import { seeStatus, InspectError } from "../inspect-error.ts";
+import type { SidecarEndpoint } from "../sidecar-endpoint.ts";
+import { parseProblem, describeFailure, throwIfBadInput } from "../sidecar-problem.ts";
 
 const explanation = z.object({ isThere: z.boolean(), message: z.string(), scope: z.string() });
 

@@ -1,9 +1,9 @@
 /** Lists or revokes the sessions that match a query. */
 import { z } from "zod";
-import { searchLimits } from "../../sidecar/sessions/search/engine/index.ts";
-import { InspectError, seeStatus } from "./inspect-error.ts";
-import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
-import { describeFailure, parseProblem, throwIfBadInput } from "./sidecar-problem.ts";
+import { searchLimits } from "../../../sidecar/sessions/search/engine/index.ts";
+import { InspectError, seeStatus } from "../inspect-error.ts";
+import type { SidecarEndpoint } from "../sidecar-endpoint.ts";
+import { describeFailure, parseProblem, throwIfBadInput } from "../sidecar-problem.ts";
 
 export interface QueryRequest {
   readonly tier: string;

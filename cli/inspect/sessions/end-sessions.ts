@@ -1,9 +1,9 @@
 /** Revokes sessions with a tag: one by its handle, or all of them ("sign out everywhere"). */
 import { z } from "zod";
-import { InspectError } from "./inspect-error.ts";
+import { InspectError } from "../inspect-error.ts";
 import { findSessions } from "./list-sessions.ts";
-import type { SidecarEndpoint } from "./sidecar-endpoint.ts";
-import { describeFailure, parseProblem } from "./sidecar-problem.ts";
+import type { SidecarEndpoint } from "../sidecar-endpoint.ts";
+import { describeFailure, parseProblem } from "../sidecar-problem.ts";
 
 export interface EndRequest {
   readonly tier: string;
