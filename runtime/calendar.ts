@@ -6,10 +6,23 @@
 import { Cron, CronPattern } from "croner";
 import { type CronRefusal, type CronRule, unknownZone, zonedTime } from "./pure/cron-rule.ts";
 
+/**
+ * For each recent rule, a span in which it does not fire. Many schedules share a rule, and are due
+ * at once, and the library needs up to a millisecond for each time.
+ */
+const gaps = new Map<string, { readonly fromEpochMs: number; readonly nextEpochMs: number }>();
+const maxGaps = 4_096;
+
 /** @returns the first time after this one, or Infinity if there is none or the rule is invalid. */
 export function nextCronEpochMs(rule: CronRule, afterEpochMs: number): number {
+  const key = `${rule.timeZone}\n${rule.cron}`;
+  const { fromEpochMs = Infinity, nextEpochMs = Infinity } = gaps.get(key) ?? {};
+  if (fromEpochMs <= afterEpochMs && afterEpochMs < nextEpochMs) return nextEpochMs;
   try {
-    return nextRun(rule, afterEpochMs);
+    const gap = { fromEpochMs: afterEpochMs, nextEpochMs: nextRun(rule, afterEpochMs) };
+    if (gaps.size >= maxGaps) gaps.clear();
+    gaps.set(key, gap);
+    return gap.nextEpochMs;
   } catch {
     return Infinity;
   }
@@ -67,6 +80,7 @@ function cronProblem(rule: CronRule, nowEpochMs: number): string | undefined {
   ) {
     return "the names are @hourly, @daily, @weekly, @monthly and @yearly";
   }
+  if (nextCronEpochMs(rule, nowEpochMs) !== Infinity) return undefined;
   try {
     return nextRun(rule, nowEpochMs) === Infinity ? "that time never comes" : undefined;
   } catch (error) {

@@ -43,7 +43,9 @@ export const differences = {
     },
     {
       subject: "schedules",
-      text: "One that is due may wait behind its tenant's backlog or pause.",
+      text:
+        "One that is due may wait behind its tenant's backlog or pause. Those that are due at once " +
+        "become ready 100 at a time.",
     },
     {
       subject: "a kind without a worker",

@@ -347,6 +347,41 @@ schedules.scenario(
   },
 );
 
+schedules.scenario("a run by hand steps aside too", stepsAside, async (queue) => {
+  await queue.tenant("bob").pause();
+  const task = { steps: [childOf("bob")] };
+  const id = await addSchedule(queue, task, rare);
+  await queue.add(task, { uniqueKey });
+  await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === 1);
+  await redrive(queue, id);
+  await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === 2);
+});
+
+schedules.scenario(
+  "a dead run can be redriven beside an older run, and after that has died too",
+  { ...stepsAside, needs: [...stepsAside.needs, "clock"] },
+  async (queue) => {
+    await queue.tenant("bob").pause();
+    const id = await addSchedule(
+      queue,
+      { steps: [childOf("bob"), { step: "last", reject }] },
+      rare,
+    );
+    await redrive(queue, id);
+    await queue.wait(3_000);
+    await addSchedule(queue, { reject }, { ...rare, cron: "1 0 29 2 *" });
+    await redrive(queue, id);
+    const newer = await queue.until(async () => (await queue.ids({ state: "dead" }))[0]);
+    await queue.wait(5_000);
+    expect(await queue.redriveMany({ ids: [newer] })).toMatchObject({ changed: 1 });
+    await queue.until(() => queue.events("started", newer).length === 2);
+    await queue.tenant("bob").resume();
+    await queue.until(async () => (await queue.counts()).dead === 2);
+    expect(await queue.redriveMany({ state: "dead" })).toMatchObject({ changed: 1, skipped: 1 });
+    await queue.until(() => queue.events("started", newer).length === 3);
+  },
+);
+
 schedules.scenario(
   "runs that have stepped aside take room like any job",
   { needs: [...stepsAside.needs, "clock", "a full queue"], spec: { queue: { maxJobs: 10 } } },
@@ -532,6 +567,36 @@ schedules.scenario("the fields of an expression may be separated by tabs", async
   const id = await addSchedule(queue, {}, { ...rare, cron: rare.cron.replaceAll(" ", "\t") });
   expect(await queue.lookup(id)).toMatchObject({ state: "delayed" });
 });
+
+schedules.scenario(
+  "stored schedules beyond the limit go on after a dead run",
+  { ...onClock, spec: { queue: { maxJobs: 100 } } },
+  async (queue) => {
+    const id = await addSchedule(queue, { name: "run", reject }, rare);
+    for (let count = 0; count < 5; count++) await queue.add({}, { ...rare, uniqueKey: `${count}` });
+    queue.apply({ queue: { maxJobs: 10 } });
+    for (let dead = 1; dead <= 2; dead++) {
+      await redrive(queue, id);
+      await queue.until(async () => (await queue.counts()).dead === dead);
+    }
+  },
+);
+
+schedules.scenario(
+  "many schedules that are due at once add all their runs soon, but not in one go",
+  { needs: ["clock", "scheduling"], concurrency: 50 },
+  async (queue) => {
+    await passMinute(queue);
+    const tenants = Array.from({ length: 700 }, (_, at) => `tenant-${at}`);
+    await Promise.all(tenants.map((tenant) => queue.add({ hang: true }, { ...minutely, tenant })));
+    const time = nextMinute(queue);
+    await queue.wait(time.getTime() - queue.nowEpochMs + 20);
+    if (!queue.has("sql"))
+      expect((await queue.counts({ isSchedule: false })).ready).toBeLessThan(200);
+    await queue.until(async () => (await queue.counts({ isSchedule: false })).ready === 650);
+    expect(queue.nowEpochMs - time.getTime()).toBeLessThan(2_000);
+  },
+);
 
 const ambiguousRules = [
   { cron: "0 0 */2 2 1" },

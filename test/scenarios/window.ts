@@ -167,6 +167,37 @@ for (const [how, hold] of Object.entries(holds)) {
   });
 }
 
+window.scenario(
+  "beside held tenants, an old row that is redriven is found at once",
+  async (queue) => {
+    const ids: string[] = [];
+    for (const tenant of ["a", "held-5x", "z"])
+      ids.push(await queue.addEnded({ reject }, { tenant }));
+    await holds.paused(queue);
+    await addRows(queue, 1_600, {}, "tenant => 'held-' || n");
+    await queue.wait(1_500);
+    await queue.redriveMany({ ids });
+    await queue.wait(250);
+    expect(queue.events("started")).toHaveLength(6);
+  },
+);
+
+window.scenario(
+  "a scan wakes only a few of many due schedules, and other rows beside them",
+  async (queue) => {
+    await queue.addEnded();
+    await addRows(queue, 300, {}, "unique_key => n::text, cron => '0 0 29 2 *'");
+    await queue.add({}, { delayMs: hourMs });
+    await queue.wait(1_000);
+    const demand = "(select id from spillway.demands where name = $1)";
+    const due = `update spillway.jobs set state_at = now() - interval '1 s' where demand = ${demand} and state = 'delayed'`;
+    await queue.sql(due, queue.name);
+    await queue.sql(`select spillway.scan(${demand}, '[]', 500, max_schedules => 100)`, queue.name);
+    const count = `select count(*)::int from spillway.jobs where demand = ${demand} and state = 'ready'`;
+    expect(await queue.sql(count, queue.name)).toEqual([{ count: 101 }]);
+  },
+);
+
 window.scenario("beside held tenants, a row that commits late is found at once", async (queue) => {
   await holds.paused(queue);
   await addRows(queue, 1_600, {}, "tenant => 'held-' || n");

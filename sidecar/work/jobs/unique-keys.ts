@@ -141,7 +141,13 @@ export class UniqueKeys {
 
   /** Whether a newer request of the dead job's key has been granted, or is open. */
   hasNewer(dead: Job): boolean {
-    return dead.isSuperseded || this.first(dead) !== undefined;
+    return dead.isSuperseded || this.#listOf(dead).some((it) => !wasPassedBy(it, dead));
+  }
+
+  /** Whether a job that has passed this one is the dead job of their key. */
+  hasNewerDead(job: Job): boolean {
+    const dead = this.#dead.get(scopeOf(job), job.uniqueKey);
+    return dead !== undefined && wasPassedBy(job, dead);
   }
 
   addDead(job: Job): void {
@@ -218,6 +224,11 @@ export class UniqueKeys {
 
 function hasReturned(job: Job, index: number): boolean {
   return index > 0 && checkpointBytes(job) > 0;
+}
+
+/** Only a job that has stepped aside can be open while a newer one of its key has ended. */
+function wasPassedBy(open: Job, dead: Job): boolean {
+  return open.isRun && checkpointBytes(open) > 0 && open.createdAtMs < dead.createdAtMs;
 }
 
 function actionOn(list: readonly Job[]): Overtaken["action"] | undefined {

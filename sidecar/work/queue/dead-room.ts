@@ -56,6 +56,30 @@ export function deadRefusal(
   return { code: "QUEUE_FULL", detail, value: usage.jobs, retryAfterMs: fullRetryMs };
 }
 
+/** A schedule is charged for its run too. */
+export function withRuns({ jobs, bytes }: Growth): Growth {
+  return { jobs: 2 * jobs, bytes: 2 * bytes };
+}
+
+/**
+ * The same for the run after a dead one. No worker frees the room of schedules either, so they
+ * count, unless they alone exceed it. They were then stored under other limits, and must go on.
+ */
+export function deadRefusalOfRun(
+  state: DemandState,
+  tenant: string | undefined,
+): WorkRefusal | undefined {
+  const { schedules } = state.store.ready.uniqueKeys;
+  const { maxJobs, maxBytes } = state.options.queue;
+  const all = withRuns(schedules);
+  const own = withRuns(schedules.partOf(tenant) ?? { jobs: 0, bytes: 0 });
+  const share = Math.max(
+    usedShareOf(all.jobs, own.jobs, maxJobs),
+    usedShareOf(all.bytes, own.bytes, maxBytes),
+  );
+  return share > 1 ? deadRefusal(state, tenant, oneJob) : deadRefusal(state, tenant, all, own);
+}
+
 export function deadRoomOf(state: DemandState): DemandReport["deadRoom"] {
   const { usage, largestTenants } = state.store.dead;
   if (usage.jobs === 0) return undefined;

@@ -36,8 +36,8 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "wakes an urgent",
     file: `${sql}/window.sql`,
-    from: "generate_series(9, 0, -1)",
-    to: "generate_series(0, 9)",
+    from: "select row_id from generate_series(9, 0, -1)",
+    to: "select row_id from generate_series(0, 9)",
   },
   {
     name: "due-flood-delays-another-tenant",

@@ -148,8 +148,8 @@ class Parent:
                 f"was begun in the Demand {saved['demand']}, and cannot go on in "
                 f"{self.demand.name}. Use another name"
             )
-        is_run = self.steps.job.HasField("scheduled_epoch_ms")
-        record = self._record_of((yield from self._send(None, [], finds_pause=is_run or None)))
+        finds_pause = self.steps.job.has_unique_key or None
+        record = self._record_of((yield from self._send(None, [], finds_pause)))
         if record.pages > saved["pages"] or record.HasField("fence"):
             yield from self._update(pages=record.pages)
         self._unpin(record)

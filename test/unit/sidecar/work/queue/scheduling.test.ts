@@ -137,7 +137,7 @@ test("a crowd that is due at once adds its runs over several ticks", () => {
   for (let count = 0; count < 250; count++) rig.add({ ...own, uniqueKey: String(count) });
   rig.queue.advance((rig.nowMs = minuteMs));
   expect(runsOf(rig).length).toBeLessThan(250);
-  rig.elapse(0);
+  rig.elapse(100);
   expect(runsOf(rig)).toHaveLength(250);
 });
 
@@ -270,6 +270,13 @@ test("a schedule takes the bytes and the memory of its run from its add on", () 
   expect(rig.queue.charge.totalBytes - before).toBeLessThan(2_000);
 });
 
+test("a schedule whose request has changed gives all its room back", () => {
+  const rig = rigOf({ queue: { maxBytes: 250_000 } });
+  rig.add(own, new Uint8Array(100_000));
+  rig.cancel(rig.add(own, new Uint8Array(10)));
+  expect(rig.tryAdd({}, new Uint8Array(250_000))).toMatchObject({ kind: "added" });
+});
+
 test("a stored schedule with an ambiguous rule goes on, and the report names it", () => {
   const before = rigOf({});
   before.add({ ...own, tenant: "ann", timeZone: "BST" });
@@ -307,6 +314,21 @@ describe("a run that waits for a paused tenant", () => {
     expect(awaited()).toEqual([{ name: "bob", demand: "mails" }]);
     rig.elapse(2 * minuteMs);
     expect(awaited()).toBeUndefined();
+  });
+
+  test("sleeps on while another such run waits, and rarely tries again", () => {
+    const rig = rigOf({ lease: { durationMs: 60 * minuteMs } });
+    rig.add(own);
+    rig.elapse(minuteMs);
+    for (let night = 0; night < 6; night++) {
+      look(rig);
+      rig.redrive(rig.sequences({ isSchedule: true })[0] ?? 0);
+    }
+    rig.worker("long", 1);
+    rig.cancel(rig.sequences({ isSchedule: true })[0] ?? 0);
+    rig.elapse(101_000);
+    expect(rig.queue.report(rig.nowMs).counts).toMatchObject({ running: 1, ready: 1, delayed: 5 });
+    expect(rig.queue.nextDeadlineMs()).toBeGreaterThan(rig.nowMs + 1_000);
   });
 
   test("stays aside through a failover, and returns behind the run that has passed it", () => {
