@@ -1,57 +1,26 @@
 /** Schedules. Those without the feature `clock` get their runs from a redrive. */
 import { expect } from "vitest";
 import type { JobOptions } from "../../clients/typescript/index.ts";
-import type { Task } from "./rig/driver.ts";
-import type { Queue } from "./rig/queue.ts";
 import { hourMs, refusalOf, reject, Subject } from "./rig/scenario.ts";
+import {
+  addSchedule,
+  failing,
+  inSql,
+  isSchedule,
+  minuteMs,
+  minutely,
+  nextMinute,
+  onClock,
+  onWallClock,
+  passMinute,
+  rare,
+  redrive,
+  startedTimes,
+  uniqueKey,
+  waitingRun,
+} from "./rig/schedule-steps.ts";
 
 export const schedules = new Subject("schedules");
-
-const minuteMs = 60_000;
-const uniqueKey = "report";
-const minutely = { uniqueKey, cron: "* * * * *" };
-/** Its time comes once in four years, so no scenario on a real clock meets it. */
-const rare = { uniqueKey, cron: "0 0 29 2 *" };
-const onClock = { needs: ["clock"] } as const;
-const onWallClock = { needs: ["clock", "a wall clock"] } as const;
-const inSql = { needs: ["clock", "sql"] } as const;
-const isSchedule = true;
-
-/** The next full minute, which is about 2 s after the start of a scenario on the clock. */
-function nextMinute(queue: Queue): Date {
-  return new Date((Math.floor(queue.nowEpochMs / minuteMs) + 1) * minuteMs);
-}
-
-/** Waits until a little after the next full minute. @returns that minute, as a worker sees it. */
-async function passMinute(queue: Queue): Promise<string> {
-  const time = nextMinute(queue);
-  await queue.wait(time.getTime() - queue.nowEpochMs + 500);
-  return time.toISOString();
-}
-
-function startedTimes(queue: Queue): (string | undefined)[] {
-  return queue.events("started").map(({ scheduledAt }) => scheduledAt);
-}
-
-/** Adds a schedule, and waits until the queue has given it its time. */
-async function addSchedule(queue: Queue, task: Task, options: JobOptions): Promise<string> {
-  const id = await queue.add(task, options);
-  await queue.until(async () => {
-    const schedule = (await queue.lookup(id))?.schedule;
-    return schedule?.cron === options.cron && schedule?.next !== undefined;
-  });
-  return id;
-}
-
-/** Lets a schedule add a run now. */
-async function redrive(queue: Queue, id: string): Promise<void> {
-  const filter = { state: "delayed", isSchedule, ids: [id] } as const;
-  await queue.until(async () => (await queue.redriveMany(filter)).changed === 1);
-}
-
-function waitingRun(queue: Queue): Promise<string> {
-  return queue.until(async () => (await queue.ids({ isSchedule: false, state: "ready" }))[0]);
-}
 
 for (const add of ["add", "addInSql"] as const) {
   const needs = add === "add" ? [] : (["sql"] as const);
@@ -206,192 +175,6 @@ schedules.scenario(
     await queue.finish(queue.events("started")[0]?.id ?? "");
     await queue.wait(500);
     expect(startedTimes(queue)).toEqual([first, third]);
-  },
-);
-
-const failing = { failures: 1, retryMs: hourMs };
-
-/** Lets a schedule add a run, and waits until that has failed. @returns the run's id. */
-async function failRun(queue: Queue, id: string): Promise<string> {
-  const before = queue.events("started").length;
-  await redrive(queue, id);
-  const run = await queue.until(() => queue.events("started")[before]?.id);
-  await queue.reaches(run, "delayed");
-  return run;
-}
-
-schedules.scenario(
-  "a failing run that the next replaces is dead, and only the newest stays, with a count",
-  async (queue) => {
-    const id = await addSchedule(queue, failing, rare);
-    const runs: string[] = [];
-    for (let count = 0; count < 4; count++) runs.push(await failRun(queue, id));
-    expect(new Set(runs).size).toBe(4);
-    expect(await queue.ids({ state: "dead" })).toEqual([runs[2]]);
-    const error = { code: "NOT_YET", details: { earlierDeadRuns: 2 } };
-    expect(await queue.result(runs[2] ?? "")).toMatchObject({ error });
-    expect(await queue.redriveMany({ state: "dead" })).toMatchObject({ changed: 0, skipped: 1 });
-  },
-);
-
-schedules.scenario("a run that succeeds erases no failure before it", async (queue) => {
-  const id = await addSchedule(queue, failing, rare);
-  const change = async (task: Task, cron: string) => {
-    await queue.add(task, { ...rare, cron });
-    await queue.until(async () => (await queue.lookup(id))?.schedule?.cron === cron);
-  };
-  const first = await failRun(queue, id);
-  await change({}, "1 0 29 2 *");
-  await redrive(queue, id);
-  await queue.until(async () => (await queue.counts()).done === 1);
-  expect(await queue.ids({ state: "dead" })).toEqual([first]);
-  if (queue.has("restart")) await queue.restart();
-  await change(failing, rare.cron);
-  const second = await failRun(queue, id);
-  await failRun(queue, id);
-  expect(await queue.ids({ state: "dead" })).toEqual([second]);
-  expect(await queue.result(second)).toMatchObject({ error: { details: { earlierDeadRuns: 1 } } });
-});
-
-schedules.scenario(
-  "a run that fails while the next one waits is dead too",
-  { needs: ["running jobs"] },
-  async (queue) => {
-    const id = await addSchedule(queue, { ...failing, hang: true }, rare);
-    await redrive(queue, id);
-    const first = await queue.until(() => queue.events("started")[0]?.id);
-    await redrive(queue, id);
-    await waitingRun(queue);
-    await queue.finish(first);
-    expect(await queue.result(first)).toMatchObject({ error: { code: "NOT_YET" } });
-    await queue.finish(await queue.until(() => queue.events("started")[1]?.id));
-  },
-);
-
-const stepsAside = { needs: ["steps", "runs that step aside"], concurrency: 4 } as const;
-const childOf = (tenant: string, task: Task = {}) => ({
-  batch: tenant,
-  tasks: [{ name: tenant, ...task }],
-  options: { tenant },
-});
-
-/** Adds a schedule whose runs serve ann, and wait for bob. @returns its id after three runs. */
-async function threeNights(queue: Queue, task: Task = {}): Promise<string> {
-  await queue.tenant("bob").pause();
-  const id = await addSchedule(queue, { steps: [childOf("ann"), childOf("bob")], ...task }, rare);
-  for (let night = 1; night <= 3; night++) {
-    await redrive(queue, id);
-    await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === night);
-  }
-  return id;
-}
-
-schedules.scenario(
-  "a run that waits for a paused tenant steps aside",
-  stepsAside,
-  async (queue) => {
-    await threeNights(queue);
-    expect(queue.started).toEqual(["ann", "ann", "ann"]);
-    if (queue.has("restart")) await queue.restart();
-    await queue.tenant("bob").resume();
-    await queue.until(async () => (await queue.counts({ uniqueKey })).done === 3);
-    expect(queue.started.slice(3)).toEqual(["bob", "bob", "bob"]);
-  },
-);
-
-schedules.scenario(
-  "runs that have stepped aside still never run beside another",
-  { ...stepsAside, needs: [...stepsAside.needs, "clock"] },
-  async (queue) => {
-    await queue.tenant("bob").pause();
-    const steps = [childOf("bob"), { step: "report", hang: true }] as const;
-    const id = await addSchedule(queue, { steps }, rare);
-    for (let night = 1; night <= 4; night++) {
-      await redrive(queue, id);
-      await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === night);
-    }
-    await queue.tenant("bob").resume();
-    for (let done = 0; done < 4; done++) {
-      await queue.wait(61_000);
-      expect(queue.events("step")).toHaveLength(done + 1);
-      const running = await queue.ids({ uniqueKey, state: "running" });
-      expect(running).toHaveLength(1);
-      await queue.finish(running[0] ?? "");
-    }
-  },
-);
-
-schedules.scenario(
-  "a cancel by key ends the runs that stepped aside",
-  stepsAside,
-  async (queue) => {
-    await threeNights(queue);
-    expect(await queue.cancelMany({ uniqueKey })).toMatchObject({ changed: 4 });
-  },
-);
-
-schedules.scenario(
-  "a run does not step aside while a child of another tenant is open",
-  { ...stepsAside, needs: [...stepsAside.needs, "clock"] },
-  async (queue) => {
-    await queue.tenant("bob").pause();
-    const steps = [{ all: [[childOf("ann", { snoozeMs: hourMs })], [childOf("bob")]] }];
-    const id = await addSchedule(queue, { steps }, rare);
-    await redrive(queue, id);
-    await queue.firstStarted(1);
-    await redrive(queue, id);
-    await queue.wait(5_000);
-    expect(queue.started).toEqual(["ann"]);
-    await queue.tenant("ann").pause();
-    await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === 2);
-  },
-);
-
-schedules.scenario("a run by hand steps aside too", stepsAside, async (queue) => {
-  await queue.tenant("bob").pause();
-  const task = { steps: [childOf("bob")] };
-  const id = await addSchedule(queue, task, rare);
-  await queue.add(task, { uniqueKey });
-  await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === 1);
-  await redrive(queue, id);
-  await queue.until(async () => (await queue.counts({ tenant: "bob" })).ready === 2);
-});
-
-schedules.scenario(
-  "a dead run can be redriven beside an older run, and after that has died too",
-  { ...stepsAside, needs: [...stepsAside.needs, "clock"] },
-  async (queue) => {
-    await queue.tenant("bob").pause();
-    const id = await addSchedule(
-      queue,
-      { steps: [childOf("bob"), { step: "last", reject }] },
-      rare,
-    );
-    await redrive(queue, id);
-    await queue.wait(3_000);
-    await addSchedule(queue, { reject }, { ...rare, cron: "1 0 29 2 *" });
-    await redrive(queue, id);
-    const newer = await queue.until(async () => (await queue.ids({ state: "dead" }))[0]);
-    await queue.wait(5_000);
-    expect(await queue.redriveMany({ ids: [newer] })).toMatchObject({ changed: 1 });
-    await queue.until(() => queue.events("started", newer).length === 2);
-    await queue.tenant("bob").resume();
-    await queue.until(async () => (await queue.counts()).dead === 2);
-    expect(await queue.redriveMany({ state: "dead" })).toMatchObject({ changed: 1, skipped: 1 });
-    await queue.until(() => queue.events("started", newer).length === 3);
-  },
-);
-
-schedules.scenario(
-  "runs that have stepped aside take room like any job",
-  { needs: [...stepsAside.needs, "clock", "a full queue"], spec: { queue: { maxJobs: 10 } } },
-  async (queue) => {
-    await queue.tenant("bob").pause();
-    await queue.add({ steps: [childOf("bob")] }, minutely);
-    for (let count = 0; count < 12; count++) await passMinute(queue);
-    const { ready = 0, delayed = 0, running = 0 } = await queue.counts();
-    expect(ready + delayed + running).toBeLessThanOrEqual(10);
-    expect((await queue.counts({ tenant: "bob" })).ready).toBeGreaterThan(2);
   },
 );
 

@@ -3,12 +3,14 @@ import type { Refusal } from "../../refusals/refusal.ts";
 import type { JobIdParts } from "../core/job-id.ts";
 import type { DemandQueue } from "../queue/demand-queue.ts";
 import { validateCronRule } from "../../../runtime/calendar.ts";
-import { formatCronRefusal } from "../../../runtime/pure/cron-rule.ts";
+import { ambiguityOf, formatCronRefusal } from "../../../runtime/pure/cron-rule.ts";
 import { validateScheduleOptions } from "../../../runtime/pure/job-key.ts";
 import type { WallClock } from "../../../runtime/index.ts";
 import type { AddOptions } from "../core/add-options.ts";
 import { invalid } from "../core/field-validation.ts";
 import type { WorkRefusal } from "../core/refusal.ts";
+import type { WorkService } from "../service/work-service.ts";
+import { listCall } from "../wire/call-messages.ts";
 
 /** Why the primary of a replicated queue does not have a job that it has not lost. */
 export function whyNotInQueue(queue: DemandQueue, queueId: number, id: JobIdParts): Refusal {
@@ -26,6 +28,30 @@ export function validateRule(options: AddOptions, wallClock: WallClock): WorkRef
   if (problem !== undefined) return invalid(problem);
   const wrong = validateCronRule({ cron, timeZone }, wallClock.nowEpochMs());
   return wrong && invalid(formatCronRefusal(wrong));
+}
+
+/** Its key may also have the dead schedules of invalid adds, which come later in a list. */
+const listLimit = 100;
+
+/**
+ * An add may have an ambiguous rule only if its schedule has it. See ../queue/scheduling.ts.
+ * @returns undefined if the add has no such rule, and so need not wait for the queue. Otherwise it
+ *   resolves to the refusal, if there is one.
+ */
+export function checkRepeatedRule(
+  demand: string,
+  { cron, timeZone = "UTC", uniqueKey, tenant = "", kind = "" }: AddOptions,
+  call: WorkService["call"],
+): Promise<Refusal | undefined> | undefined {
+  const wrong = cron === undefined ? undefined : ambiguityOf({ cron, timeZone });
+  if (wrong === undefined) return undefined;
+  const filter = { uniqueKey, tenant, kind, isSchedule: true };
+  return call(listCall(demand, { filter, limit: listLimit })).then((page) => {
+    if (!page.ok) return page.refusal;
+    const stored = page.value.jobs.find(({ outcome }) => outcome === undefined)?.schedule;
+    const isRepeat = stored !== undefined && stored.cron === cron && stored.timeZone === timeZone;
+    return isRepeat ? undefined : { code: "INVALID_ARGUMENT", detail: formatCronRefusal(wrong) };
+  });
 }
 
 const notInQueue: Refusal = {

@@ -10,7 +10,7 @@ import { jobFromRecord } from "./job-record.ts";
 import { restoreJob, restoreRecord } from "./restore.ts";
 import { busiestTenants } from "./views/tenant-views.ts";
 import type { OwnAdd } from "./scheduling.ts";
-import { lacksWindowBytes } from "./window-bytes.ts";
+import { lacksWindowBytes } from "./views/window-bytes.ts";
 
 type RestoredRow = RestoredRecord<JobRecord>;
 

@@ -135,7 +135,7 @@ export const extremePostgresBreaks: readonly SourceBreak[] = [
   {
     name: "a-small-window-is-always-full",
     checker: "liveness",
-    file: "sidecar/work/queue/window-bytes.ts",
+    file: "sidecar/work/queue/views/window-bytes.ts",
     from: "if (free <= 0) return store.counts().running > 0;",
     to: "if (free <= 16 * 1_048_576) return true;",
   },

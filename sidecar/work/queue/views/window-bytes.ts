@@ -1,6 +1,6 @@
 /** How tenants share the bytes of a window (../window/window.ts). */
-import { exceedsRoom } from "../../../runtime/pure/tenant-room.ts";
-import type { DemandState } from "./demand-state.ts";
+import { exceedsRoom } from "../../../../runtime/pure/tenant-room.ts";
+import type { DemandState } from "../demand-state.ts";
 
 /** The size of the tenant's next row is not known, so it assumes the mean of its jobs. */
 export function lacksWindowBytes({ store, windowBytes }: DemandState, tenant: string): boolean {

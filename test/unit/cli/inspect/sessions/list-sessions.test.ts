@@ -3,7 +3,7 @@ import {
   type OpsResult,
   listSessions,
   type SidecarEndpoint,
-} from "../../../../cli/inspect/index.ts";
+} from "../../../../../cli/inspect/index.ts";
 
 const nowMs = Date.UTC(2026, 0, 1, 12);
 const request = { tier: "web", tag: "ann", nowMs };

@@ -3,8 +3,8 @@ import {
   type OpsResult,
   endSessions,
   type SidecarEndpoint,
-} from "../../../../cli/inspect/index.ts";
-import { facts, withFacts } from "../message-facts.ts";
+} from "../../../../../cli/inspect/index.ts";
+import { facts, withFacts } from "../../message-facts.ts";
 
 const time = new Date(0).toISOString();
 const times = { createdAt: time, lastUsedAt: time, expiresAt: time };

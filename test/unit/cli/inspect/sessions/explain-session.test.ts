@@ -3,7 +3,7 @@ import {
   type OpsResult,
   explainSession,
   type SidecarEndpoint,
-} from "../../../../cli/inspect/index.ts";
+} from "../../../../../cli/inspect/index.ts";
 
 const asked = { tier: "web", id: "s1" };
 
