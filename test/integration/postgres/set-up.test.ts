@@ -354,7 +354,8 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     await server.poolOf(name).query(`
       create or replace function spillway.scan(demand_id int, cursors jsonb, max_lanes int,
         unserved text[] default '{}', probes int default 0, last_woken jsonb default null,
-        last_merged jsonb default null) returns jsonb
+        last_merged jsonb default null, wanted_news jsonb default null,
+        max_schedules int default null) returns jsonb
         language sql as 'select null::jsonb from pg_sleep(1.1)';
       create or replace function spillway.oldest_snapshot_ms() returns float8
         language sql return spillway.in_ms('1 hour')`);
