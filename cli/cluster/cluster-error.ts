@@ -1,5 +1,10 @@
-import { ApiError, type Credentials } from "../../operator/kubernetes/index.ts";
+import {
+  ApiError,
+  type Credentials,
+  type KubeconfigOptions,
+} from "../../operator/kubernetes/index.ts";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
+import { withAimedCommands } from "./aimed-commands.ts";
 
 export type ClusterErrorCode =
   /** No kubeconfig names a cluster. */
@@ -57,6 +62,12 @@ export class ClusterError extends CodedError<ClusterErrorCode> {
     super(code, `${what.text}. ${what.remedy}`, options);
     this.text = what.text;
     this.remedy = what.remedy;
+  }
+
+  /** The same error, with a remedy whose commands go to this cluster. */
+  aimedAt(kubeconfig: KubeconfigOptions): ClusterError {
+    const remedy = withAimedCommands(this.remedy, kubeconfig);
+    return new ClusterError(this.code, { text: this.text, remedy }, { cause: this.cause });
   }
 
   get appliesToAllPods(): boolean {
@@ -180,7 +191,7 @@ export function unreachable(
   const remedy =
     proxyHost === undefined
       ? "Check that the cluster runs, and that the kubeconfig has its address."
-      : "Check proxy-url in the kubeconfig, and that the proxy can reach the cluster.";
+      : "Check proxy-url in the kubeconfig or HTTPS_PROXY, and that the proxy can reach the cluster.";
   return new ClusterError("UNREACHABLE", { text, remedy }, options);
 }
 

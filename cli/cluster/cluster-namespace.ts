@@ -58,9 +58,8 @@ export class ClusterNamespace {
     return new ClusterNamespace(await ClusterAccess.open(options.kubeconfig), options.namespace);
   }
 
-  /** The name of the kubeconfig's context. */
-  get context(): string | undefined {
-    return this.#access.credentials.context;
+  get kubeconfig(): KubeconfigOptions {
+    return this.#access.kubeconfig;
   }
 
   close(): Promise<void> {
@@ -121,6 +120,7 @@ export class ClusterNamespace {
     const namespace = this.#namespace;
     return {
       namespace,
+      kubeconfig: this.kubeconfig,
       pods,
       demands,
       capabilities,
@@ -142,7 +142,7 @@ export class ClusterNamespace {
     const endpoints = pods.filter(isRunning).map((pod) => this.endpointOf(pod));
     if (endpoints.length > 0) return endpoints;
     const remedy = `To see pods without a sidecar: spillway check -n ${this.#namespace}`;
-    throw new ClusterError("NO_PODS", { text: none, remedy });
+    throw new ClusterError("NO_PODS", { text: none, remedy }).aimedAt(this.kubeconfig);
   }
 
   /** The pods with the `injected` label, sorted by name. */
@@ -154,13 +154,13 @@ export class ClusterNamespace {
 
   async #demands(): Promise<ReadStored<StoredDemand>[]> {
     const found = await this.#access.list(types.demands, { namespace: this.#namespace });
-    if (found === undefined) throw notInstalled();
+    if (found === undefined) throw notInstalled().aimedAt(this.kubeconfig);
     return found.map((item) => storedKinds.Demand.read({ ...item, apiVersion, kind: "Demand" }));
   }
 
   async #capabilities(): Promise<ReadStored<StoredCapability>[]> {
     const found = await this.#access.list(types.capabilities, { namespace: this.#namespace });
-    if (found === undefined) throw notInstalled();
+    if (found === undefined) throw notInstalled().aimedAt(this.kubeconfig);
     return found.map((item) =>
       storedKinds.Capability.read({ ...item, apiVersion, kind: "Capability" }),
     );
@@ -168,7 +168,7 @@ export class ClusterNamespace {
 
   async #tiers(): Promise<ReadStored<StoredSessionTier>[]> {
     const found = await this.#access.list(types.tiers, { namespace: this.#namespace });
-    if (found === undefined) throw notInstalled();
+    if (found === undefined) throw notInstalled().aimedAt(this.kubeconfig);
     return found.map((item) =>
       storedKinds.SessionTier.read({ ...item, apiVersion, kind: "SessionTier" }),
     );

@@ -20,6 +20,7 @@ import {
 import { LocalError, socketEndpoint } from "../up/index.ts";
 import { readNodeFile } from "./node-file.ts";
 import { fetchRings, type Ring } from "./ring.ts";
+import { shellWord } from "../printable.ts";
 
 /** The output of `spillway status --json FILE`. Scripts rely on its shape. */
 export interface NodeStatus extends Omit<WorkStatus, "problems">, ProblemLists {
@@ -46,7 +47,7 @@ export async function nodeEndpoint(file: string, ownCommand: string): Promise<Op
   const text = probe.ok
     ? `the folder ${folder} of the node ${name} is not trusted: ${why ?? ""}`
     : `the node ${name} does not answer (${probe.reason})`;
-  const remedy = `Run this as its user, or start it: ${ownCommand} run ${file}`;
+  const remedy = `Run this as its user, or start it: ${ownCommand} run ${shellWord(file)}`;
   throw new LocalError("NOT_RUNNING", [{ text, remedy }]);
 }
 
@@ -68,7 +69,7 @@ export async function reportedNodeStatus(
     readiness.safeParse(ready.ok && ready.body).data ?? {};
   const leftMs = certificateNotAfterMs - Date.now();
   const rings = await fetchRings(endpoint);
-  const { problems, ...work } = workStatus([{ ...endpoint, report }], file);
+  const { problems, ...work } = workStatus([{ ...endpoint, report }], shellWord(file));
   return {
     name,
     peers: report.ok ? report.peers.map(({ id, connected }) => ({ id, connected })) : [],

@@ -16,6 +16,7 @@ import { readRunRecord, type RecordedProgram, type RunRecord } from "./state/run
 import { LocalError } from "./local-error.ts";
 import { localEndpoint, tiersWithLoss, unreadyReasons } from "./supervise/sidecar-client.ts";
 import { stateFolderCandidates, stateFoldersIn, type StateRoots } from "./state/state-folder.ts";
+import { shellWord } from "../printable.ts";
 
 /**
  * The record of the `up` that runs a folder, or undefined if none does.
@@ -107,5 +108,8 @@ export function requireRun(shownFolder: string, { stateRoots, ownCommand }: Host
 
 /** The folder is quoted, because a full stop after it would look like part of the path. */
 export function notRunning(folder: string, ownCommand: string) {
-  return { text: `nothing runs in "${folder}"`, remedy: `Start it: ${ownCommand} up ${folder}` };
+  return {
+    text: `nothing runs in "${folder}"`,
+    remedy: `Start it: ${ownCommand} up ${shellWord(folder)}`,
+  };
 }

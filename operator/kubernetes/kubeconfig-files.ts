@@ -33,11 +33,16 @@ function schemaIn(folder: string) {
     "insecure-skip-tls-verify": z.boolean().nullish(),
     "tls-server-name": text,
     "proxy-url": text,
+    extensions: z.array(z.object({ name: text, extension: z.unknown().optional() })).nullish(),
   });
   const exec = z.object({
     // A bare name is looked up in PATH.
     command: text.transform((it) => (it?.includes(sep) === true ? resolve(folder, it) : it)),
     args: texts,
+    apiVersion: text,
+    installHint: text,
+    interactiveMode: text,
+    provideClusterInfo: z.boolean().nullish(),
     env: z.array(z.object({ name: z.string(), value: text.transform((it) => it ?? "") })).nullish(),
   });
   const user = z.object({

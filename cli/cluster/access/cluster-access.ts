@@ -46,13 +46,18 @@ export class ClusterAccess {
     }
   }
 
+  /** What a command needs to reach the same cluster. */
+  get kubeconfig(): KubeconfigOptions {
+    return this.credentials.kubeconfig;
+  }
+
   /** Returns undefined if the object does not exist. */
   async find<T extends ApiObject>(
     type: ResourceType<T>,
     key: ObjectLocator,
   ): Promise<T | undefined> {
     try {
-      return await this.#client.get(type, key, { timeoutMs });
+      return await (await this.#signedIn()).get(type, key, { timeoutMs });
     } catch (error) {
       if (isMissing(error)) return undefined;
       throw this.#toClusterError(error);
@@ -69,7 +74,7 @@ export class ClusterAccess {
     try {
       do {
         const query = { ...selection, limit: pageLimit, continueToken };
-        const page = await this.#client.list(type, query, { timeoutMs });
+        const page = await (await this.#signedIn()).list(type, query, { timeoutMs });
         objects.push(...page.items);
         continueToken = page.continueToken;
       } while (continueToken !== undefined && objects.length < maxObjects);
@@ -77,7 +82,7 @@ export class ClusterAccess {
       if (isMissing(error)) return undefined;
       throw this.#toClusterError(error);
     }
-    if (continueToken !== undefined) throw tooMany(type.plural);
+    if (continueToken !== undefined) throw tooMany(type.plural).aimedAt(this.kubeconfig);
     return objects;
   }
 
@@ -88,7 +93,7 @@ export class ClusterAccess {
   async dryRun<T extends ApiObject>(type: ResourceType<T>, object: T): Promise<T | ApiError> {
     try {
       const options = { dryRun: true, timeoutMs: admissionTimeoutMs };
-      return await this.#client.create(type, object, options);
+      return await (await this.#signedIn()).create(type, object, options);
     } catch (error) {
       if (error instanceof ApiError && error.status !== undefined) return error;
       throw this.#toClusterError(error);
@@ -98,7 +103,7 @@ export class ClusterAccess {
   /** Sends any other request. */
   async request(raw: RawRequest): Promise<unknown> {
     try {
-      return await this.#client.request({ timeoutMs, ...raw });
+      return await (await this.#signedIn()).request({ timeoutMs, ...raw });
     } catch (error) {
       throw this.#toClusterError(error);
     }
@@ -108,8 +113,14 @@ export class ClusterAccess {
     return this.#client.close();
   }
 
+  /** A person may need minutes to sign in, so that comes before the timeout of a request. */
+  async #signedIn(): Promise<ApiClient> {
+    await this.credentials.signIn();
+    return this.#client;
+  }
+
   #toClusterError(error: unknown): ClusterError {
-    return toClusterError(error, this.credentials);
+    return toClusterError(error, this.credentials).aimedAt(this.kubeconfig);
   }
 }
 

@@ -12,7 +12,7 @@ export async function assertNamespaceExists(access: ClusterAccess, name: string)
   throw new ClusterError("NO_NAMESPACE", {
     text: `there is no namespace ${name}`,
     remedy: "To see the existing ones: kubectl get namespaces",
-  });
+  }).aimedAt(access.kubeconfig);
 }
 
 async function isMissing(access: ClusterAccess, name: string): Promise<boolean> {

@@ -1,6 +1,6 @@
 import { type OpsEndpoint, opsEndpoint, type OpsResult, parseBody } from "../../inspect/index.ts";
 import type { Credentials } from "../../../operator/kubernetes/index.ts";
-import { ClusterError } from "../cluster-error.ts";
+import { ClusterError, toClusterError } from "../cluster-error.ts";
 import { execInSidecar, type ForwardTarget, openForward } from "./port-forward.ts";
 import type { Pod } from "../resources.ts";
 
@@ -17,13 +17,21 @@ const tokenProgram = ["node", "/app/sidecar/ops-token.js"];
 export function podEndpoint(credentials: Credentials, pod: Pod): OpsEndpoint {
   const { name, namespace = "", uid = "" } = pod.metadata;
   const target = { namespace, pod: name, port: opsPortOf(pod) };
-  return opsEndpoint({
+  const endpoint = opsEndpoint({
     name,
     nodeId: uid,
     open: () => openForward(credentials, target),
     issueToken: () => issueToken(credentials, target),
-    onError: podFailure,
+    onError: (error) =>
+      error instanceof ClusterError ? podFailure(error.aimedAt(credentials.kubeconfig)) : undefined,
   });
+  const request: OpsEndpoint["request"] = async (call) => {
+    await credentials.signIn().catch((error: unknown) => {
+      throw toClusterError(error, credentials);
+    });
+    return endpoint.request(call);
+  };
+  return { ...endpoint, request };
 }
 
 /** The port of the operations listener. Sidecars are init containers. */
@@ -40,8 +48,7 @@ async function issueToken(credentials: Credentials, target: ForwardTarget): Prom
 }
 
 /** @throws {ClusterError} If the error applies to all pods. Other failures are returned. */
-function podFailure(error: unknown): OpsResult | undefined {
-  if (!(error instanceof ClusterError)) return undefined;
+function podFailure(error: ClusterError): OpsResult {
   if (error.appliesToAllPods) throw error;
   return { ok: false, reason: error.text, remedy: error.remedy };
 }

@@ -2,7 +2,6 @@
  * Finds harmful defaults that an earlier CRD has stored in resources. They look like the user's
  * choice, so they stay in effect until a patch removes them. No I/O.
  */
-import type { KubeconfigOptions } from "../../../operator/kubernetes/index.ts";
 import { apiGroup, impliedSharing } from "../../../resources/index.ts";
 import { propertyOf } from "../../../runtime/pure/unknown-value.ts";
 import { shellWord } from "../../printable.ts";
@@ -39,10 +38,7 @@ const formerDefaults: readonly FormerDefaults[] = [
 ];
 
 /** Returns a warning, and a line with the command for each resource that has such a default. */
-export function checkStoredDefaults(
-  found: readonly FoundResource[],
-  kubeconfig: KubeconfigOptions,
-): CheckLine[] {
+export function checkStoredDefaults(found: readonly FoundResource[]): CheckLine[] {
   return formerDefaults.flatMap(({ kind, isAffected, values, harm }) => {
     const commands = found.flatMap((resource) => {
       const { object } = resource;
@@ -50,7 +46,7 @@ export function checkStoredDefaults(
       const paths = values
         .filter(([path, value]) => valueAt(object, path) === value && !isChosen(object, path))
         .map(([path]) => path);
-      return paths.length === 0 ? [] : patchCommand(resource, paths, kubeconfig);
+      return paths.length === 0 ? [] : patchCommand(resource, paths);
     });
     if (commands.length === 0) return [];
     const warning =
@@ -63,16 +59,13 @@ export function checkStoredDefaults(
 }
 
 /** Names the tiers that an earlier default has left unshared, and how to share them. */
-export function checkUnsharedTiers(
-  found: readonly FoundResource[],
-  kubeconfig: KubeconfigOptions,
-): CheckLine[] {
+export function checkUnsharedTiers(found: readonly FoundResource[]): CheckLine[] {
   const commands = found
     .filter(({ kind, object }) => kind === "SessionTier" && impliedSharing(object) === "perPod")
     .map(({ object }) => {
       const read = ["get", `sessiontier.${apiGroup}`, object.metadata.name, "-o", "yaml"];
       const steps = [read, ["replace", "--force", "-f", "-"]];
-      return steps.map((words) => kubectl(object, words, kubeconfig)).join(" | ");
+      return steps.map((words) => kubectl(object, words)).join(" | ");
     });
   if (commands.length === 0) return [];
   const warning =
@@ -106,28 +99,15 @@ function valueAt(value: unknown, path: Path): unknown {
   return path.reduce<unknown>(propertyOf, value);
 }
 
-function patchCommand(
-  { kind, object }: FoundResource,
-  paths: readonly Path[],
-  kubeconfig: KubeconfigOptions,
-): string {
+function patchCommand({ kind, object }: FoundResource, paths: readonly Path[]): string {
   const target = [`${kind.toLowerCase()}.${apiGroup}`, object.metadata.name];
   const patch = JSON.stringify(removalOf(paths));
-  return kubectl(object, ["patch", ...target, "--type", "merge", "-p", patch], kubeconfig);
+  return kubectl(object, ["patch", ...target, "--type", "merge", "-p", patch]);
 }
 
 /** A command for the cluster and the namespace of an object. */
-function kubectl(
-  { metadata }: OwnResource,
-  words: readonly string[],
-  { path, context }: KubeconfigOptions,
-): string {
-  const target = [
-    ...(path === undefined ? [] : ["--kubeconfig", path]),
-    ...(context === undefined ? [] : ["--context", context]),
-    ...["-n", metadata.namespace ?? ""],
-  ];
-  return ["kubectl", ...target, ...words].map(shellWord).join(" ");
+function kubectl({ metadata }: OwnResource, words: readonly string[]): string {
+  return ["kubectl", "-n", metadata.namespace ?? "", ...words].map(shellWord).join(" ");
 }
 
 /** A merge patch (RFC 7386) that removes these fields, whether or not they still exist. */

@@ -36,6 +36,8 @@ import { contractNames } from "../../../runtime/pure/contract-names.ts";
 import type { ClusterError } from "../cluster-error.ts";
 import { isOnLostNode } from "../../../operator/manifests/index.ts";
 import { type ContainerStatus, hasFinished, isRunning, type Pod } from "../resources.ts";
+import type { KubeconfigOptions } from "../../../operator/kubernetes/index.ts";
+import { withAimedCommands } from "../aimed-commands.ts";
 
 /** A pod with a sidecar, and that sidecar's report. */
 export interface ObservedPod {
@@ -45,6 +47,8 @@ export interface ObservedPod {
 }
 
 export interface ObservedNamespace {
+  /** For the commands in the problems. */
+  readonly kubeconfig?: KubeconfigOptions;
   readonly namespace: string;
   readonly pods: readonly ObservedPod[];
   readonly demands: readonly ReadStored<StoredDemand>[];
@@ -124,17 +128,22 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       observed.pods.map(({ pod }) => pod),
       observed.demands.map(({ resource }) => resource),
     ),
-    ...toProblemLists([
-      ...(observed.outside?.problems ?? []),
-      ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),
-      ...unqueriedProblems(observed),
-      ...lossProblems(observed),
-      ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
-      ...demands.flatMap((it) => conditionProblems("Demand", it, ended)),
-      ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
-      ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
-      ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
-    ]),
+    ...toProblemLists(
+      [
+        ...(observed.outside?.problems ?? []),
+        ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),
+        ...unqueriedProblems(observed),
+        ...lossProblems(observed),
+        ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
+        ...demands.flatMap((it) => conditionProblems("Demand", it, ended)),
+        ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
+        ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
+        ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
+      ].map(({ code, text }) => ({
+        code,
+        text: withAimedCommands(text, observed.kubeconfig ?? {}),
+      })),
+    ),
   };
 }
 
@@ -307,7 +316,7 @@ function demandOf(
   const { name } = resource.metadata;
   const conditions = resource.status?.conditions ?? [];
   const summed = live.find((demand) => demand.name === name);
-  if (summed !== undefined && summed.replication?.state !== "noPrimary") {
+  if (summed !== undefined && summed.countsUnknown !== true) {
     return { ...summed, live: true, conditions };
   }
   const { jobs, oldestReadySince, connectedWorkers = 0 } = resource.status ?? {};

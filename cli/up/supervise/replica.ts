@@ -110,7 +110,9 @@ export class Replica {
     return this.#ready;
   }
 
-  startProgram(): void {
+  /** @param variables Those that were not known when the run was planned. */
+  startProgram(variables: ProcessPlan["environment"] = {}): void {
+    this.#program?.addVariables(variables);
     this.#program?.start();
   }
 

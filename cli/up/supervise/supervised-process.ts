@@ -67,7 +67,7 @@ const groupPollMs = 20;
 const reapTimeoutMs = 300;
 
 export class SupervisedProcess {
-  readonly #plan: ProcessPlan;
+  #plan: ProcessPlan;
   readonly #listener: ProcessListener;
   #state: State = { name: "idle" };
   #stopping = false;
@@ -94,6 +94,11 @@ export class SupervisedProcess {
   /** How the process last exited: `exit code 1`, `SIGKILL`. */
   get lastEnd(): string | undefined {
     return this.#lastEnd;
+  }
+
+  /** They count from the next start. */
+  addVariables(variables: ProcessPlan["environment"]): void {
+    this.#plan = { ...this.#plan, environment: { ...this.#plan.environment, ...variables } };
   }
 
   /** Repeated calls, and calls after `stop`, have no effect. */

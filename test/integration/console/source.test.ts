@@ -164,13 +164,14 @@ describe("a namespace as the console's source", () => {
       `const fs = require("node:fs");
       fs.appendFileSync(${JSON.stringify(runs)}, "x");
       const token = fs.readFileSync(${JSON.stringify(runs)}, "utf8");
-      console.log(JSON.stringify({ status: { token, expirationTimestamp: "2020-01-01T00:00:00Z" } }));`,
+      const expirationTimestamp = token === "x" ? "2020-01-01T00:00:00Z" : "2120-01-01T00:00:00Z";
+      console.log(JSON.stringify({ status: { token, expirationTimestamp } }));`,
     );
     const { live, api, kubelet } = await shop({
       exec: { command: process.execPath, args: [program] },
     });
     await live();
-    expect(api.requests[0]?.headers.authorization).toBe("Bearer x");
+    expect(api.requests[0]?.headers.authorization).toBe("Bearer xx");
     expect([kubelet.headers.authorization, readFileSync(runs, "utf8")]).toEqual([
       "Bearer xx",
       "xx",

@@ -5,6 +5,7 @@ import {
 } from "../../../../../cli/cluster/check/stored-defaults.ts";
 import { storedKinds } from "../../../../../resources/index.ts";
 import { demandManifest } from "../../../../support/manifests.ts";
+import { withAimedCommands } from "../../../../../cli/cluster/aimed-commands.ts";
 
 const stored = { maxJobs: 10_000, maxBytes: "64Mi", maxAge: "1h", keys: { maxJobs: 100_000 } };
 const keysOnly = `-p '{"spec":{"retention":{"keys":{"maxJobs":null}}}}'`;
@@ -14,7 +15,9 @@ function linesOf(spec: object, metadata: object = {}, kubeconfig = {}): string[]
     metadata: { name: "mails", namespace: "shop", ...metadata },
     spec: { store: "Memory", ...spec },
   };
-  return checkStoredDefaults([{ kind: "Demand", object }], kubeconfig).map(({ text }) => text);
+  return checkStoredDefaults([{ kind: "Demand", object }]).map(({ text }) =>
+    withAimedCommands(text, kubeconfig),
+  );
 }
 
 test("check prints the patch that removes the stored counts, for the cluster that it has read", () => {
@@ -62,8 +65,8 @@ function tier(spec: object, status?: object) {
 
 test("check prints the patch for the stored idle time only if a tier has redis", () => {
   const ttl = { idle: "30m" };
-  expect(checkStoredDefaults(tier({ ttl }), {})).toEqual([]);
-  expect(checkStoredDefaults(tier({ ttl, redis: {} }), {})[1]?.text).toBe(
+  expect(checkStoredDefaults(tier({ ttl }))).toEqual([]);
+  expect(checkStoredDefaults(tier({ ttl, redis: {} }))[1]?.text).toBe(
     `kubectl -n shop patch sessiontier.spillway.dev logins --type merge -p '{"spec":{"ttl":{"idle":null}}}'`,
   );
 });
@@ -75,9 +78,9 @@ test("check names the step that shares a tier, unless it is shared or has perPod
     tier({ perPod: true }, {}),
     tier({ relief: {} }, {}),
   ];
-  expect(checkUnsharedTiers(fine.flat(), {})).toEqual([]);
-  expect(checkUnsharedTiers(tier({}, { shared: false }), { context: "a" })[1]?.text).toBe(
-    "kubectl --context a -n shop get sessiontier.spillway.dev logins -o yaml | " +
-      "kubectl --context a -n shop replace --force -f -",
+  expect(checkUnsharedTiers(fine.flat())).toEqual([]);
+  expect(checkUnsharedTiers(tier({}, { shared: false }))[1]?.text).toBe(
+    "kubectl -n shop get sessiontier.spillway.dev logins -o yaml | " +
+      "kubectl -n shop replace --force -f -",
   );
 });
