@@ -1,6 +1,10 @@
 /** Makes a summary of each resource, and a list of problems, from the sidecars' reports. No I/O. */
 import type { CapabilityReport } from "../../sidecar/reports/capability-report.ts";
-import { type DemandReport, unfinishedJobsOf } from "../../sidecar/reports/demand-report.ts";
+import {
+  type DemandReport,
+  isCounted,
+  unfinishedJobsOf,
+} from "../../sidecar/reports/demand-report.ts";
 import { validateKind } from "../../runtime/pure/job-key.ts";
 import { type Problem, problem, shellSafe } from "./problem.ts";
 import { scheduleProblems } from "./schedule-status.ts";
@@ -147,7 +151,8 @@ function databasesOf(demand: string, observed: readonly ObservedSidecar[]) {
 }
 
 function summaryOf(name: string, reports: readonly DemandReport[]): DemandSummary {
-  const queue = queueOf(reports);
+  const primary = queueOf(reports);
+  const queue = primary && isCounted(primary) ? primary : undefined;
   const { desiredProviders = 0, maxProviders = 0 } = queue ?? reports[0] ?? {};
   const { ready = 0, running = 0, delayed = 0, done = 0, dead = 0 } = queue?.counts ?? {};
   const { oldestReadySeconds = 0, workers = [], progress, limited, schedules } = queue ?? {};

@@ -63,6 +63,7 @@ export {
   type RouteWork,
   findRivalScaler,
   selectedPods,
+  withoutFalseZeros,
   workOfRoute,
 } from "./route.ts";
 export { releaseCandidates } from "./scaling/scaling.ts";

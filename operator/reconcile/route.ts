@@ -93,6 +93,18 @@ export interface RouteWork {
   readonly changesAfterMs: number;
 }
 
+/**
+ * Only a primary counts the rows of a database. Until a new one has, the zeros of all pods count as
+ * no report.
+ * @param pods Those of one Demand.
+ */
+export function withoutFalseZeros(pods: readonly QueuePod[]): readonly QueuePod[] {
+  const running = pods.filter((it) => it.removedAtMs === undefined && !it.pod.terminated);
+  const parts = running.flatMap(({ report }) => report?.part ?? []);
+  if (parts.some(({ isUncounted }) => isUncounted !== true)) return pods;
+  return pods.map((it) => (running.includes(it) ? { ...it, report: undefined } : it));
+}
+
 /** A pod that never reported still counts as unknown for this long after its removal. */
 export const removedPodGraceMs = 60_000;
 

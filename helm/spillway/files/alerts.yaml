@@ -354,6 +354,7 @@ groups:
             spillway_demand_jobs{state="ready"} unless ignoring (state) spillway_demand_paused == 1
           ) > 0
           and sum by (namespace, demand) (spillway_demand_workers) == 0
+          unless sum by (namespace, demand) (spillway_demand_runnable_jobs) == 0
         for: 5m
         labels:
           severity: critical
@@ -369,6 +370,7 @@ groups:
           sum by (namespace, demand) (spillway_demand_worker_deficit) > 0
           and sum by (namespace, demand) (spillway_demand_jobs{state="ready"}) > 0
           and sum by (namespace, demand) (spillway_demand_workers) > 0
+          unless sum by (namespace, demand) (spillway_demand_runnable_jobs) == 0
         for: 15m
         labels:
           severity: warning

@@ -108,6 +108,7 @@ function queueOf(report: QueueMessage, desiredProviders: number, incarnation: nu
     jobs: counts ?? create(JobCountsSchema),
     blockedJobs: report.blockedJobs,
     ...(report.isPausedByCall && { isPausedByCall: true }),
+    ...(report.isUncounted && { isUncounted: true }),
     workers: connectedWorkers,
     ...(primaryTerm > 0n && { primary: { term: Number(primaryTerm), isRedundant } }),
     ...((report.databaseProblem || report.databaseQueueId > 0n) && {

@@ -11,6 +11,7 @@ import {
   type ScalingState,
   findRivalScaler,
   type SelectedPod,
+  withoutFalseZeros,
   workOfRoute,
 } from "../../reconcile/index.ts";
 import { ApiError, type ReconcileResult, type ReconcileContext } from "../../kubernetes/index.ts";
@@ -164,7 +165,7 @@ export class CapabilityLoop {
     if (rival !== undefined) return { ...noScaling, rivalScaler: rival };
     const queues: QueuePod[] = [];
     for (const podQueues of cluster.queuesIn(routeOf(capability))) {
-      queues.push(...podQueues);
+      queues.push(...withoutFalseZeros(podQueues));
       // Yield, because thousands of Demands may be matched against each of thousands of pods.
       await yieldToEventLoop();
     }

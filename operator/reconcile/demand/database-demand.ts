@@ -12,7 +12,8 @@ export function databaseQueueOf(fresh: readonly SelectedPod<QueueReport>[]): Que
   const works = primary === undefined ? fresh.some(usesDatabase) : usesDatabase(primary);
   const outage = (works ? undefined : away) ?? databasesDiffer(fresh);
   const degraded = works && away ? ({ ...away, status: "True" } as const) : undefined;
-  return { primary, outage, degraded, redundant: undefined };
+  const counted = primary?.report?.part?.isUncounted ? undefined : primary;
+  return { primary: counted, outage, degraded, redundant: undefined };
 }
 
 /** Completes `NoPods`. Rows outlive the pods, and only a pod could count them. */

@@ -59,7 +59,8 @@ export class QueueInspector implements InspectionService {
       byMessage: group.byMessage?.map(dated) ?? [],
       message: withMessages ? group.message : undefined,
     });
-    return this.#primaries(demand).map(({ name, history, store, queue }) => ({
+    const counted = this.#primaries(demand).filter(({ store }) => store.isCounted !== false);
+    return counted.map(({ name, history, store, queue }) => ({
       demand: name,
       steps: withSteps ? history.steps(nowEpochMs) : [],
       failures: store.failureGroups("dead").map(dated),

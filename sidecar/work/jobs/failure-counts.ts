@@ -1,6 +1,6 @@
 /** The failure counts of a queue: jobs by error code and message, and attempts by worker. */
 import type { WorkerCount } from "../../reports/inspection.ts";
-import type { Job, JobLease } from "../core/job.ts";
+import type { DemandWorker, Job, JobLease } from "../core/job.ts";
 import { failureOf } from "./job-attempts.ts";
 import { type MessagePattern, messagePatternOf } from "./message-groups.ts";
 
@@ -119,30 +119,33 @@ export class WorkerCounts {
   count({ worker, startedAtMs, end, hasPaused }: JobLease, nowMs: number): void {
     const isSettled = end === "complete" || end === "fail" || end === "reject";
     if (end === "release" || hasPaused || (!isSettled && startedAtMs === undefined)) return;
-    const { nodeId: id, capability } = worker;
+    const row = this.#rowOf(worker, nowMs);
+    row.attempts += 1;
+    if (end !== "complete" && end !== "withdrawn") row.failed += 1;
+    if (!isSettled && end !== "withdrawn") row.lastCode = "LEASE_LOST";
+    row.runMs += nowMs - (startedAtMs ?? nowMs);
+    row.lastAtMs = nowMs;
+  }
+
+  recordFailure(worker: DemandWorker, code: string, nowMs: number): void {
+    this.#rowOf(worker, nowMs).lastCode = code;
+  }
+
+  /** The most failures first. */
+  rows(): WorkerCount[] {
+    return [...this.#rows.values()]
+      .map(({ lastAtMs: _lastAtMs, ...row }) => row)
+      .sort((one, other) => other.failed - one.failed);
+  }
+
+  #rowOf({ nodeId: id, capability }: DemandWorker, nowMs: number) {
     let row = this.#rows.get(id);
     if (row === undefined) {
       if (this.#rows.size >= maxRows) this.#evict(nowMs);
       row = { id, capability, attempts: 0, failed: 0, runMs: 0, lastAtMs: nowMs };
       this.#rows.set(id, row);
     }
-    row.attempts += 1;
-    if (end !== "complete" && end !== "withdrawn") row.failed += 1;
-    row.runMs += nowMs - (startedAtMs ?? nowMs);
-    row.lastAtMs = nowMs;
-  }
-
-  /** The most failures first. */
-  rows(): WorkerCount[] {
-    return [...this.#rows.values()]
-      .map(({ id, capability, attempts, failed, runMs }) => ({
-        id,
-        capability,
-        attempts,
-        failed,
-        runMs,
-      }))
-      .sort((one, other) => other.failed - one.failed);
+    return row;
   }
 
   /** Drops an idle worker, or else one with the fewest failures. People look for the others. */

@@ -75,7 +75,7 @@ export class QueueCalls {
   /** Adds the primary's numbers to this pod's report of a Demand, if the primary responds. */
   async describe(own: DemandReport): Promise<DemandReport> {
     const { name: demand, replication, isStopping, droppedInSeconds, lostQueue } = own;
-    if (replication === undefined || replication.role === "primary") return own;
+    if (replication === undefined || replication.countsFrom !== undefined) return own;
     const described = await this.#attempt(demand, { case: "describe", value: true });
     const isReport = described.ok && described.case === "report";
     if (!isReport || described.value.replication?.role !== "primary") return own;

@@ -59,6 +59,8 @@ export class Upkeep {
   labels: Counted<LabelCounts> | undefined;
   audit: DatabaseAudit | undefined;
   ambiguousSchedules: readonly AmbiguousSchedule[] = [];
+  /** It resolves when each count has ended once, also if it has failed. */
+  readonly firstCounts: Promise<unknown>;
   readonly #demand: DemandRows;
   readonly #components: UpkeepComponents;
   /** The functions that end each running sleep, and whether a change does so too. */
@@ -95,7 +97,10 @@ export class Upkeep {
         idle_ms: stalledLimits.idleMs,
         max_batches: stalledLimits.reported,
       }));
-    for (const count of [countWaiting, countEnded, countLabels]) void this.#keepCounting(count);
+    const first = [countWaiting, countEnded, countLabels].map(
+      (count) => new Promise<void>((onEnd) => void this.#keepCounting(count, onEnd)),
+    );
+    this.firstCounts = Promise.all(first);
     void this.#keepSweeping();
     void this.#keepAuditing();
     void this.#keepCheckingRules();
@@ -206,12 +211,16 @@ export class Upkeep {
   }
 
   /** A Demand that shows no sign of a change is counted less often. */
-  async #keepCounting(count: (share: number) => Promise<Counted<unknown> | undefined>) {
+  async #keepCounting(
+    count: (share: number) => Promise<Counted<unknown> | undefined>,
+    onEnd: () => void,
+  ): Promise<void> {
     const { clock } = this.#components;
     for (let last: Counted<unknown> | undefined; !this.#isClosed;) {
       const changes = this.#changes;
       const earlierMs = last?.tookMs;
       last = await count((earlierMs ?? Infinity) < slowCountMs ? 0 : 1).catch(() => undefined);
+      onEnd();
       if (last === undefined) {
         await this.#sleepAfterFailure();
         continue;

@@ -26,6 +26,29 @@ tests:
               ALERTS{alertname="SpillwayNoWorkers",alertstate="firing",severity="critical",
               namespace="shop",demand="thumbnails"}
             value: 1
+  - name: Jobs that are all held back raise no alert for workers
+    interval: 1m
+    input_series:
+      - series: leader_election_master_status{name="spillway-operator",namespace="spillway-system",job="o",instance="a"}
+        values: 1x30
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="none",state="ready"}
+        values: 5x30
+      - series: spillway_demand_runnable_jobs{namespace="shop",pod="web-0",demand="none"}
+        values: 0x30
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="none"}
+        values: 0x30
+      - series: spillway_demand_jobs{namespace="shop",pod="web-0",demand="few",state="ready"}
+        values: 5x30
+      - series: spillway_demand_runnable_jobs{namespace="shop",pod="web-0",demand="few"}
+        values: 0x30
+      - series: spillway_demand_workers{namespace="shop",pod="web-0",demand="few"}
+        values: 1x30
+      - series: spillway_demand_worker_deficit{namespace="shop",pod="web-0",demand="few"}
+        values: 2x30
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 25m
+        exp_samples: []
   - name: SpillwayNoWorkers is silent where nothing waits, and where the Demand is paused
     interval: 1m
     input_series:

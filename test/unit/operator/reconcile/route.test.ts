@@ -4,6 +4,7 @@ import {
   routeOf,
   findRivalScaler,
   selectedPods,
+  withoutFalseZeros,
   workOfRoute,
 } from "../../../../operator/reconcile/index.ts";
 import type { StoredCapability } from "../../../../resources/index.ts";
@@ -88,6 +89,14 @@ describe("the work of a route", () => {
   test("uses the last report of a disconnected sidecar", () => {
     const away = reporting("a", queue({ jobs: jobs({ ready: 3 }) }), { connected: false });
     expect(workOfRoute([{ ...away, ...limits }], nowMs).jobs).toBe(3);
+  });
+
+  test("is unknown while no running pod has counted the rows of its database", () => {
+    const uncounted = { ...reporting("b", queue({ isUncounted: true })), ...limits };
+    const unreportedOf = (pods: QueuePod[]) =>
+      workOfRoute(withoutFalseZeros(pods), nowMs).unreported;
+    expect(unreportedOf([uncounted, { ...busy, removedAtMs: nowMs }])).toEqual(["b"]);
+    expect(unreportedOf([uncounted, busy])).toEqual([]);
   });
 
   test("caps a pod's reported jobs at the capacity of its queue", () => {
