@@ -71,7 +71,9 @@ async function readSize(request: ThumbnailRequest): Promise<Size> {
     const message = `${shown(request)} is no image, or its beginning is damaged; ${remedy}`;
     throw new RejectError("NOT_AN_IMAGE", message, { cause: error });
   }
-  const { format, width, height } = metadata;
+  const { width, height } = metadata;
+  // sharp reads the header of a HEIC file, but has no decoder for it.
+  const format = metadata.compression === "hevc" ? "HEIC" : metadata.format;
   if (!takenFormats.includes(format)) {
     throw new RejectError("FORMAT_NOT_TAKEN", `${shown(request)} is ${format}; ${remedy}`);
   }

@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import fastify, { type FastifyReply, type FastifyRequest } from "fastify";
 import { config, Demand, JobError, SdkError, WorkerError, type JobOptions } from "spillway";
+import { addFloodRoutes } from "./flood.ts";
 import { type Thumbnail, ThumbnailRequestSchema, ThumbnailSchema } from "./gen/thumbnail_pb.ts";
 import { droppedLimitBytes, fileLimitBytes, waitLimitMs, widthRange } from "./limits.ts";
 import { graceMs, requiredVariable, runUntilSignal } from "./program.ts";
@@ -64,6 +65,7 @@ const pageFiles: readonly (readonly [url: string, file: string, type: string])[]
   ["/", "index.html", "text/html; charset=utf-8"],
   ["/page.css", "page.css", "text/css; charset=utf-8"],
   ["/page.js", "page.js", "text/javascript; charset=utf-8"],
+  ["/flood.js", "flood.js", "text/javascript; charset=utf-8"],
   ["/sign-in.js", "sign-in.js", "text/javascript; charset=utf-8"],
 ];
 for (const [url, file, type] of pageFiles) {
@@ -79,6 +81,10 @@ for (const [url, file, type] of pageFiles) {
 
 const signIn = new SignIn();
 signIn.addTo(app);
+addFloodRoutes(app, demand, (request) => signIn.userOf(request));
+
+// The address has the console's token. Only a page that protects nothing may give it away.
+app.get("/console", async () => ({ url: process.env["SPILLWAY_CONSOLE_URL"] }));
 
 app.post<{ Querystring: { width?: string; name?: string } }>(
   "/thumbnails",
@@ -107,7 +113,9 @@ app.post<{ Querystring: { width?: string; name?: string } }>(
     const name = (request.query.name ?? "").slice(0, 200);
     // An upload that is sent again, with the key that it had, is the same job.
     const idempotencyKey = request.headers["idempotency-key"];
-    const options = typeof idempotencyKey === "string" ? { idempotencyKey } : {};
+    // Each user is a tenant, and tenants take turns at the workers.
+    const tenant = await signIn.userOf(request);
+    const options = { tenant, ...(typeof idempotencyKey === "string" && { idempotencyKey }) };
     const over = new AbortController();
     const stop = (): void => over.abort();
     // Nobody waits any more: no worker needs to make it, unless its sender may come again.
@@ -116,7 +124,8 @@ app.post<{ Querystring: { width?: string; name?: string } }>(
     try {
       const asked = { image: request.body, width, name };
       const thumbnail = await thumbnailOf(asked, options, over.signal);
-      await signIn.keep(request, { name, ...thumbnail });
+      const problem = tenant && (await signIn.keep(tenant, { name, ...thumbnail }));
+      if (problem) reply.header("thumbnail-not-kept", problem);
       return sendThumbnail(reply, thumbnail);
     } catch (error) {
       if (error !== over.signal.reason) throw error;

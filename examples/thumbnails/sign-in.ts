@@ -28,7 +28,7 @@ export class SignIn {
     this.#sessions = new SessionCacheManager({ sidecar: { tier: "sessions" } });
   }
 
-  /** Adds the routes: `/user` tells who is signed in. */
+  /** Adds the routes: `/user` tells who is signed in, and `/gallery` adds their thumbnails. */
   addTo(app: FastifyInstance): void {
     app.get("/user", async (request, reply) => {
       const user = await this.userOf(request);
@@ -42,12 +42,21 @@ export class SignIn {
     });
     app.post("/sign-out-everywhere", async (request, reply) => {
       const user = await this.userOf(request);
-      if (user !== undefined) await this.#sessions.revoke({ tag: `user ${user}` });
+      if (user === undefined) {
+        const detail = "This session had already ended. Sign in again to sign out everywhere.";
+        return refuse(reply, 401, "NOT_SIGNED_IN", detail);
+      }
+      await this.#sessions.revoke({ tag: `user ${user}` });
       return signedOut(reply);
     });
-    app.get("/gallery", async (request, reply) => reply.send(await this.#gallery(request)));
+    app.get("/gallery", async (request, reply) => {
+      const user = await this.userOf(request);
+      const thumbnails = await this.#gallery(user);
+      return reply.send({ user: user ?? null, process: process.pid, thumbnails });
+    });
     app.get<{ Params: { id: string } }>("/gallery/:id", async (request, reply) => {
-      const kept = (await this.#gallery(request)).some(({ id }) => id === request.params.id);
+      const own = await this.#gallery(await this.userOf(request));
+      const kept = own.some(({ id }) => id === request.params.id);
       const id = `thumbnail ${request.params.id}`;
       const image = kept ? await this.#sessions.get(id) : undefined;
       if (image === undefined) {
@@ -67,23 +76,24 @@ export class SignIn {
     return found.toString();
   }
 
-  /** Keeps a thumbnail for who is signed in, if it is small enough. It is made, kept or not. */
+  /** Keeps a thumbnail in a user's gallery. @returns why it was not kept, if so. */
   async keep(
-    request: FastifyRequest,
+    user: string,
     thumbnail: Omit<Kept, "id"> & { readonly image: Uint8Array },
-  ): Promise<void> {
+  ): Promise<string | undefined> {
     const { image, name, madeBy } = thumbnail;
     const kept: Kept = { id: randomUUID(), name, madeBy };
     try {
-      const user = await this.userOf(request);
-      if (user === undefined) return;
       await this.#sessions.set(`thumbnail ${kept.id}`, image);
       await this.#sessions.update(`gallery ${user}`, (list) =>
         textOf([kept, ...listOf(list)].slice(0, keptThumbnails)),
       );
+      return undefined;
     } catch (error) {
       if (!(error instanceof SdkError)) throw error;
-      if (error.code !== "SESSION_TOO_LARGE") console.error(`${error.code}: ${error.message}`);
+      if (error.code === "SESSION_TOO_LARGE") return "It is over 256 KiB. Choose a smaller width.";
+      console.error(`${error.code}: ${error.message}`);
+      return `The sessions have failed with ${error.code}. Send it again.`;
     }
   }
 
@@ -107,8 +117,7 @@ export class SignIn {
       .send({ user, process: process.pid });
   }
 
-  async #gallery(request: FastifyRequest): Promise<readonly Kept[]> {
-    const user = await this.userOf(request);
+  async #gallery(user: string | undefined): Promise<readonly Kept[]> {
     if (user === undefined) return [];
     const id = `gallery ${user}`;
     const list = listOf(await this.#sessions.get(id));

@@ -19,6 +19,17 @@ afterAll(async () => {
   await running.remove();
 });
 
+/** A red square, which `heif-enc` has encoded. */
+const heic = Buffer.from(
+  "AAAAHGZ0eXBoZWljAAAAAG1pZjFoZWljbWlhZgAAAUJtZXRhAAAAAAAAACFoZGxyAAAAAAAAAABwaWN0AAAAAAAA" +
+    "AAAAAAAAAAAAAA5waXRtAAAAAAABAAAAImlsb2MAAAAAREAAAQABAAAAAAFmAAEAAAAAAAAAGQAAACNpaW5mAAAA" +
+    "AAABAAAAFWluZmUCAAAAAAEAAGh2YzEAAAAAwmlwcnAAAACkaXBjbwAAAHhodmNDAQNwAAAAAAAAAAAAHvAA/P34" +
+    "+AAADwMgAAEAGEABDAH//wNwAAADAJAAAAMAAAMAHroCQCEAAQArQgEBA3AAAAMAkAAAAwAAAwAeoCCBBZbqSSmu" +
+    "bgQEDAgAAAMACAAAAwAIQCIAAQAHRAHBcrAiQAAAABRpc3BlAAAAAAAAAEAAAABAAAAAEHBpeGkAAAAAAwgICAAA" +
+    "ABZpcG1hAAAAAAAAAAEAAQOBAoMAAAAhbWRhdAAAABUoAa8EGPx5OOv/+llP31AXbAxHQ4A=",
+  "base64",
+);
+
 interface Answer {
   readonly status: number;
   readonly headers: Headers;
@@ -83,6 +94,15 @@ describe("POST /thumbnails", () => {
     const makers = new Set(answers.map(({ headers }) => headers.get("thumbnail-made-by")));
     expect(answers.map(({ status }) => status)).toEqual(Array(18).fill(200));
     expect(makers.size).toBe(3);
+  });
+
+  test("takes a photo of 8160 × 6144 pixels, and names its formats for a HEIC file", async () => {
+    const create = { width: 8_160, height: 6_144, channels: 3, background: "red" } as const;
+    expect((await post(await sharp({ create }).jpeg().toBuffer())).status).toBe(200);
+    expect(await refusal(heic)).toMatchObject({
+      code: "FORMAT_NOT_TAKEN",
+      detail: expect.stringMatching(/HEIC.*JPEG, PNG/),
+    });
   });
 
   test("refuses bad input with a reason, and no worker crashes", async () => {
@@ -159,8 +179,8 @@ describe("a signed-in user", () => {
       headers: { cookie: ann.cookie },
       body: Buffer.from(body),
     });
-    const kept = async (cookie: string) =>
-      (await (await fetch(`${url}/gallery`, { headers: { cookie } })).json()) as { id: string }[];
+    const kept = async (cookie: string): Promise<{ id: string }[]> =>
+      JSON.parse(await (await fetch(`${url}/gallery`, { headers: { cookie } })).text()).thumbnails;
     const [first] = await kept(ann.cookie);
     expect(first).toMatchObject({ name: "sun" });
     expect(await kept(bea.cookie)).toEqual([]);

@@ -13,7 +13,7 @@ const summary = document.getElementById("summary");
 const template = document.getElementById("card");
 
 const waiting = [];
-const counts = { all: 0, done: 0, failed: 0, running: 0 };
+let uploads = 0;
 const workers = new Set();
 
 files.addEventListener("change", () => {
@@ -33,6 +33,13 @@ document.addEventListener("drop", (event) => {
 });
 document.getElementById("form").addEventListener("submit", (event) => event.preventDefault());
 
+// The next user must not see these pictures, nor send those that still wait.
+document.addEventListener("userleft", () => {
+  cards.replaceChildren();
+  waiting.length = 0;
+  summary.textContent = "";
+});
+
 function take(list) {
   if (!width.reportValidity()) {
     return;
@@ -44,17 +51,16 @@ function take(list) {
     card.querySelector("progress").setAttribute("aria-label", `Upload of ${file.name}`);
     show(card, "waiting", "Waiting to be sent");
     cards.prepend(card);
-    counts.all += 1;
     waiting.push({ file, card, width: width.value });
   }
   sendNext();
 }
 
 function sendNext() {
-  while (counts.running < uploadLimit && waiting.length > 0) {
-    counts.running += 1;
+  while (uploads < uploadLimit && waiting.length > 0) {
+    uploads += 1;
     void send(waiting.shift()).finally(() => {
-      counts.running -= 1;
+      uploads -= 1;
       sendNext();
     });
   }
@@ -64,7 +70,7 @@ function sendNext() {
 async function send({ file, card, width }) {
   if (file.size > fileLimitBytes) {
     const size = (file.size / 1_048_576).toFixed(1);
-    fail(card, `The file is ${size} MiB; at most 10 MiB are taken.`);
+    show(card, "failed", `The file is ${size} MiB; at most 10 MiB are taken.`);
     return;
   }
   const query = new URLSearchParams({ width, name: file.name });
@@ -76,7 +82,7 @@ async function send({ file, card, width }) {
     }
   });
   if (answer.error !== undefined) {
-    fail(card, answer.error);
+    show(card, "failed", answer.error);
     return;
   }
   const image = new Image();
@@ -88,7 +94,9 @@ async function send({ file, card, width }) {
   worker.textContent = `made by ${answer.madeBy}`;
   worker.style.setProperty("--hue", String(hueOf(answer.madeBy)));
   worker.hidden = false;
-  counts.done += 1;
+  if (answer.notKept !== null) {
+    card.querySelector(".note").textContent = `Your gallery leaves it out. ${answer.notKept}`;
+  }
   document.dispatchEvent(new Event("thumbnail"));
   const size = answer.size.replace("x", " × ");
   show(card, "done", `${size}, ${Math.ceil(answer.blob.size / 1024)} KiB, ${answer.seconds} s`);
@@ -110,7 +118,8 @@ function upload(url, file, onProgress) {
       const madeBy = request.getResponseHeader("thumbnail-made-by") ?? "a worker";
       const size = request.getResponseHeader("thumbnail-size") ?? "";
       const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(1);
-      resolve({ blob: request.response, madeBy, size, seconds });
+      const notKept = request.getResponseHeader("thumbnail-not-kept");
+      resolve({ blob: request.response, madeBy, size, seconds, notKept });
       return;
     }
     const text = await request.response.text();
@@ -128,11 +137,6 @@ function detailOf(text) {
   }
 }
 
-function fail(card, reason) {
-  counts.failed += 1;
-  show(card, "failed", reason);
-}
-
 function show(card, state, text) {
   card.dataset.state = state;
   card.querySelector(".state").textContent = text;
@@ -140,6 +144,12 @@ function show(card, state, text) {
 }
 
 function tellSummary() {
+  const count = (selector) => cards.querySelectorAll(selector).length;
+  const counts = {
+    all: count(".card"),
+    done: count('[data-state="done"]'),
+    failed: count('[data-state="failed"]'),
+  };
   if (counts.all === 0) {
     return;
   }

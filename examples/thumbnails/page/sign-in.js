@@ -3,46 +3,58 @@
 const form = document.getElementById("sign-in");
 const signedIn = document.getElementById("signed-in");
 const gallery = document.getElementById("gallery");
+const failure = document.getElementById("failure");
+const outage = document.getElementById("outage");
+
+let shownUser;
+let lastReading = 0;
 
 form.addEventListener("submit", async (event) => {
   event.preventDefault();
-  await ask("/sign-in", document.getElementById("name").value);
+  await change("/sign-in", "The sign-in", document.getElementById("name").value);
 });
 for (const id of ["sign-out", "sign-out-everywhere"]) {
-  document.getElementById(id).addEventListener("click", () => ask(`/${id}`, ""));
+  document.getElementById(id).addEventListener("click", () => change(`/${id}`, "The sign-out", ""));
 }
-document.addEventListener("thumbnail", () => void showGallery());
+document.addEventListener("thumbnail", showUser);
+// Another tab may have signed in as somebody else.
+addEventListener("focus", showUser);
 
-await ask("/user");
+await showUser();
 
-/** Calls the web program, which answers with who is signed in now. */
-async function ask(url, body) {
-  const answer = await fetch(url, body === undefined ? {} : { method: "POST", body });
-  const { user = null, process, detail } = await answer.json();
-  // An outage says nothing about who is signed in.
-  if (answer.status === 503) {
-    document.getElementById("outage").textContent = detail;
-    setTimeout(() => ask("/user"), 1_000);
-    return;
+/** Calls the web program. The result has a `detail` if that has failed. */
+export async function ask(url, body) {
+  try {
+    return await (await fetch(url, body === undefined ? {} : { method: "POST", body })).json();
+  } catch {
+    return { detail: "The web program could not be reached." };
   }
-  document.getElementById("outage").textContent = "";
+}
+
+async function change(url, subject, body) {
+  const { detail } = await ask(url, body);
+  failure.textContent = detail === undefined ? "" : `${subject} has failed. ${detail}`;
+  await showUser();
+}
+
+/** The name and the pictures come in one response, so they are always of one user. */
+async function showUser() {
+  const reading = ++lastReading;
+  const { user, process, thumbnails, detail } = await ask("/gallery");
+  if (reading !== lastReading) return;
+  outage.textContent = detail ?? "";
+  // An outage says nothing about who is signed in.
+  if (detail !== undefined) return void setTimeout(showUser, 1_000);
+  if (shownUser && shownUser !== user) document.dispatchEvent(new Event("userleft"));
+  shownUser = user;
   form.hidden = user !== null;
   signedIn.hidden = user === null;
   document.getElementById("user").textContent = user ?? "";
-  document.getElementById("process").textContent =
-    process === undefined ? "" : `(process ${process} says so)`;
-  form.querySelector("small").textContent = detail ?? form.querySelector("small").textContent;
-  await showGallery();
-}
-
-async function showGallery() {
-  const answer = await fetch("/gallery");
-  const kept = answer.ok ? await answer.json() : [];
-  gallery.hidden = kept.length === 0;
-  gallery.querySelector("h2").textContent =
-    `Thumbnails of ${document.getElementById("user").textContent}`;
+  document.getElementById("process").textContent = `(process ${process} says so)`;
+  gallery.hidden = thumbnails.length === 0;
+  gallery.querySelector("h2").textContent = `The last thumbnails of ${user}, at most 12`;
   gallery.querySelector("ul").replaceChildren(
-    ...kept.map(({ id, name, madeBy }) => {
+    ...thumbnails.map(({ id, name, madeBy }) => {
       const image = new Image();
       image.src = `/gallery/${id}`;
       image.alt = name;
