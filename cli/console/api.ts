@@ -22,6 +22,8 @@ export interface Reads {
     query: { readonly demand: string; readonly name?: string };
     response: TenantDetail;
   };
+  /** The page reads it when a dialog opens, and again before it changes the pause. */
+  readonly pause: { query: Reads["tenant"]["query"]; response: Pick<TenantRow, "pause"> };
   readonly jobs: { query: JobFilter & { readonly cursor?: string }; response: JobList };
   /** It looks at every job of the Demand, so the page reads it only before a change. */
   readonly counts: { query: BulkFilter & { readonly action?: JobAction }; response: MatchCounts };
@@ -70,6 +72,8 @@ export type JobAction = "cancel" | "redrive" | "restart" | "discard";
 /** The response to every change. */
 export interface ChangeResult {
   readonly changed: number;
+  /** A sentence that says what has happened, where the count would mislead. */
+  readonly summary?: string | undefined;
   /** Sentences that say why others were not changed. */
   readonly problems: readonly string[];
   /** The change goes on, and `changed` is its count so far. The route `progress` takes this id. */
@@ -122,6 +126,8 @@ export interface Overview extends Coverage {
 export interface DemandRow {
   readonly name: string;
   readonly isPaused: boolean;
+  /** The ready jobs that pauses and limits hold back. Only set if some are of a paused tenant. */
+  readonly heldBack?: number | undefined;
   readonly waiting: number | null;
   readonly delayed: number | null;
   readonly running: number | null;
@@ -191,9 +197,9 @@ export interface TenantQuery {
   readonly demand: string;
   /**
    * `top` is the ten busiest, and `busiest` up to 100. `managed` is a page of those that have
-   * settings or a pause.
+   * settings or a pause. `dead` is up to 100 of those that have the newest dead jobs.
    */
-  readonly view: "top" | "busiest" | "managed";
+  readonly view: "top" | "busiest" | "managed" | "dead";
   readonly cursor?: string | undefined;
 }
 
@@ -207,8 +213,6 @@ export interface TenantDetail extends Coverage {
   readonly tenant: TenantRow;
   /** Its newest jobs. */
   readonly jobs: readonly ListedJob[];
-  /** It may have jobs that are not listed. */
-  readonly hasMoreJobs: boolean;
 }
 
 /** `TenantStatus` in proto/spillway/app/v1/work.proto describes the fields. */
@@ -293,26 +297,38 @@ export interface WorkerRow {
   readonly attempts: number | null;
   readonly failed: number | null;
   readonly meanRunMs: number | null;
+  /** The code of its last failed attempt. */
+  readonly lastCode?: string | undefined;
   /** Why it gets no jobs, as a sentence. */
   readonly idleReason?: string;
 }
 
 /** It names the jobs without a kind by `NoKind`, and a worker by its pod, as the rows do. */
-export type JobFilter = Omit<JobQuery, "cursor" | "limit">;
+export type JobFilter = Omit<JobQuery, "cursor" | "limit"> & {
+  /** Only the jobs without a tenant. An address cannot hold their empty name. */
+  readonly noTenant?: boolean | undefined;
+};
 
 /** The fields by which a queue counts and changes jobs. */
 export interface BulkFilter
-  extends Pick<JobFilter, "state" | "kind" | "batch" | "tenant" | "code" | "isSchedule"> {
+  extends Pick<
+    JobFilter,
+    "state" | "kind" | "batch" | "tenant" | "noTenant" | "code" | "isSchedule"
+  > {
   readonly demand: string;
 }
 
 export interface JobList extends Coverage {
+  /** No primary has responded for a Demand, so its jobs are missing. */
+  readonly isPartial: boolean;
   /** At most 100, the newest first. There may be fewer, or none, although `next` is set. */
   readonly jobs: readonly ListedJob[];
   /** The cursor of the next page. */
   readonly next?: string;
   /** The jobs in each state, of the chosen Demand or of all. Absent with any other filter. */
   readonly counts?: Readonly<Record<JobState, number | null>>;
+  /** The counts leave out a Demand whose numbers are unknown. */
+  readonly areCountsPartial?: boolean;
   /** The names that the filters offer. */
   readonly choices: Readonly<Record<"demand" | "kind" | "worker", readonly string[]>>;
   /** Only if the filter has a Demand and a batch. */

@@ -1,6 +1,6 @@
 /** Builds the rows of Demands, kinds and workers from the sidecars' reports. No I/O. */
 import type { QueueActivity } from "../../sidecar/reports/inspection.ts";
-import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
+import { type DemandReport, isCounted } from "../../sidecar/reports/demand-report.ts";
 import { jobStates, type ObservedSidecar, queueOf, withNames } from "../inspect/index.ts";
 import type { DemandRow, KindRow, NoKind, PauseRow, WorkerRow } from "./api.ts";
 import type { SourceDemand } from "./source.ts";
@@ -13,12 +13,12 @@ export function podNamer(
   return (nodeId) => names.get(nodeId) ?? nodeId;
 }
 
-/** The report of each Demand's primary, if that has responded. */
+/** The report of each Demand's primary, if that has responded and knows its numbers. */
 export function queuesByDemand(sidecars: readonly ObservedSidecar[]): Map<string, DemandReport> {
   const reports = sidecars.flatMap(({ report }) => (report.ok ? report.demands : []));
   const byDemand = Map.groupBy(reports, ({ name }) => name);
   const queues = [...byDemand.values()].flatMap((own) => queueOf(own) ?? []);
-  return new Map(queues.map((queue) => [queue.name, queue]));
+  return new Map(queues.filter(isCounted).map((queue) => [queue.name, queue]));
 }
 
 export function demandRow(demand: SourceDemand, queue: DemandReport | undefined): DemandRow {
@@ -27,6 +27,7 @@ export function demandRow(demand: SourceDemand, queue: DemandReport | undefined)
   return {
     name: demand.name,
     isPaused: pauseRows(demand, queue).length > 0,
+    heldBack: known?.limited?.by.includes("tenant.pause") ? known.limited.jobs : undefined,
     waiting: known?.counts.ready ?? null,
     delayed: known?.counts.delayed ?? null,
     running: known?.counts.running ?? null,
@@ -96,7 +97,13 @@ export function workerRows(
     const none = counted.has(demand) && totals.size < maxCountedWorkers ? 0 : null;
     return [...new Set([...connected.keys(), ...totals.keys()])].map((id): WorkerRow => {
       const pod = pods.get(id);
-      const { capability, attempts = none, failed = none, runMs = 0 } = totals.get(id) ?? {};
+      const {
+        capability,
+        attempts = none,
+        failed = none,
+        runMs = 0,
+        lastCode,
+      } = totals.get(id) ?? {};
       const offer = capabilitiesOf(pod).find(
         (it) => it.name === capability || it.demands.some((link) => link.demand === demand),
       );
@@ -110,6 +117,7 @@ export function workerRows(
         attempts,
         failed,
         meanRunMs: attempts ? runMs / attempts : null,
+        lastCode,
         idleReason: offer?.notDelivering && withNames(offer.notDelivering, sidecars),
       };
     });

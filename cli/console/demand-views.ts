@@ -5,6 +5,7 @@
 import type { QueueActivity } from "../../sidecar/reports/inspection.ts";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
+import { withAimedCommands } from "../cluster/index.ts";
 import {
   type ActivityQuery,
   fetchActivity,
@@ -14,7 +15,6 @@ import {
   type SidecarEndpoint,
   withNames,
 } from "../inspect/index.ts";
-import { shellWord } from "../printable.ts";
 import { failureRows, historyPoint } from "./activity-rows.ts";
 import type { DemandDetail, Overview, StalledBatchRow, WorkerList } from "./api.ts";
 import { demandRow, kindRows, pauseRows, queuesByDemand, workerRows } from "./demand-rows.ts";
@@ -79,7 +79,7 @@ export async function readDemand(source: ConsoleSource, name: string): Promise<D
     kinds: queue ? kindRows(queue) : [],
     stalledBatches: queue ? await readStalled(endpoint, queue) : [],
     pauses: pauseRows(demand, queue),
-    resumeHint: resumeHint(source.target, name),
+    resumeHint: resumeHint(source, name),
   };
 }
 
@@ -134,13 +134,16 @@ function unlessForbidden(error: unknown): Fetched<never> {
   return { ok: false, reason: error.message };
 }
 
-function resumeHint(target: ConsoleSource["target"], name: string): DemandDetail["resumeHint"] {
+function resumeHint(
+  { target, kubeconfig = {} }: ConsoleSource,
+  name: string,
+): DemandDetail["resumeHint"] {
   const change = "set spec.paused to false in its manifest";
   if (target.kind !== "cluster") return { text: `To resume it, ${change}.` };
-  const context = target.context === undefined ? "" : ` --context ${shellWord(target.context)}`;
   const patch = JSON.stringify({ spec: { paused: false } });
+  const command = `kubectl -n ${target.name} patch demand ${name} --type merge -p '${patch}'`;
   return {
     text: `To resume it, run this command. If Argo CD or Flux manages it, ${change} instead.`,
-    command: `kubectl${context} -n ${target.name} patch demand ${name} --type merge -p '${patch}'`,
+    command: withAimedCommands(command, kubeconfig),
   };
 }

@@ -15,6 +15,7 @@ import { demandOfJobId, notAJobId } from "./job-ids.ts";
 import { queueFilterOf, readJob } from "./job-views.ts";
 import type { OnProgress } from "./long-changes.ts";
 import { findQueues, requireEndpoints } from "./query-queues.ts";
+import { foreseeRun } from "./schedule-runs.ts";
 import type { ConsoleSource } from "./source.ts";
 
 type ByIds = Changes["change-jobs"];
@@ -39,13 +40,15 @@ export async function changeJobsById(
   const unique = new Set(ids);
   const isSingleRedrive = unique.size === 1 && (action === "redrive" || action === "run");
   const sum = { changed: 0, problems: new Array<string>() };
+  let summary: string | undefined;
   for (const [demand, own] of Map.groupBy(unique, demandOfJobId)) {
     try {
       if (demand === undefined) throw notAJobId();
       const endpoints = await endpointsOf(source, demand);
-      const { changed, problems } = await (isSingleRedrive
-        ? redriveOne(endpoints, demand, own[0] ?? "")
+      const { changed, problems, ...rest } = await (isSingleRedrive
+        ? redriveOne(source, endpoints, { demand, id: own[0] ?? "" })
         : changeOfDemand(endpoints, demand, { action, ids: own }));
+      ({ summary } = rest);
       sum.changed += changed;
       sum.problems.push(...problems);
     } catch (error) {
@@ -53,12 +56,20 @@ export async function changeJobsById(
       sum.problems.push(notChanged(own.length, failureOf(error).message));
     }
   }
-  return sum;
+  return { ...sum, summary };
 }
 
-async function redriveOne(endpoints: readonly SidecarEndpoint[], demand: string, id: string) {
-  const problem = await redriveJob(endpoints, { demand, id });
-  return problem === undefined ? { changed: 1, problems: [] } : { changed: 0, problems: [problem] };
+async function redriveOne(
+  source: ConsoleSource,
+  endpoints: readonly SidecarEndpoint[],
+  name: { readonly demand: string; readonly id: string },
+): Promise<ChangeResult> {
+  // If the job cannot be read, its redrive says why.
+  const { job } = (await readJob(source, name.id).catch(() => undefined)) ?? {};
+  const run = job && (await foreseeRun(endpoints, job));
+  const problem = await redriveJob(endpoints, name);
+  if (problem !== undefined) return { changed: 0, problems: [problem] };
+  return { changed: 1, problems: [], ...run };
 }
 
 async function changeOfDemand(

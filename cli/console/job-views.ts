@@ -28,7 +28,7 @@ import { payloadText } from "./payload-text.ts";
 import { askPrimaries, findQueues, type Queues, requireEndpoints } from "./query-queues.ts";
 import type { ConsoleSource, SourceStatus } from "./source.ts";
 
-export interface JobPage extends Coverage {
+export interface JobPage extends Coverage, Pick<JobList, "isPartial"> {
   readonly jobs: readonly ListedJob[];
   readonly next?: ListPosition | undefined;
 }
@@ -36,13 +36,40 @@ export interface JobPage extends Coverage {
 /** The most that a sidecar returns in one call. */
 export const maxPageJobs = 1_000;
 
-/** A queue selects the jobs without a kind by the empty string, which an address cannot hold. */
-export function queueFilterOf<T extends Pick<JobFilter, "kind">>(filter: T): T {
-  return filter.kind === noKind ? { ...filter, kind: "" } : filter;
+/** A queue selects the jobs without a kind or a tenant by the empty string. */
+export function queueFilterOf<T extends Pick<JobFilter, "kind" | "tenant" | "noTenant">>({
+  noTenant,
+  ...filter
+}: T): Omit<T, "noTenant"> {
+  if (noTenant && filter.tenant) {
+    const text = "the filter has a tenant, and asks for jobs without one";
+    throw new InspectError("ARGUMENT_INVALID", text, "Leave one of the two out.");
+  }
+  return {
+    ...filter,
+    ...(filter.kind === noKind && { kind: "" }),
+    ...(noTenant && { tenant: "" }),
+  };
 }
 
-/** One page of the jobs of one Demand, or of all. */
+/** One page of the jobs of one Demand, or of all. A tenant's may lie behind a flood of others. */
 export async function readJobs(
+  queues: Queues,
+  filter: JobFilter,
+  from: ListPosition,
+  limit: number,
+): Promise<JobPage> {
+  let page = await searchOnce(queues, filter, from, limit);
+  const isOfTenant = queueFilterOf(filter).tenant !== undefined;
+  while (isOfTenant && page.next !== undefined && page.jobs.length < limit && !page.isPartial) {
+    const older = await searchOnce(queues, filter, page.next, limit - page.jobs.length);
+    page = { ...older, jobs: [...page.jobs, ...older.jobs] };
+  }
+  return page;
+}
+
+/** Each primary looks at a limited number of jobs. */
+async function searchOnce(
   queues: Queues,
   filter: JobFilter,
   from: ListPosition,
@@ -78,11 +105,12 @@ export async function readJobs(
 export function listControls(
   { demands, sidecars }: SourceStatus,
   { demand, state: _state, ...others }: JobFilter,
-): Pick<JobList, "counts" | "choices"> {
+): Pick<JobList, "counts" | "areCountsPartial" | "choices"> {
   const workers = sidecars.filter(({ report }) => report.ok && report.capabilities.length > 0);
   const queues = queuesByDemand(sidecars);
-  const known = demands
-    .filter(({ name, numbers }) => name === (demand ?? name) && numbers === "live")
+  const chosen = demands.filter(({ name }) => name === (demand ?? name));
+  const known = chosen
+    .filter(({ numbers }) => numbers === "live")
     .flatMap(({ name }) => queues.get(name) ?? []);
   const kinds = new Set(known.flatMap(({ kinds = [] }) => kinds.map(({ name }) => name)));
   const choices = {
@@ -95,7 +123,8 @@ export function listControls(
     known.length === 0 ? null : known.reduce((sum, { counts }) => sum + counts[state], 0);
   const open = { ready: count("ready"), delayed: count("delayed"), running: count("running") };
   const ended = { done: count("done"), cancelled: count("cancelled"), expired: count("expired") };
-  return { choices, counts: { ...open, ...ended, dead: count("dead") } };
+  const counts = { ...open, ...ended, dead: count("dead") };
+  return { choices, counts, areCountsPartial: known.length < chosen.length };
 }
 
 /** The batch of a list, if its filter names one. */

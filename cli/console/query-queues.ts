@@ -58,6 +58,8 @@ export function unknownDemand(name: string): InspectError {
 }
 
 export interface PrimaryResponses<T> extends Coverage {
+  /** No response covers one of the Demands. One without pods has no `silent` pod to say so. */
+  readonly isPartial: boolean;
   readonly responses: readonly (T & { readonly endpoint: SidecarEndpoint })[];
 }
 
@@ -98,7 +100,9 @@ export async function askPrimaries<T>(
     const reason = `it has its own queue of the Demand ${name}, which is shown only there`;
     return otherQueues.map((pod) => ({ pod, reason }));
   });
-  return { readAtMs, responses, silent: uniqueByPod([...causes, ...unheard, ...elsewhere]) };
+  const all = uniqueByPod([...causes, ...unheard, ...elsewhere]);
+  const isPartial = all.length > 0 || missing.some(({ isRemoved }) => !isRemoved);
+  return { readAtMs, responses, silent: all, isPartial };
 }
 
 function whyMissing(demand: SourceDemand, silent: Coverage["silent"]): Coverage["silent"] {
@@ -107,7 +111,7 @@ function whyMissing(demand: SourceDemand, silent: Coverage["silent"]): Coverage[
   // A Demand that has no pods, or was removed, needs no primary.
   if (own.length > 0 || pod === undefined || demand.isRemoved) return own;
   const reason = demand.pods.includes(pod)
-    ? `the Demand ${demand.name} has no primary`
+    ? `the Demand ${demand.name} has no primary that knows its jobs`
     : `it is the primary of the Demand ${demand.name}, but cannot be asked from here`;
   return [{ pod, reason }];
 }

@@ -6,6 +6,7 @@
  * or else by the status of the resources, and its response serves the next request.
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { isCounted } from "../../sidecar/reports/demand-report.ts";
 import { ClusterError, maxQueriedPods } from "../cluster/index.ts";
 import type { HostEnvironment } from "../host-environment.ts";
 import {
@@ -14,13 +15,14 @@ import {
   fetchReport,
   type ObservedSidecar,
   type Problem,
+  queueOf,
   type SidecarEndpoint,
   type SidecarReport,
   type TierStatus,
   workStatus,
 } from "../inspect/index.ts";
 import type { Target } from "../target.ts";
-import type { Coverage, TargetView } from "./api.ts";
+import type { Coverage } from "./api.ts";
 import {
   type FoundSidecar,
   noResponseYet,
@@ -33,8 +35,7 @@ import {
  * Its methods may be called as often as requests come. They throw a ClusterError or a LocalError
  * while the target cannot be read, and work again when it can.
  */
-export interface ConsoleSource {
-  readonly target: Omit<TargetView, "isReadOnly">;
+export interface ConsoleSource extends Pick<Surveyor, "target" | "kubeconfig"> {
   /** @param demand Its pods are asked first and more often, and `silent` has only them. */
   status(demand?: string): Promise<SourceStatus>;
   /**
@@ -127,6 +128,7 @@ export async function openSource(
 
 class CachingSource implements ConsoleSource {
   readonly target: ConsoleSource["target"];
+  readonly kubeconfig: ConsoleSource["kubeconfig"];
   readonly #surveyor: Surveyor;
   readonly #nowMs: () => number;
   readonly #pace: (typeof pace)[keyof typeof pace];
@@ -139,6 +141,7 @@ class CachingSource implements ConsoleSource {
 
   constructor(surveyor: Surveyor, nowMs: () => number) {
     this.target = surveyor.target;
+    this.kubeconfig = surveyor.kubeconfig;
     this.#surveyor = surveyor;
     this.#nowMs = nowMs;
     this.#pace = this.target.kind === "cluster" ? pace.cluster : pace.local;
@@ -313,9 +316,9 @@ function sourceDemands(
   all: readonly Seen[],
 ): SourceDemand[] {
   const reported = all.flatMap(({ report }) => (report?.ok === true ? report.demands : []));
-  const headless = summed.filter(({ replication }) => replication?.state === "noPrimary");
-  const live = new Set(reported.map(({ name }) => name));
-  for (const { name } of headless) live.delete(name);
+  const byName = Map.groupBy(reported, ({ name }) => name);
+  const primaries = [...byName.values()].flatMap((own) => queueOf(own) ?? []);
+  const live = new Set(primaries.filter(isCounted).map(({ name }) => name));
   if (survey.demands !== undefined) {
     // The operator's numbers for a pod that does not respond are old, or leave its jobs out.
     const failed = new Set(all.filter(({ report }) => report?.ok === false).map(nameOf));

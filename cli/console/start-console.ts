@@ -22,7 +22,7 @@ import { findQueues } from "./query-queues.ts";
 import { type ConsoleServer, type Route, type Routes, startServer } from "./server.ts";
 import { readSessions, readTiers, revokeSessions, sessionFilter } from "./session-views.ts";
 import { type ConsoleSource, openSource } from "./source.ts";
-import { readTenantDetail, readTenantList } from "./tenant-views.ts";
+import { readPause, readTenantDetail, readTenantList } from "./tenant-views.ts";
 
 const pageJobs = 100;
 
@@ -40,6 +40,7 @@ const jobsQuery = z.object({
   kind: optional(text),
   batch: optional(text),
   tenant: optional(text),
+  noTenant: optional(z.stringbool()),
   key: optional(text),
   code: optional(text),
   worker: optional(text),
@@ -49,9 +50,10 @@ const jobsQuery = z.object({
 });
 const tenantsQuery = z.object({
   demand: text,
-  view: z.enum(["top", "busiest", "managed"]),
+  view: z.enum(["top", "busiest", "managed", "dead"]),
   cursor: optional(text),
 });
+const tenantQuery = z.object({ demand: text, name: z.string().default("") });
 const tenantName = z.object({ demand: text, tenant: z.string() });
 /** An unknown or empty field is refused, because ignoring it would select more jobs. */
 const bulkFilter = z.strictObject({
@@ -60,6 +62,7 @@ const bulkFilter = z.strictObject({
   kind: text.optional(),
   batch: text.optional(),
   tenant: text.optional(),
+  noTenant: z.boolean().or(z.stringbool()).optional(),
   code: text.optional(),
   isSchedule: z.boolean().or(z.stringbool()).optional(),
 });
@@ -99,9 +102,10 @@ function readRoutes(
     overview: () => readOverview(source),
     demand: route(z.object({ name: text }), ({ name }) => readDemand(source, name)),
     tenants: route(tenantsQuery, (query) => readTenantList(source, query)),
-    tenant: route(z.object({ demand: text, name: z.string().default("") }), ({ demand, name }) =>
+    tenant: route(tenantQuery, ({ demand, name }) =>
       readTenantDetail(source, { demand, tenant: name }),
     ),
+    pause: route(tenantQuery, ({ demand, name }) => readPause(source, { demand, tenant: name })),
     jobs: jobsRoute(source),
     counts: route(bulkFilter.extend({ action: action.optional() }), (query) =>
       countMatching(source, query),

@@ -1,5 +1,6 @@
 /** Finds the sidecars of a folder, a node or a namespace, without asking them for reports. */
 import { basename, resolve } from "node:path";
+import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
 import { labels } from "../../operator/manifests/index.ts";
 import { contractNames } from "../../runtime/pure/contract-names.ts";
 import {
@@ -26,6 +27,8 @@ import type { TargetView } from "./api.ts";
 
 export interface Surveyor {
   readonly target: Omit<TargetView, "isReadOnly">;
+  /** What a command needs to reach the same cluster. */
+  readonly kubeconfig?: KubeconfigOptions;
   /** @throws {ClusterError | LocalError} */
   survey(): Promise<Survey>;
   close(): Promise<void>;
@@ -81,7 +84,8 @@ export async function openSurveyor(target: Target, host: HostEnvironment): Promi
   if (target.kind === "cluster") {
     const namespace = await ClusterNamespace.open(target);
     return {
-      target: { kind: "cluster", name: target.namespace, context: namespace.context },
+      target: { kind: "cluster", name: target.namespace, context: namespace.kubeconfig.context },
+      kubeconfig: namespace.kubeconfig,
       survey: async () => namespaceSurvey(namespace, await namespace.list(Date.now())),
       close: () => namespace.close(),
     };

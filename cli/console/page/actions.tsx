@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext, type TargetedSubmitEvent } from "preact";
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ChangeResult, Changes } from "../api.ts";
-import { takeFields } from "./address.tsx";
+import { takeFields, useAddress } from "./address.tsx";
 import { change, type Result } from "./client.ts";
 import { formatNumber } from "./format.ts";
 import { Field } from "./layout.tsx";
@@ -15,11 +15,14 @@ export interface Action {
   /** It cannot be undone. */
   readonly isFinal: boolean;
   /** The dialog asks for one line of text, which `run` gets. */
-  readonly input?: { readonly label: string; readonly maxLength: number };
+  readonly inputLabel?: string;
+  /** What the person must know first, because it has changed. */
+  readonly warning?: string;
+  /** It returns another action if the person has to be asked again. */
   readonly run: (
     onProgress: (changed: number) => void,
     text: string,
-  ) => Promise<Result<ChangeResult>>;
+  ) => Promise<Result<ChangeResult> | Action>;
   readonly report: (changed: number) => string;
   /** Called when it has ended, also if it has failed. */
   readonly onEnd: () => void;
@@ -35,22 +38,23 @@ const Show = createContext<((shown: Action | Report) => void) | undefined>(undef
 
 /** A button that asks before it runs its action. A read-only console disables it. */
 export function ActionButton(props: {
-  /** A function counts the jobs first. It returns a report if there is nothing to ask. */
+  /** A function first reads what the action is about. It returns a report if there is nothing to ask. */
   readonly action: Action | (() => Promise<Action | Report>);
   readonly label?: string;
   readonly children: ComponentChildren;
 }) {
   const show = useContext(Show);
-  const [isCounting, setCounting] = useState(false);
+  const [isChecking, setChecking] = useState(false);
   const button = useRef<HTMLButtonElement>(null);
   const ask = async ({ action } = props): Promise<void> => {
     if (typeof action !== "function") return show?.(action);
-    if (isCounting) return;
-    setCounting(true);
+    if (isChecking) return;
+    const { href } = location;
+    setChecking(true);
     const shown = await action();
-    setCounting(false);
+    setChecking(false);
     // Otherwise the person has left the list that the count is of.
-    if (button.current?.isConnected === true) show?.(shown);
+    if (button.current?.isConnected === true && href === location.href) show?.(shown);
   };
   return (
     <button
@@ -61,7 +65,7 @@ export function ActionButton(props: {
       title={show === undefined ? "The console was started with --read-only." : undefined}
       onClick={() => void ask()}
     >
-      {isCounting ? "Counting…" : props.children}
+      {isChecking ? "Checking…" : props.children}
     </button>
   );
 }
@@ -93,12 +97,17 @@ export function Actions(props: {
   const [changed, setChanged] = useState<number>();
   const show = (shown: Action | Report): void =>
     "question" in shown ? setAction(shown) : setReport(shown);
+  // A dialog must not stay over the page of somebody else.
+  useLayoutEffect(() => setAction(undefined), [useAddress().href]);
   const run = async (confirmed: Action, text: string): Promise<void> => {
     const result = await confirmed.run(setChanged, text);
+    const isAskedAgain = "question" in result;
     setChanged(undefined);
-    setAction(undefined);
+    setAction((shown) => (shown !== confirmed ? shown : isAskedAgain ? result : undefined));
+    if (isAskedAgain) return result.onEnd();
     if (result.ok) {
-      setReport({ text: confirmed.report(result.value.changed), problems: result.value.problems });
+      const { changed: count, summary = confirmed.report(count), problems } = result.value;
+      setReport({ text: summary, problems });
     } else {
       const isUnknown = result.failure.kind === "unreachable";
       const title = isUnknown ? "It is not known how much was changed." : "Nothing was changed.";
@@ -129,7 +138,7 @@ function Dialog(props: {
   readonly onConfirm: (action: Action, text: string) => Promise<void>;
   readonly onClose: () => void;
 }) {
-  const { question, consequence, verb, isFinal, input } = props.action;
+  const { question, consequence, verb, isFinal, inputLabel, warning } = props.action;
   const dialog = useRef<HTMLDialogElement>(null);
   const [isRunning, setRunning] = useState(false);
   // An ordinary effect runs after the next paint, and an Escape before it would be lost.
@@ -137,7 +146,7 @@ function Dialog(props: {
   const confirm = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     const { text = "" } = takeFields(event);
     setRunning(true);
-    void props.onConfirm(props.action, text);
+    void props.onConfirm(props.action, text).then(() => setRunning(false));
   };
   return (
     <dialog
@@ -147,6 +156,11 @@ function Dialog(props: {
       onClose={props.onClose}
     >
       <h2 id="question">{question}</h2>
+      {warning !== undefined && (
+        <p class="banner warn" role="alert">
+          {warning}
+        </p>
+      )}
       <p>{consequence}</p>
       {isRunning && props.changed !== undefined && (
         <p aria-live="polite">
@@ -154,9 +168,9 @@ function Dialog(props: {
         </p>
       )}
       <form onSubmit={confirm}>
-        {input !== undefined && (
-          <Field label={input.label}>
-            <input name="text" maxLength={input.maxLength} autocomplete="off" />
+        {inputLabel !== undefined && (
+          <Field label={inputLabel}>
+            <input name="text" autocomplete="off" />
           </Field>
         )}
         <div class="buttons">

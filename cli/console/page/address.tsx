@@ -1,13 +1,15 @@
 /** Every view and filter is stored in the URL, so that back, reload and bookmarks work. */
 import type { ComponentChildren, TargetedSubmitEvent } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { JobFilter } from "../api.ts";
 import { queryString } from "./client.ts";
 
 export const paths = {
   demand: (name: string) => `/demands/${encodeURIComponent(name)}`,
-  tenants: (demand: string, query: { readonly view?: "managed"; readonly cursor?: string } = {}) =>
-    `/demands/${encodeURIComponent(demand)}/tenants${queryString(query)}`,
+  tenants: (
+    demand: string,
+    query: { readonly view?: "managed" | "dead"; readonly cursor?: string } = {},
+  ) => `/demands/${encodeURIComponent(demand)}/tenants${queryString(query)}`,
   /** A name may be empty or `..`, so it cannot be a part of the path. */
   tenant: (demand: string, name: string) =>
     `/demands/${encodeURIComponent(demand)}/tenant${queryString({ name })}`,
@@ -54,11 +56,30 @@ export function Link(props: {
   return <a {...props} onClick={follow} />;
 }
 
-/** Stops the submission of a form, and returns its fields without surrounding spaces. */
+/** Stops the submission of a form, and returns its fields. A space may be a part of a name. */
 export function takeFields(event: TargetedSubmitEvent<HTMLFormElement>): Record<string, string> {
   event.preventDefault();
   const fields = [...new FormData(event.currentTarget)];
-  return Object.fromEntries(
-    fields.map(([name, value]) => [name, typeof value === "string" ? value.trim() : ""]),
+  return Object.fromEntries(fields.map(([name, it]) => [name, typeof it === "string" ? it : ""]));
+}
+
+/** A form whose fields are the query of the address. They follow it, also after Back. */
+export function AddressForm(props: {
+  readonly onSubmit: (fields: Record<string, string>) => void;
+  readonly children: ComponentChildren;
+}) {
+  const { href, searchParams } = useAddress();
+  const form = useRef<HTMLFormElement>(null);
+  useLayoutEffect(() => {
+    for (const input of form.current?.querySelectorAll("input") ?? []) {
+      const value = searchParams.get(input.name);
+      if (input.type === "checkbox") input.checked = value === input.value;
+      else input.value = value ?? "";
+    }
+  }, [href]);
+  return (
+    <form ref={form} class="filters" onSubmit={(event) => props.onSubmit(takeFields(event))}>
+      {props.children}
+    </form>
   );
 }

@@ -63,6 +63,7 @@ export function DemandPage({ name }: { readonly name: string }) {
   const actions = (
     <>
       <Link href={paths.tenants(name)}>Tenants</Link>
+      <Link href={paths.jobs({ demand: name, isSchedule: true })}>All schedules</Link>
       {mayPause && <SetPaused demand={name} isPaused onEnd={reading.reload} />}
     </>
   );

@@ -11,7 +11,7 @@ import type {
 import { type Action, ActionButton, type Report } from "./actions.tsx";
 import { parseBatchId } from "./address.tsx";
 import { change, read } from "./client.ts";
-import { countOf, formatNumber } from "./format.ts";
+import { countOf, exactName, formatNumber } from "./format.ts";
 
 const wording = {
   redrive: {
@@ -191,7 +191,7 @@ export function ChangeMatching(
     if (!counted.ok) return { text: "Nothing was changed.", problems: [counted.failure.message] };
     const { counts } = counted.value;
     const count = statesOf[action].reduce((sum, state) => sum + counts[state], 0);
-    if (count === 0 && !isWholeBatch) return { text: "No such job was found.", problems: [] };
+    if (count === 0 && !isWholeBatch) return reportOfNone(action, filter);
     const which = ` of ${describeFilter(filter)}`;
     const texts = (filter.isSchedule ? describeSchedules : describe)(action, count, which);
     const skips = action === "cancel" && !filter.isSchedule ? " Schedules go on." : "";
@@ -211,15 +211,26 @@ export function ChangeMatching(
   );
 }
 
+function reportOfNone(action: JobAction, { isSchedule }: BulkFilter): Report {
+  const skipped = isSchedule
+    ? "Schedules of the manifest are skipped. To end one, remove it from spec.schedules."
+    : "Schedules are skipped. To cancel them, select them, or show only schedules.";
+  const problems = action === "cancel" && isSchedule !== false ? [skipped] : [];
+  return { text: "No such job was found.", problems };
+}
+
 const batchConsequence =
   "Jobs that are added before you confirm are cancelled too, and the batch gets no more. A " +
   "parent that waits for it goes on to its next step. This cannot be undone.";
 
 /** Such as `mails with the kind “welcome” and the error “BAD”`. */
-function describeFilter({ demand, kind, batch, tenant, code }: BulkFilter): string {
+function describeFilter({ demand, kind, batch, tenant, noTenant, code }: BulkFilter): string {
   const name = batch && (parseBatchId(batch)?.name ?? batch);
   const fields = { kind, batch: name, tenant, error: code };
-  const parts = Object.entries(fields).flatMap(([label, it]) => (it ? `the ${label} “${it}”` : []));
+  const parts = Object.entries(fields).flatMap(([label, it]) =>
+    it ? `the ${label} “${exactName(it)}”` : [],
+  );
+  if (noTenant) parts.push("no tenant");
   return parts.length === 0 ? demand : `${demand} with ${parts.join(" and ")}`;
 }
 

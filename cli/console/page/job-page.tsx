@@ -1,14 +1,14 @@
 import type { JobDetail, JobFilter, ListedAttempt, ListedJob } from "../api.ts";
 import { Link, parseBatchId, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { formatClock, formatDuration, withLocalTimes } from "./format.ts";
+import { exactName, formatClock, formatDuration, withLocalTimes } from "./format.ts";
 import { CancelParent, JobButtons, statesOf } from "./job-actions.tsx";
 import { shortJobId } from "./jobs-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";
 import { mayBeOpen, Steps } from "./steps.tsx";
 import { ResumeTenant } from "./tenants/tenant-actions.tsx";
 import { TenantLink } from "./tenants/tenant-name.tsx";
-import { State, Time } from "./values.tsx";
+import { NextTime, State, Time } from "./values.tsx";
 
 export function JobPage({ id }: { readonly id: string }) {
   const reading = useRead("job", { id }, 2_000);
@@ -24,7 +24,9 @@ export function JobPage({ id }: { readonly id: string }) {
             />
             <div>
               {detail.reasons.map(({ code, text }) => (
-                <p title={code}>{withLocalTimes(text, detail.readAtMs)}</p>
+                <p title={code}>
+                  {withLocalTimes(text, detail.readAtMs, detail.job?.schedule?.timeZone)}
+                </p>
               ))}
               {detail.scheduleNote !== undefined && <p class="muted">{detail.scheduleNote}</p>}
             </div>
@@ -70,7 +72,7 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
   const nextMs = schedule?.nextEpochMs;
   const { name, parent } = parseBatchId(batch ?? "") ?? {};
   const listLink = (text: string | undefined, filter: JobFilter) =>
-    text && <Link href={paths.jobs({ demand, ...filter })}>{text}</Link>;
+    text && <Link href={paths.jobs({ demand, ...filter })}>{exactName(text)}</Link>;
   const keyLink = (key: string | undefined) => listLink(key, { key });
   const facts = [
     ["Demand", <Link href={paths.demand(demand)}>{demand}</Link>],
@@ -80,7 +82,7 @@ function JobFacts({ job, nowMs }: { readonly job: ListedJob; readonly nowMs: num
     ["Parent", parent && <Link href={paths.job(parent)}>{shortJobId(parent)}</Link>],
     ["Times", schedule && <code>{schedule.cron}</code>],
     ["Time zone", schedule?.timeZone],
-    ["Next", nextMs && <Time atMs={nextMs} nowMs={nowMs} />],
+    ["Next", nextMs && <NextTime atMs={nextMs} timeZone={schedule.timeZone} nowMs={nowMs} />],
     ["Added", <Time atMs={job.createdAtMs} nowMs={nowMs} />],
     ["Priority", job.priority],
     ["Idempotency key", keyLink(job.idempotencyKey)],

@@ -1,14 +1,14 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { JobAction, JobFilter, JobList, ListedJob, JobState } from "../api.ts";
-import { Link, navigate, parseBatchId, paths, takeFields } from "./address.tsx";
+import { AddressForm, Link, navigate, parseBatchId, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { countOf } from "./format.ts";
+import { countOf, exactName } from "./format.ts";
 import { ChangeMatching, JobButtons, statesOf } from "./job-actions.tsx";
-import { Empty, Field, Page } from "./layout.tsx";
+import { Empty, Field, NoneFound, Page } from "./layout.tsx";
 import { Batch } from "./steps.tsx";
 import { type Column, Table } from "./table.tsx";
 import { TenantLink } from "./tenants/tenant-name.tsx";
-import { None, State, stateWords, Time, Value } from "./values.tsx";
+import { NextTime, None, State, stateWords, Time, Value } from "./values.tsx";
 
 const states: readonly JobState[] = [
   "ready",
@@ -39,7 +39,8 @@ export function JobsPage({ query }: { readonly query: URLSearchParams }) {
   const state = states.find((it) => it === query.get("state"));
   const isSchedule = [true, false].find((it) => String(it) === query.get("isSchedule"));
   const fields = { demand, kind, batch, tenant, key, code, worker, search };
-  const filter: JobFilter = { ...fields, state, isSchedule };
+  const noTenant = query.get("noTenant") === "true" || undefined;
+  const filter: JobFilter = { ...fields, noTenant, state, isSchedule };
   const address = paths.jobs({ ...filter, cursor });
   // Only the first page can get new rows.
   const reading = useRead("jobs", { ...filter, cursor }, cursor === undefined ? 5_000 : undefined);
@@ -71,7 +72,7 @@ export function JobsPage({ query }: { readonly query: URLSearchParams }) {
             onEnd={refresh}
           />
           {shown.jobs.length === 0 ? (
-            <NoJobs filter={filter} hasMore={shown.next !== undefined} />
+            <NoJobs filter={filter} list={shown} />
           ) : (
             <Rows key={address} list={shown} latest={latest ?? shown} refresh={refresh} />
           )}
@@ -103,14 +104,14 @@ function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?:
     >
       {state === undefined ? "All" : stateWords[state]}{" "}
       {state !== undefined && list?.counts !== undefined && (
-        <Value of={list.counts[state]} isPartial={list.silent.length > 0} />
+        <Value of={list.counts[state]} isPartial={list.isPartial || list.areCountsPartial} />
       )}
     </Link>
   );
   // The address may name a worker that has gone.
   const menu = (name: "demand" | "kind" | "worker") => (
     <Field key={name} label={fieldLabels[name]}>
-      <select key={filter[name]} name={name}>
+      <select key={paths.jobs(filter)} name={name}>
         {[...new Set(["", ...choices.current[name], filter[name] ?? ""])].map((it) => (
           <option key={it} value={it} selected={it === filter[name]}>
             {it || "All"}
@@ -121,7 +122,7 @@ function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?:
   );
   const field = (name: keyof typeof fieldLabels) => (
     <Field key={name} label={fieldLabels[name]}>
-      <input key={filter[name]} name={name} defaultValue={filter[name] ?? ""} spellcheck={false} />
+      <input name={name} spellcheck={false} />
     </Field>
   );
   return (
@@ -129,15 +130,15 @@ function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?:
       <nav class="tabs" aria-label="States">
         {[undefined, ...states].map(tab)}
       </nav>
-      <form
-        class="filters"
-        onSubmit={(event) => navigate(paths.jobs({ ...takeFields(event), state: filter.state }))}
-      >
+      <AddressForm onSubmit={(fields) => navigate(paths.jobs({ ...fields, state: filter.state }))}>
         {(["demand", "kind", "worker"] as const).map(menu)}
-        <ScheduleMenu chosen={String(filter.isSchedule ?? "")} />
+        <ScheduleMenu key={paths.jobs(filter)} chosen={String(filter.isSchedule ?? "")} />
         {(["search", "key", "tenant", "batch", "code"] as const).map(field)}
+        <label class="choice">
+          <input type="checkbox" name="noTenant" value="true" /> Without a tenant
+        </label>
         <button type="submit">Filter</button>
-      </form>
+      </AddressForm>
     </>
   );
 }
@@ -145,7 +146,7 @@ function Filters({ filter, list }: { readonly filter: JobFilter; readonly list?:
 function ScheduleMenu({ chosen }: { readonly chosen: string }) {
   return (
     <Field label="Schedules">
-      <select key={chosen} name="isSchedule">
+      <select name="isSchedule">
         {Object.entries({ "": "Shown", true: "Only", false: "Hidden" }).map(([value, label]) => (
           <option key={value} value={value} selected={value === chosen}>
             {label}
@@ -207,8 +208,8 @@ function AllMatching(props: {
   );
 }
 
-function NoJobs({ filter, hasMore }: { readonly filter: JobFilter; readonly hasMore: boolean }) {
-  if (hasMore) {
+function NoJobs({ filter, list }: { readonly filter: JobFilter; readonly list: JobList }) {
+  if (list.next !== undefined) {
     return (
       <Empty title="No match so far">
         A search looks at 10,000 jobs at a time. Older ones may still match.
@@ -217,16 +218,16 @@ function NoJobs({ filter, hasMore }: { readonly filter: JobFilter; readonly hasM
   }
   if (Object.values(filter).every((value) => value === undefined)) {
     return (
-      <Empty title="There are no jobs">
+      <NoneFound title="There are no jobs" isPartial={list.isPartial}>
         They appear when a program adds them. <code>spillway send</code> adds one by hand.
-      </Empty>
+      </NoneFound>
     );
   }
   return (
-    <Empty title="No job matches">
+    <NoneFound title="No job matches" isPartial={list.isPartial}>
       Keys and names must match exactly. Requests are not searched.{" "}
       <Link href="/jobs">Show all jobs</Link>
-    </Empty>
+    </NoneFound>
   );
 }
 
@@ -339,11 +340,11 @@ function ScheduleCell(props: { readonly of: ListedJob["schedule"]; readonly nowM
   return (
     <>
       <span class="clip medium" title={`${cron} ${timeZone}`}>
-        <code>{cron}</code> {timeZone}
+        <code>{cron}</code> {nextEpochMs === undefined && timeZone}
       </span>
       {nextEpochMs !== undefined && (
         <span class="muted">
-          next <Time atMs={nextEpochMs} nowMs={props.nowMs} />
+          next <NextTime atMs={nextEpochMs} timeZone={timeZone} nowMs={props.nowMs} />
         </span>
       )}
     </>
@@ -374,8 +375,8 @@ function allColumns(nowMs: number): readonly Column<ListedJob>[] {
         const key = keyOf(job);
         if (key === undefined) return <None />;
         return (
-          <span class="clip short" title={key}>
-            {key}
+          <span class="clip short" title={exactName(key)}>
+            {exactName(key)}
           </span>
         );
       },

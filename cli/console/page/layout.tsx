@@ -127,6 +127,12 @@ export function Empty(props: { readonly title: string; readonly children: Compon
   );
 }
 
+/** The text of an empty list. It claims nothing while a part of the list is missing. */
+export function NoneFound(props: Parameters<typeof Empty>[0] & { readonly isPartial: boolean }) {
+  if (!props.isPartial) return <Empty {...props} />;
+  return <Empty title="Unknown">The console cannot know, because a pod has not responded.</Empty>;
+}
+
 /** A row of labelled values. */
 export function Facts(props: {
   readonly of: readonly (readonly [label: string, value: ComponentChildren])[];

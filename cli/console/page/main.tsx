@@ -85,8 +85,10 @@ function pageOf([section, name, view]: readonly string[], query: URLSearchParams
 
 function Search() {
   const search = async (text = ""): Promise<void> => {
-    const found = await read("search", { text });
-    navigate(found.ok && found.value.isJobId ? paths.job(text) : paths.jobs({ search: text }));
+    // A key may end in a space, but an id never does.
+    const id = text.trim();
+    const found = await read("search", { text: id });
+    navigate(found.ok && found.value.isJobId ? paths.job(id) : paths.jobs({ search: text }));
   };
   return (
     <form role="search" onSubmit={(event) => void search(takeFields(event)["text"])}>

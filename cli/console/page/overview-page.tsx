@@ -4,7 +4,7 @@ import { Trend } from "./charts.tsx";
 import { useRead } from "./client.ts";
 import { demandNumbers } from "./demand-numbers.tsx";
 import { countOf } from "./format.ts";
-import { Empty, Page, Section } from "./layout.tsx";
+import { NoneFound, Page, Section } from "./layout.tsx";
 import { Problems } from "./problems.tsx";
 import { type Column, Table } from "./table.tsx";
 
@@ -24,6 +24,24 @@ const columns: readonly Column<DemandRow>[] = [
   { title: "Last 15 min", kind: "narrow", cell: ({ trend }) => <Trend of={trend} /> },
 ];
 
+function isFlowing({ heldBack, waiting }: DemandRow): boolean {
+  return heldBack === undefined && waiting !== null;
+}
+
+function PausedTenants({ of: demands }: { readonly of: readonly DemandRow[] }) {
+  return demands.flatMap(({ name, heldBack }) =>
+    heldBack === undefined ? (
+      []
+    ) : (
+      <p key={name} class="banner warn">
+        <strong>Tenants of {name} are paused.</strong> Pauses and limits hold back{" "}
+        {countOf(heldBack, "job")}.{" "}
+        <Link href={paths.tenants(name, { view: "managed" })}>Show the tenants</Link>
+      </p>
+    ),
+  );
+}
+
 export function OverviewPage() {
   const reading = useRead("overview", {}, 5_000);
   return (
@@ -35,17 +53,21 @@ export function OverviewPage() {
               <Problems of={problems} demands={demands} onChange={reading.reload} />
             </Section>
           )}
-          {problems.length === 0 && silent.length === 0 && reading.failure === undefined && (
-            <p class="banner good">
-              <strong>No problems.</strong>
-            </p>
-          )}
+          {problems.length === 0 &&
+            silent.length === 0 &&
+            demands.every(isFlowing) &&
+            reading.failure === undefined && (
+              <p class="banner good">
+                <strong>No problems.</strong>
+              </p>
+            )}
+          <PausedTenants of={demands} />
           {interimPods !== undefined && <p class="banner warn">{interimPods}</p>}
           <Section title="Demands">
             {demands.length === 0 ? (
-              <Empty title="There are no Demands">
+              <NoneFound title="There are no Demands" isPartial={silent.length > 0}>
                 A Demand is a queue of work. <code>spillway init</code> writes a folder with one.
-              </Empty>
+              </NoneFound>
             ) : (
               <Table label="Demands" columns={columns} rows={demands} keyOf={(row) => row.name} />
             )}

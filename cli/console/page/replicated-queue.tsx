@@ -2,10 +2,10 @@
 import type { DemandDetail, ReplicationRow, ScheduleRow, StalledBatchRow } from "../api.ts";
 import { SetPaused } from "./actions.tsx";
 import { Link, parseBatchId, paths } from "./address.tsx";
-import { countOf, formatDuration, withLocalTimes } from "./format.ts";
+import { countOf, formatDuration, formatLocalTime } from "./format.ts";
 import { Facts, Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
-import { None, Time, Value } from "./values.tsx";
+import { NextTime, None, Value } from "./values.tsx";
 
 const states = {
   redundant: { tone: "done", text: "Redundant" },
@@ -49,9 +49,8 @@ export function Pauses(props: DemandDetail & { readonly onChange: () => void }) 
     <div key={by} class="banner warn pause">
       <p>
         <strong>Paused by {by === "call" ? "a call" : "its manifest"}</strong>
-        {sinceAtMs !== null &&
-          withLocalTimes(` since ${new Date(sinceAtMs).toISOString()}`, readAtMs)}
-        . {by === "call" ? "A program, the command or a console has made it." : resumeHint.text}
+        {sinceAtMs !== null && ` since ${formatLocalTime(sinceAtMs, readAtMs)}`}.{" "}
+        {by === "call" ? "A program, the command or a console has made it." : resumeHint.text}
       </p>
       {by === "call"
         ? mayResume && <SetPaused demand={demand.name} isPaused={false} onEnd={props.onChange} />
@@ -131,19 +130,19 @@ export function Schedules({ demand, schedules, readAtMs }: DemandDetail) {
       ),
     },
     { title: "Times", cell: ({ cron }) => <code>{cron}</code> },
-    { title: "Time zone", cell: ({ timeZone }) => timeZone },
     {
       title: "Next",
       kind: "number",
-      cell: ({ next }) =>
-        next === undefined ? <None /> : <Time atMs={Date.parse(next)} nowMs={readAtMs} />,
+      cell: ({ next, timeZone }) =>
+        next === undefined ? (
+          <None />
+        ) : (
+          <NextTime atMs={Date.parse(next)} timeZone={timeZone} nowMs={readAtMs} />
+        ),
     },
   ];
-  const all = (
-    <Link href={paths.jobs({ demand: demand.name, isSchedule: true })}>All schedules</Link>
-  );
   return (
-    <Section title="Schedules of the manifest" aside={all}>
+    <Section title="Schedules of the manifest">
       <Table label="Schedules" columns={columns} rows={schedules} keyOf={({ name }) => name} />
     </Section>
   );

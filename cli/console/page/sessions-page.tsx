@@ -1,10 +1,10 @@
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import type { ReliefRow, SessionFilter, SessionList, TierRow } from "../api.ts";
 import { type Action, ActionButton } from "./actions.tsx";
-import { navigate, takeFields } from "./address.tsx";
+import { AddressForm, navigate } from "./address.tsx";
 import { change, queryString, useRead } from "./client.ts";
-import { countOf, formatNumber, formatShare } from "./format.ts";
-import { Empty, Field, Loaded, Page, Section } from "./layout.tsx";
+import { countOf, exactName, formatNumber, formatShare } from "./format.ts";
+import { Empty, Field, Loaded, NoneFound, Page, Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { Meter, None, Time, Value } from "./values.tsx";
 
@@ -117,13 +117,19 @@ const tierColumns = (isPartial: boolean): readonly Column<TierRow>[] => [
 export function SessionsPage({ query: address }: { readonly query: URLSearchParams }) {
   const { tier, tag, index, query } = Object.fromEntries(address);
   const filter = tier === undefined ? undefined : { tier, tag, index, query };
+  // Each click on Find searches again, also for the same tag.
+  const [searches, setSearches] = useState(0);
+  const find = (fields: object): void => {
+    navigate(`/sessions${queryString(fields)}`);
+    setSearches(searches + 1);
+  };
   return (
     <Page title="Sessions" reading={useRead("tiers", {}, 5_000)}>
       {({ tiers, silent }) =>
         tiers.length === 0 ? (
-          <Empty title="There is no SessionTier">
+          <NoneFound title="There is no SessionTier" isPartial={silent.length > 0}>
             With a SessionTier, all processes of a pod, or all pods, share their logins.
-          </Empty>
+          </NoneFound>
         ) : (
           <>
             <Table
@@ -143,13 +149,13 @@ export function SessionsPage({ query: address }: { readonly query: URLSearchPara
               <ReliefPods key={row.name} {...row} />
             ))}
             <Section title="Find sessions">
-              <SearchForm tiers={tiers} filter={filter} />
+              <SearchForm tiers={tiers} filter={filter} onFind={find} />
               {filter === undefined ? (
                 <Empty title="Look up the sessions of a user">
                   Enter a tag that your program gives them. Ids and values are never shown.
                 </Empty>
               ) : (
-                <Sessions filter={filter} />
+                <Sessions key={searches} filter={filter} />
               )}
             </Section>
           </>
@@ -162,18 +168,20 @@ export function SessionsPage({ query: address }: { readonly query: URLSearchPara
 function SearchForm(props: {
   readonly tiers: readonly TierRow[];
   readonly filter: SessionFilter | undefined;
+  readonly onFind: (fields: object) => void;
 }) {
   const { tiers, filter } = props;
   const [tierName, setTierName] = useState(filter?.tier);
   const [wantedIndex, setIndex] = useState(filter?.index);
+  useLayoutEffect(() => {
+    setTierName(filter?.tier);
+    setIndex(filter?.index);
+  }, [queryString(filter ?? {})]);
   const tier = tiers.find(({ name }) => name === tierName) ?? tiers[0];
   const index = tier?.indexes.find((name) => name === wantedIndex);
   const field = index === undefined ? "tag" : "query";
   return (
-    <form
-      class="filters"
-      onSubmit={(event) => navigate(`/sessions${queryString(takeFields(event))}`)}
-    >
+    <AddressForm onSubmit={props.onFind}>
       <Field label="SessionTier">
         <select
           name="tier"
@@ -210,7 +218,7 @@ function SearchForm(props: {
         />
       </Field>
       <button type="submit">Find</button>
-    </form>
+    </AddressForm>
   );
 }
 
@@ -218,8 +226,9 @@ type Session = SessionList["sessions"][number];
 
 function Sessions({ filter }: { readonly filter: SessionFilter }) {
   const reading = useRead("sessions", filter);
+  const which = describeFilter(filter);
   const end = (count: number, handle?: string) => ({
-    question: `End ${countOf(count, "session")}?`,
+    question: `End ${countOf(count, "session")} ${which}?`,
     consequence:
       handle === undefined
         ? "Their users are signed out, also from matching sessions that began since this search."
@@ -227,7 +236,7 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
     verb: `End ${countOf(count, "session")}`,
     isFinal: true,
     run: () => change("end-sessions", { ...filter, handle }),
-    report: (changed: number) => `Ended: ${countOf(changed, "session")}.`,
+    report: (changed: number) => `Ended: ${countOf(changed, "session")} ${which}.`,
     onEnd: reading.reload,
   });
   const columns = ({ readAtMs, sessions }: SessionList): readonly Column<Session>[] => {
@@ -257,12 +266,12 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
     <Loaded reading={reading}>
       {(list) =>
         list.total === 0 ? (
-          <NoSessions end={filter.index === undefined ? end(0) : undefined} />
+          <NoSessions filter={filter} end={end(0)} isPartial={list.silent.length > 0} />
         ) : (
           <>
             <div class="toolbar">
               <span class="muted">
-                {countOf(list.total, "session")}
+                {countOf(list.total, "session")} {which}
                 {list.total > list.sessions.length &&
                   `, of which ${list.sessions.length} are listed`}
               </span>
@@ -276,24 +285,39 @@ function Sessions({ filter }: { readonly filter: SessionFilter }) {
   );
 }
 
-/** @param end Absent for a query. A tag is worth revoking even if no list shows a session. */
-function NoSessions({ end }: { readonly end: Action | undefined }) {
-  const action = end && {
+function describeFilter({ tier, tag = "", index, query = "" }: SessionFilter): string {
+  const what = index === undefined ? `tag “${exactName(tag)}”` : `query “${query}”`;
+  return `of ${tier} with the ${what}`;
+}
+
+/** A tag is worth revoking even if no list shows a session. */
+function NoSessions(props: {
+  readonly filter: SessionFilter;
+  readonly end: Action;
+  readonly isPartial: boolean;
+}) {
+  const { filter, end, isPartial } = props;
+  const tag = `the tag “${exactName(filter.tag ?? "")}”`;
+  const action: Action = {
     ...end,
-    question: "Revoke this tag?",
+    question: `Revoke ${tag}?`,
     consequence: "It also covers sessions that a late save or a gateway could bring back.",
     verb: "Revoke the tag",
-    report: (changed: number) => `The tag is revoked. Ended: ${countOf(changed, "session")}.`,
+    report: (changed) => `Revoked: ${tag}. Ended: ${countOf(changed, "session")}.`,
   };
   return (
     <>
-      {action !== undefined && (
-        <div class="toolbar">
-          <span class="muted">{countOf(0, "session")}</span>
+      <div class="toolbar">
+        <span class="muted">
+          {isPartial ? "Sessions" : countOf(0, "session")} {describeFilter(filter)}
+        </span>
+        {filter.index === undefined && (
           <ActionButton action={action}>Revoke the tag anyway</ActionButton>
-        </div>
-      )}
-      <Empty title="No session matches">A tag must match exactly.</Empty>
+        )}
+      </div>
+      <NoneFound title="No session matches" isPartial={isPartial}>
+        A tag must match exactly.
+      </NoneFound>
     </>
   );
 }

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import type { BatchView, CheckpointView, JobDetail, StepView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
-import { countOf, formatDuration, formatNumber, withLocalTimes } from "./format.ts";
+import { countOf, formatDuration, formatLocalTime, formatNumber } from "./format.ts";
 import { ChangeMatching } from "./job-actions.tsx";
 import { Empty, Section } from "./layout.tsx";
 
@@ -161,7 +161,7 @@ function Step(props: {
   }
   if (step.type === "sleep") {
     const isOpen = step.untilAtMs > nowMs;
-    const until = withLocalTimes(new Date(step.untilAtMs).toISOString(), nowMs);
+    const until = formatLocalTime(step.untilAtMs, nowMs);
     return entry(isOpen, title(`${isOpen ? "sleeps" : "slept"} until ${until}`));
   }
   const filter = { demand: step.demand, batch: step.id };

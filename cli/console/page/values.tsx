@@ -1,6 +1,6 @@
 /** Components that display single values in the same way on all pages. */
 import type { JobState, ListedJob } from "../api.ts";
-import { formatNumber, formatRelative } from "./format.ts";
+import { formatInZone, formatNumber, formatRelative } from "./format.ts";
 
 /** The states have the same names as in the API and in the command's output. */
 export const stateWords: Readonly<Record<JobState, string>> = {
@@ -45,6 +45,20 @@ export function Time({ atMs, nowMs }: { readonly atMs: number | null; readonly n
   return (
     <time dateTime={date.toISOString()} title={date.toLocaleString()}>
       {formatRelative(atMs, nowMs)}
+    </time>
+  );
+}
+
+/** The next time of a schedule, in the schedule's own zone. */
+export function NextTime(props: {
+  readonly atMs: number;
+  readonly timeZone: string;
+  readonly nowMs: number;
+}) {
+  const { atMs, timeZone, nowMs } = props;
+  return (
+    <time dateTime={new Date(atMs).toISOString()}>
+      {formatInZone(atMs, timeZone)} <span class="muted">({formatRelative(atMs, nowMs)})</span>
     </time>
   );
 }

@@ -2,7 +2,7 @@ import type { WorkerList, WorkerRow } from "../api.ts";
 import { Link, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
 import { formatDuration, formatShare } from "./format.ts";
-import { Empty, Page } from "./layout.tsx";
+import { NoneFound, Page } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { Meter, None, Value } from "./values.tsx";
 
@@ -48,6 +48,17 @@ const numberColumns: readonly Column<WorkerRow>[] = [
   { title: "Failed", kind: "number", cell: (row) => <Value of={row.failed} isBad /> },
   { title: "Share failed", kind: "number", cell: (row) => <FailedShare {...row} /> },
   {
+    title: "Last error",
+    cell: ({ name: worker, demand, lastCode: code }) =>
+      code === undefined ? (
+        <None />
+      ) : (
+        <Link class="code clip short" href={paths.jobs({ demand, worker })} title={code}>
+          {code}
+        </Link>
+      ),
+  },
+  {
     title: "Mean running time",
     kind: "number",
     cell: (row) =>
@@ -65,9 +76,9 @@ export function WorkerTable(props: WorkerList & { readonly hasDemands?: boolean 
   const { workers, hasDemands } = props;
   if (workers.length === 0) {
     return (
-      <Empty title="No workers">
+      <NoneFound title="No workers" isPartial={props.silent.length > 0}>
         A pod is a worker if a Capability selects it. It serves the Demands with the same contract.
-      </Empty>
+      </NoneFound>
     );
   }
   const columns = [

@@ -80,5 +80,5 @@ export async function startOffice() {
     return { id, batch: `1.${id}.0.send`, detail };
   }
 
-  return { ...running, client, add, addTenant, send, place };
+  return { ...running, client, add, addTenant, callArchive, send, place };
 }

@@ -85,5 +85,6 @@ export async function startSchedules() {
   }
 
   const moved = stack.move();
-  return { ...running, client, addSchedule, addDeadSchedule, remove: () => moved.disposeAsync() };
+  const remove = () => moved.disposeAsync();
+  return { ...running, client, database, post, addSchedule, addDeadSchedule, remove };
 }

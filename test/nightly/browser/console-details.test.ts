@@ -7,8 +7,8 @@ import type { Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
 import { button, byKeyboard, expectText, link, rows } from "./console-locators.ts";
 import { eventually } from "../../support/eventually.ts";
-import { repository } from "../../support/running-folder.ts";
-import { RunningShop } from "./running-shop.ts";
+import { repository, runCli } from "../../support/running-folder.ts";
+import { RunningShop, tenants } from "./running-shop.ts";
 import { chromiumPath, skipUnless } from "../../support/skip-unless.ts";
 
 /** test/README.md has the command that renews the screenshots of the docs. */
@@ -167,7 +167,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     }
     await shop.add("invoices", {});
     await shop.killMails(3);
-    const id = await shop.add("order-mails", { to: "ann@full.example" }, key);
+    const id = await shop.add("order-mails", { to: "ann@full.example" }, key, "acme");
     await shop.job(id, "30s");
     return {
       overview: "/",
@@ -245,16 +245,25 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
       for (let index = 0; index < 5 + 16 * wave + Math.random() * 3; index++) {
         const to = Math.random() < 0.04 ? "ann@full.example" : "ann@example.com";
         const rejectWith = Math.random() < 0.001 ? "BAD_ADDRESS" : undefined;
-        await shop.add("order-mails", {
-          to,
-          sendMs: 80 - 230 * Math.log(Math.random()),
-          rejectWith,
-        });
+        const mail = { to, sendMs: 80 - 230 * Math.log(Math.random()), rejectWith };
+        await shop.add("order-mails", mail, undefined, tenants[index < 3 ? index : 0]);
       }
       if (second % 20 === 0) await shop.add("invoices", {});
       await delay(1_000);
     }
     const pages = await fillPages("order-4711");
+    runCli([
+      "pause",
+      shop.running.folder,
+      "order-mails",
+      "--tenant=corner-shop",
+      "--reason=unpaid",
+    ]);
+    for (const tenant of tenants) {
+      for (let index = 0; index < (tenant === "megacorp" ? 60 : 3); index++) {
+        await shop.add("order-mails", { to: "ann@example.com", sendMs: 3_000 }, undefined, tenant);
+      }
+    }
     const page = await shop.open({ deviceScaleFactor: 1.5 });
     for (const [name, path] of Object.entries(pages)) {
       await page.setViewportSize({ width: 1_280, height: name === "jobs" ? 720 : 400 });

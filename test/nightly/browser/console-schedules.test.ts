@@ -43,9 +43,15 @@ skipUnless(canRun, "needs Chromium and PostgreSQL")("schedules", () => {
   test("a Demand's page leads to its schedules, whose cancel omits the manifest's", async () => {
     await running.addSchedule(demand);
     const page = await open("/demands/memory");
-    await expectText(rows(page, "Schedules"), /^leap\s+0 12 29 2 \*\s+Asia\/Tokyo\s+in /);
+    await expectText(
+      rows(page, "Schedules"),
+      /^leap\s+0 12 29 2 \*\s+\w{3},? 29 Feb \d+, 12:00 Asia\/Tokyo/,
+    );
     await link(page, "All schedules").click();
-    await expectText(rows(page, "Jobs").first(), /weekly\s+0 12 29 2 \* Asia\/Tokyo\s+next in /);
+    await expectText(
+      rows(page, "Jobs").first(),
+      /weekly\s+0 12 29 2 \*\s+next .*12:00 Asia\/Tokyo/,
+    );
     await expectAccessible(page);
     await button(page, "Cancel all open").click();
     await confirm(page, /^Cancel 1 schedule$/);
@@ -54,7 +60,10 @@ skipUnless(canRun, "needs Chromium and PostgreSQL")("schedules", () => {
 
   test("a schedule is run from its page, and a cancel of all counts only the run", async () => {
     const page = await open(`/jobs/${await running.addSchedule(demand)}`);
-    await expectText(page.locator("main"), /0 12 29 2 \*.*Asia\/Tokyo.*Next\s+in /s);
+    await expectText(
+      page.locator("main"),
+      /0 12 29 2 \*.*Asia\/Tokyo.*Next\s+\w{3},? 29 Feb \d+, 12:00 Asia/s,
+    );
     await expectAccessible(page);
     await button(page, "Run 1 schedule now").click();
     await confirm(page, /^Run/);
@@ -64,6 +73,44 @@ skipUnless(canRun, "needs Chromium and PostgreSQL")("schedules", () => {
     await confirm(list, /^Cancel 1 job$/);
     await eventually(async () => expect(await countOf("ready")).toBe(0));
     expect(await countOf("delayed")).toBe(2);
+  });
+
+  test("a cancel of all that finds only a schedule says that schedules are skipped", async () => {
+    await running.addSchedule(demand);
+    const page = await open("/jobs?demand=memory&tenant=acme");
+    await button(page, "Cancel all open").click();
+    await expectText(page.getByRole("status"), "Schedules are skipped");
+  });
+
+  test.each(["memory", "postgres"])(
+    "%s: a paused tenant's run says why it waits, is added once, and shows on the overview",
+    async (name) => {
+      const reason = "invoice of 2027-01-04T09:00:00Z";
+      const id = await running.addSchedule(name);
+      await running.post(`${name}/tenants/pause`, { tenant: "acme", reason });
+      const page = await open(`/jobs/${id}`);
+      for (const summary of ["Runs added: 1", "no second one was added"]) {
+        await button(page, "Run 1 schedule now").click();
+        await confirm(page, /^Run/);
+        await expectText(page.getByRole("status"), new RegExp(`${summary}.*acme is paused`, "s"));
+      }
+      const { jobs } = await running.client.read("jobs", { demand: name, state: "ready" });
+      expect(jobs).toHaveLength(1);
+      await expectText((await open(`/jobs/${jobs[0]?.id}`)).locator(".explanation"), reason);
+      const overview = await open("/");
+      await expectText(overview.locator("main"), new RegExp(`of ${name} are paused.* 1 job`));
+      expect(await overview.locator(".banner.good").count()).toBe(0);
+      await link(overview, "Show the tenants").click();
+      await expectText(rows(overview, "Tenants"), /^acme/);
+    },
+  );
+
+  test("a tenant that has only dead jobs is reached by links", async () => {
+    await running.addDeadSchedule("never");
+    const page = await open("/demands/postgres");
+    await link(page, "Tenants").click();
+    await link(page, "With dead jobs").click();
+    await expectText(rows(page, "Tenants"), /^\(no tenant\)\s+0\s+\d+\s+0\s+1\s/);
   });
 
   test("the menu finds a dead schedule, whose expression is shown as text", async () => {

@@ -99,6 +99,83 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     },
   );
 
+  test("a name with a space is visible, and a filtered change hits only its jobs", async () => {
+    await office.addTenant("shop", 2);
+    await office.addTenant("shop ", 3);
+    const page = await open("/demands/archive/tenants");
+    await page.getByLabel("Any tenant").fill("shop ");
+    await page.keyboard.press("Enter");
+    await expectText(page.locator("h1"), /^shop␣$/);
+    await link(page, "All its jobs").click();
+    await button(page, "Filter").click();
+    await button(page, "Cancel all open").click();
+    await expectText(page.getByRole("dialog"), /3 jobs .*“shop␣”/);
+    await button(page, "Cancel 3 jobs").click();
+    await expectText(page.getByRole("status"), "3 of 3");
+    const { tenant } = await office.client.read("tenant", { demand, name: "shop" });
+    expect(tenant.counts.ready).toBe(2);
+  });
+
+  test("a name of 256 emojis is opened at its full length", async () => {
+    const name = "🦊".repeat(256);
+    await office.addTenant(name, 1);
+    const page = await open("/demands/archive/tenants");
+    await page.getByLabel("Any tenant").focus();
+    await page.keyboard.insertText(name);
+    await page.keyboard.press("Enter");
+    await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(1));
+  });
+
+  test("the fields of Jobs follow the address, also after Back", async () => {
+    const page = await open("/jobs?demand=archive&tenant=bob");
+    const field = page.getByRole("textbox", { name: "Tenant" });
+    await link(page, /^Dead/).click();
+    await field.fill("ann");
+    await page.goBack();
+    await eventually(async () => expect(await field.inputValue()).toBe("bob"));
+  });
+
+  test.each([
+    ["Pause the tenant", "Pause it"],
+    ["Resume the tenant", "Resume it"],
+  ])("the dialog of “%s” says that the pause has changed, and keeps it", async (label, verb) => {
+    await office.addTenant("acme", 1);
+    const pause = (reason: string) =>
+      office.callArchive("tenants/pause", { tenant: "acme", reason });
+    if (verb === "Resume it") await pause("unpaid");
+    const page = await open("/demands/archive/tenant?name=acme");
+    await button(page, label).click();
+    await button(page, verb).waitFor();
+    await pause("legal hold");
+    await button(page, verb).click();
+    await expectText(page.getByRole("dialog"), /has changed.*“legal hold”/s);
+    expect((await pauseOf("acme"))?.reason).toBe("legal hold");
+    await button(page, verb).click();
+    await eventually(async () => (await pauseOf("acme"))?.reason !== "legal hold");
+  });
+
+  test("the jobs without a tenant are reached by a link, and only they are cancelled", async () => {
+    await office.addTenant("", 2);
+    await office.addTenant("acme", 3);
+    const page = await open("/demands/archive/tenant");
+    await link(page, "All its jobs").click();
+    await button(page, "Filter").click();
+    await button(page, "Cancel all open").click();
+    await expectText(page.getByRole("dialog"), /2 jobs .*no tenant/);
+    await button(page, "Cancel 2 jobs").click();
+    await expectText(page.getByRole("status"), "2 of 2");
+    expect((await office.client.read("tenant", { demand, name: "acme" })).tenant.counts.ready).toBe(
+      3,
+    );
+  });
+
+  test("a tenant's page lists its jobs behind more than 10,000 newer ones", async () => {
+    await office.addTenant("early", 2);
+    for (let index = 0; index < 11; index++) await office.addTenant(`flood-${index}`, 1_000);
+    const page = await open("/demands/archive/tenant?name=early");
+    await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(2));
+  });
+
   test("a read-only console shows a pause, but cannot end it", async () => {
     await office.addTenant("acme", 1);
     await office.client.change("pause-tenant", { demand, tenant: "acme" });

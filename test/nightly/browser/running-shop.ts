@@ -18,6 +18,8 @@ export function launchChromium(): Promise<Browser> {
   });
 }
 
+export const tenants = ["megacorp", "acme", "corner-shop"];
+
 export class RunningShop {
   readonly running: RunningFolder;
   /** With the token. */
@@ -67,11 +69,20 @@ export class RunningShop {
   }
 
   /** Adds a job at the two producers in turn. @returns Its id. */
-  async add(demand: string, request: Mail | object, key?: string): Promise<string> {
+  async add(
+    demand: string,
+    request: Mail | object,
+    key?: string,
+    tenant?: string,
+  ): Promise<string> {
     const response = await socketCall(this.#sockets[this.#added++ % 2] ?? "", {
       method: "POST",
       path: `/v1/demands/${demand}/jobs`,
-      headers: { "content-type": "application/json", ...(key && { "idempotency-key": key }) },
+      headers: {
+        "content-type": "application/json",
+        ...(key && { "idempotency-key": key }),
+        ...(tenant && { "spillway-tenant": tenant }),
+      },
       body: JSON.stringify(request),
     });
     expect(response.status, response.text).toBe(202);
@@ -92,7 +103,7 @@ export class RunningShop {
       const sending = Array.from({ length: 12 }, async () => {
         const order = 10_000 + this.#added;
         const mail = { to: `customer-${order}@example.com` };
-        const id = await this.add("order-mails", mail, `order-${order}`);
+        const id = await this.add("order-mails", mail, `order-${order}`, tenants[order % 3]);
         if ((await this.job(id, "30s")).state === "dead") dead.push(id);
       });
       await Promise.all(sending);

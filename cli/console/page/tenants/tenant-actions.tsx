@@ -1,42 +1,64 @@
-/** The buttons that pause and resume a tenant. */
-import type { TenantName } from "../../api.ts";
-import { type Action, ActionButton } from "../actions.tsx";
-import { change } from "../client.ts";
+/** The buttons that pause and resume a tenant. Neither ends a pause that its dialog has not shown. */
+import type { TenantName, TenantRow } from "../../api.ts";
+import { type Action, ActionButton, type Report } from "../actions.tsx";
+import { change, read } from "../client.ts";
+import { exactName } from "../format.ts";
 
 type Props = TenantName & Pick<Action, "onEnd">;
+type Verb = "Pause" | "Resume";
 
 /** @param isPaused It has a pause that ends by itself, which this one replaces. */
-export function PauseTenant({ onEnd, isPaused, ...name }: Props & { readonly isPaused: boolean }) {
-  const action: Action = {
-    ...describe("Pause", name),
-    consequence:
-      "Workers get none of its jobs until it is resumed. Running jobs go on, and programs can " +
-      "still add jobs.",
-    input: { label: "Reason (optional)", maxLength: 256 },
-    run: (_onProgress, reason) => change("pause-tenant", { ...name, reason }),
-    onEnd,
-  };
+export function PauseTenant({ isPaused, ...props }: Props & { readonly isPaused: boolean }) {
   const label = isPaused ? "Pause it until it is resumed" : "Pause the tenant";
-  return <ActionButton action={action}>{label}</ActionButton>;
+  return <ActionButton action={() => prepare("Pause", props)}>{label}</ActionButton>;
 }
 
-export function ResumeTenant({ onEnd, ...name }: Props) {
-  const action: Action = {
-    ...describe("Resume", name),
-    consequence: "Workers get its jobs again. A worker may pause it again.",
-    run: () => change("resume-tenant", name),
-    onEnd,
-  };
-  return <ActionButton action={action}>Resume the tenant</ActionButton>;
+export function ResumeTenant(props: Props) {
+  return <ActionButton action={() => prepare("Resume", props)}>Resume the tenant</ActionButton>;
 }
 
-function describe(verb: "Pause" | "Resume", { demand, tenant }: TenantName) {
+async function prepare(verb: Verb, props: Props): Promise<Action | Report> {
+  const found = await read("pause", { demand: props.demand, name: props.tenant });
+  if (found.ok) return actionOf(verb, props, found.value.pause);
+  return { text: "Nothing was changed.", problems: [found.failure.message] };
+}
+
+const consequences = {
+  Pause:
+    "Workers get none of its jobs until it is resumed. Running jobs go on, and programs can " +
+    "still add jobs.",
+  Resume: "Workers get its jobs again. A worker may pause it again.",
+} as const;
+
+function actionOf(verb: Verb, props: Props, shown: TenantRow["pause"]): Action {
+  const { demand, tenant, onEnd } = props;
   const subject =
-    tenant === "" ? `all jobs of ${demand} that have no tenant` : `the tenant “${tenant}”`;
+    tenant === ""
+      ? `all jobs of ${demand} that have no tenant`
+      : `the tenant “${exactName(tenant)}”`;
+  const reason = shown?.reason ? ` with the reason “${shown.reason}”` : "";
+  const effect = shown ? ` This ${verb === "Pause" ? "replaces" : "ends"} its pause${reason}.` : "";
+  const run: Action["run"] = async (_onProgress, text) => {
+    const found = await read("pause", { demand, name: tenant });
+    if (!found.ok) return { ok: true, value: { changed: 0, problems: [found.failure.message] } };
+    const { pause } = found.value;
+    if (pause?.reason !== shown?.reason || !pause?.until !== !shown?.until) {
+      const warning =
+        "Its pause has changed since this dialog opened. Check it, and confirm again.";
+      return { ...actionOf(verb, props, pause), warning };
+    }
+    return verb === "Pause"
+      ? change("pause-tenant", { demand, tenant, reason: text })
+      : change("resume-tenant", { demand, tenant });
+  };
   return {
     question: `${verb} ${subject}?`,
+    consequence: consequences[verb] + effect,
     verb: `${verb} it`,
     isFinal: false,
-    report: (changed: number) => (changed > 0 ? `${verb}d: ${subject}.` : "Nothing was changed."),
+    inputLabel: verb === "Pause" ? "Reason (optional)" : undefined,
+    run,
+    report: (changed) => (changed > 0 ? `${verb}d: ${subject}.` : "Nothing was changed."),
+    onEnd,
   };
 }

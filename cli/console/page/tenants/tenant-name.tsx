@@ -1,11 +1,15 @@
 /** A tenant's name is any text that a program has chosen. */
-import type { TenantName } from "../../api.ts";
+import type { JobFilter, TenantName } from "../../api.ts";
 import { Link, paths } from "../address.tsx";
+import { exactName } from "../format.ts";
 
-/** A browser would show nothing of an empty name, or of the spaces at the ends of one. */
 export function tenantLabel(name: string): string {
-  if (name === "") return "(no tenant)";
-  return name === name.trim() ? name : `“${name}”`;
+  return name === "" ? "(no tenant)" : exactName(name);
+}
+
+/** Selects the jobs of a tenant on the Jobs page. */
+export function filterOfTenant({ demand, tenant }: TenantName): JobFilter {
+  return tenant === "" ? { demand, noTenant: true } : { demand, tenant };
 }
 
 export function TenantLink({ demand, tenant, ...props }: TenantName & { readonly class?: string }) {

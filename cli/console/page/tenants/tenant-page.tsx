@@ -3,15 +3,16 @@ import { Link, paths } from "../address.tsx";
 import { useRead } from "../client.ts";
 import { withLocalTimes } from "../format.ts";
 import { jobColumns } from "../jobs-page.tsx";
-import { Empty, Facts, Page, Section } from "../layout.tsx";
+import { Facts, NoneFound, Page, Section } from "../layout.tsx";
 import { Table } from "../table.tsx";
 import { PauseTenant, ResumeTenant } from "./tenant-actions.tsx";
-import { tenantLabel } from "./tenant-name.tsx";
+import { filterOfTenant, tenantLabel } from "./tenant-name.tsx";
 import { tenantNumbers, tenantsIntervalMs } from "./tenant-table.tsx";
 
 export function TenantPage({ demand, name }: { readonly demand: string; readonly name: string }) {
   const reading = useRead("tenant", { demand, name }, tenantsIntervalMs);
   const change = { demand, tenant: name, onEnd: reading.reload };
+  const filter = filterOfTenant(change);
   const { pause } = reading.value?.tenant ?? {};
   // A pause that ends by itself, such as a worker's, can be replaced by one that does not.
   const mayPause =
@@ -44,7 +45,10 @@ export function TenantPage({ demand, name }: { readonly demand: string; readonly
           <Section
             title="Newest jobs"
             aside={
-              name !== "" && <Link href={paths.jobs({ demand, tenant: name })}>All its jobs</Link>
+              <div class="buttons">
+                <Link href={paths.jobs({ ...filter, isSchedule: true })}>Its schedules</Link>
+                <Link href={paths.jobs(filter)}>All its jobs</Link>
+              </div>
             }
           >
             <Jobs {...detail} />
@@ -95,16 +99,16 @@ function Settings({ weight, maxRunning, rateLimit }: TenantRow["settings"]) {
   );
 }
 
-function Jobs({ jobs, hasMoreJobs, readAtMs, silent }: Omit<TenantDetail, "tenant">) {
+function Jobs({ jobs, readAtMs, silent }: Omit<TenantDetail, "tenant">) {
   if (jobs.length > 0) {
     const columns = jobColumns(jobs, readAtMs).filter(
       ({ title }) => title !== "Demand" && title !== "Tenant",
     );
     return <Table label="Jobs" columns={columns} rows={jobs} keyOf={({ id }) => id} />;
   }
-  if (silent.length > 0) return <Empty title="Unknown">The primary has not responded.</Empty>;
-  if (hasMoreJobs) {
-    return <Empty title="None so far">It has none of the Demand's 10,000 newest jobs.</Empty>;
-  }
-  return <Empty title="It has no jobs">A name must match exactly.</Empty>;
+  return (
+    <NoneFound title="It has no jobs" isPartial={silent.length > 0}>
+      A name must match exactly.
+    </NoneFound>
+  );
 }

@@ -7,7 +7,7 @@ import { formatDuration, formatNumber } from "../format.ts";
 import { Banner, Empty, Section } from "../layout.tsx";
 import { type Column, Table } from "../table.tsx";
 import { None, stateWords, Value } from "../values.tsx";
-import { TenantLink } from "./tenant-name.tsx";
+import { filterOfTenant, tenantLabel, TenantLink } from "./tenant-name.tsx";
 
 /** On PostgreSQL each reading counts rows. */
 export const tenantsIntervalMs = 10_000;
@@ -18,11 +18,13 @@ export function tenantNumbers(demand: string) {
     title: stateWords[state],
     cell: ({ name: tenant, counts: { [state]: count } }: TenantRow) => {
       const value = <Value of={count} isBad={state === "dead"} />;
-      // An empty field of the Jobs page selects the jobs of all tenants.
-      if (count === 0 || tenant === "") return value;
-      const label = `${formatNumber(count)} ${state} of the tenant ${tenant}`;
+      if (count === 0) return value;
+      const label = `${formatNumber(count)} ${state} of the tenant ${tenantLabel(tenant)}`;
       return (
-        <Link href={paths.jobs({ demand, tenant, state })} aria-label={label}>
+        <Link
+          href={paths.jobs({ ...filterOfTenant({ demand, tenant }), state })}
+          aria-label={label}
+        >
           {value}
         </Link>
       );
