@@ -45,7 +45,10 @@ export async function startOffice() {
 
   /** Adds jobs of a tenant to `archive`. The tenant is erased after the test. */
   async function addTenant(tenant: string, length: number, settings: object = {}): Promise<void> {
-    onTestFinished(() => callArchive("tenants/erase", { tenant, all: true }));
+    onTestFinished(async () => {
+      await callArchive("tenants/erase", { tenant, all: true });
+      await callArchive("tenants/resume", { tenant });
+    });
     await callArchive("tenants/configure", { tenant, ...settings });
     const jobs = Array.from({ length }, () => ({ request: {}, options: tenant ? { tenant } : {} }));
     if (length > 0) await callArchive("jobs/bulk", { jobs });
