@@ -24,4 +24,4 @@ export { readInjectionSettings } from "./access/injection-settings.ts";
 export { maxQueriedPods } from "./access/query-pods.ts";
 export { hasFinished } from "./resources.ts";
 export { type CheckOptions, runChecks } from "./check/run-checks.ts";
-export { withAimedCommands } from "./aimed-commands.ts";
+export { aimed } from "./aimed-commands.ts";

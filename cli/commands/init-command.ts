@@ -7,6 +7,7 @@ import { errorMessage } from "../../runtime/error-message.ts";
 import type { CommandContext } from "./command-context.ts";
 import { reportingErrors, exitCode } from "../exit-code.ts";
 import { InputError } from "../input-error.ts";
+import { shellWord } from "../printable.ts";
 
 /** Each language has a folder in the example, with its programs. The manifests are shared. */
 const languages = ["typescript", "python"] as const;
@@ -78,7 +79,7 @@ function nextSteps(folder: string, { language, ownCommand }: Starter): string {
     ...(missing === undefined
       ? []
       : [`They need ${missing}. The tutorial says how to install it.`]),
-    `Start them: ${ownCommand} up --watch ${folder}`,
+    `Start them: ${ownCommand} up --watch ${shellWord(folder)}`,
     "",
   ].join("\n");
 }

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { at, stringsAt } from "../../operator/injection/index.ts";
 import { ownObjects } from "../../operator/manifests/index.ts";
 import { errorMessage } from "../../runtime/error-message.ts";
-import { readInjectionSettings } from "../cluster/index.ts";
+import { aimed, readInjectionSettings } from "../cluster/index.ts";
 import type { CommandContext } from "./command-context.ts";
 import { reportingErrors, exitCode } from "../exit-code.ts";
 import { injectManifests } from "../inject-manifests.ts";
@@ -61,7 +61,8 @@ async function settingsOf(flags: InjectFlags): Promise<Readonly<Record<string, s
       at(it, ["kind"]) === "ConfigMap" && at(it, ["metadata", "name"]) === ownObjects.injection,
   );
   if (found !== undefined) return Object.fromEntries(stringsAt(found, ["data"]));
-  const remedy = `Print it with: kubectl get configmap ${ownObjects.injection} -n ${operatorNamespace} -o yaml`;
+  const kubectl = aimed("kubectl", kubeconfigOf(flags));
+  const remedy = `Print it with: ${kubectl} get configmap ${ownObjects.injection} -n ${operatorNamespace} -o yaml`;
   const problem = `${inputName(file)} has no ConfigMap ${ownObjects.injection}. ${remedy}`;
   throw new InputError("INPUT_INVALID", [problem]);
 }

@@ -5,7 +5,7 @@
 import type { QueueActivity } from "../../sidecar/reports/inspection.ts";
 import { CodedError } from "../../runtime/pure/coded-error.ts";
 import type { DemandReport } from "../../sidecar/reports/demand-report.ts";
-import { withAimedCommands } from "../cluster/index.ts";
+import { aimed } from "../cluster/index.ts";
 import {
   type ActivityQuery,
   fetchActivity,
@@ -141,9 +141,9 @@ function resumeHint(
   const change = "set spec.paused to false in its manifest";
   if (target.kind !== "cluster") return { text: `To resume it, ${change}.` };
   const patch = JSON.stringify({ spec: { paused: false } });
-  const command = `kubectl -n ${target.name} patch demand ${name} --type merge -p '${patch}'`;
+  const words = `-n ${target.name} patch demand ${name} --type merge -p '${patch}'`;
   return {
     text: `To resume it, run this command. If Argo CD or Flux manages it, ${change} instead.`,
-    command: withAimedCommands(command, kubeconfig),
+    command: `${aimed("kubectl", kubeconfig)} ${words}`,
   };
 }

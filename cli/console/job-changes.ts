@@ -64,9 +64,9 @@ async function redriveOne(
   endpoints: readonly SidecarEndpoint[],
   name: { readonly demand: string; readonly id: string },
 ): Promise<ChangeResult> {
-  // If the job cannot be read, its redrive says why.
+  // These reads only explain. If they fail, the redrive says why.
   const { job } = (await readJob(source, name.id).catch(() => undefined)) ?? {};
-  const run = job && (await foreseeRun(endpoints, job));
+  const run = job && (await foreseeRun(endpoints, job).catch(() => undefined));
   const problem = await redriveJob(endpoints, name);
   if (problem !== undefined) return { changed: 0, problems: [problem] };
   return { changed: 1, problems: [], ...run };

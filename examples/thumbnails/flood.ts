@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { Demand } from "spillway";
 import type { Thumbnail, ThumbnailRequest } from "./gen/thumbnail_pb.ts";
 
-const flooder = "Megacorp";
+export const flooder = "Megacorp";
 const floodJobs = 1_000;
 
 /** A PNG of 4 × 4 pixels. It takes no room in the queue, but enlarging it keeps a worker busy. */

@@ -83,7 +83,6 @@ const signIn = new SignIn();
 signIn.addTo(app);
 addFloodRoutes(app, demand, (request) => signIn.userOf(request));
 
-// The address has the console's token. Only a page that protects nothing may give it away.
 app.get("/console", async () => ({ url: process.env["SPILLWAY_CONSOLE_URL"] }));
 
 app.post<{ Querystring: { width?: string; name?: string } }>(

@@ -133,8 +133,12 @@ skipUnless(browser !== undefined, "needs Chromium (Debian: chromium)")("the page
     expect(await waiting()).toBeGreaterThan(300);
     await page.mouse.move(0, 0);
     saveScreenshot(await page.screenshot({ animations: "disabled", fullPage: true }));
+    const link = page.getByRole("link", { name: "The console" });
+    const [printed = ""] = /http\S+#token=[\w-]+/.exec(running.output()) ?? [];
+    expect(await link.getAttribute("href"), "without the token").toBe(new URL(printed).origin);
+    await (await page.context().newPage()).goto(printed);
     const opened = page.context().waitForEvent("page");
-    await page.getByRole("link", { name: "Open the console" }).click();
+    await link.click();
     const tab = await opened;
     await tab.getByRole("link", { name: "Jobs", exact: true }).click();
     await tab.getByRole("link", { name: "Cleo" }).first().waitFor();

@@ -59,9 +59,10 @@ The program runs in the folder of \`apps.yaml\`. It inherits the variables of yo
 | \`SPILLWAY_SOCKET\` | path of the sidecar's socket, for [HTTP](http-api.md) and the SDK |
 | \`SPILLWAY_REDIS_URL\`, \`SPILLWAY_REDIS_SOCKET\` | address and socket of the replica's [Redis listener](redis.md#settings); only if a SessionTier with \`redis\` selects it |
 | \`PORT\` | where the program has to listen, at 127.0.0.1; only with \`port\` |
+| \`SPILLWAY_CONSOLE_URL\` | address of the console, without its token; only with \`--console\` |
 | those of \`env\` | as they are written there |
 
-\`PORT\` and the three \`SPILLWAY_\` variables describe one replica, so they are never inherited. A sidecar inherits only \`PATH\` and \`HOME\`.
+\`PORT\` and these \`SPILLWAY_\` variables describe one replica or run, so they are never inherited. A sidecar inherits only \`PATH\` and \`HOME\`.
 
 If \`up\` [starts a PostgreSQL](../jobs/postgres.md#the-database-of-spillway-up), its address is in \`DATABASE_URL\`, unless your shell or \`env\`
 sets that variable.

@@ -37,7 +37,7 @@ import type { ClusterError } from "../cluster-error.ts";
 import { isOnLostNode } from "../../../operator/manifests/index.ts";
 import { type ContainerStatus, hasFinished, isRunning, type Pod } from "../resources.ts";
 import type { KubeconfigOptions } from "../../../operator/kubernetes/index.ts";
-import { withAimedCommands } from "../aimed-commands.ts";
+import { aimed, withAimedCommands } from "../aimed-commands.ts";
 
 /** A pod with a sidecar, and that sidecar's report. */
 export interface ObservedPod {
@@ -98,6 +98,8 @@ export interface ClusterStatus extends ProblemLists {
 }
 
 export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
+  const { kubeconfig = {} } = observed;
+  const aim = ({ code, text }: Problem) => ({ code, text: withAimedCommands(text, kubeconfig) });
   const names = podNames(observed);
   const finished = finishedResources(observed);
   // The condition of such a Demand says better why its workers are idle.
@@ -110,7 +112,7 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       const shown = withoutIdleWorkers(report, observed.demands, explained);
       return [{ name: pod.metadata.name, nodeId: uidOf(pod), report: shown }];
     }),
-    `-n ${observed.namespace}`,
+    aimed(`-n ${observed.namespace}`, kubeconfig),
     (demand, subject) =>
       (subject === "workers" ? isScaledToZero : isLeftToOperator)(demand, observed),
     names,
@@ -118,6 +120,11 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
   const demands = observed.demands.map((read) => demandOf(read, work.demands, observed.nowEpochMs));
   const capabilities = observed.capabilities.map((read) => capabilityOf(read, work.capabilities));
   const tiers = observed.tiers.map((read) => tierOf(read, work.tiers));
+  const conditions = [
+    ...demands.flatMap((it) => conditionProblems("Demand", it, ended)),
+    ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
+    ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
+  ];
   return {
     pods: observed.pods.map((it) => podStatus(it, names)),
     demands,
@@ -128,22 +135,15 @@ export function clusterStatus(observed: ObservedNamespace): ClusterStatus {
       observed.pods.map(({ pod }) => pod),
       observed.demands.map(({ resource }) => resource),
     ),
-    ...toProblemLists(
-      [
-        ...(observed.outside?.problems ?? []),
-        ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)),
-        ...unqueriedProblems(observed),
-        ...lossProblems(observed),
-        ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
-        ...demands.flatMap((it) => conditionProblems("Demand", it, ended)),
-        ...capabilities.flatMap((it) => conditionProblems("Capability", it, finished.capabilities)),
-        ...tiers.flatMap((it) => conditionProblems("SessionTier", it, finished.tiers)),
-        ...(observed.sharedNodes ?? []).map((text) => problem("RELIEF_PODS_SHARE_NODE", text)),
-      ].map(({ code, text }) => ({
-        code,
-        text: withAimedCommands(text, observed.kubeconfig ?? {}),
-      })),
-    ),
+    ...toProblemLists([
+      ...(observed.outside?.problems ?? []).map(aim),
+      ...observed.pods.flatMap((it) => podProblems(it, observed.namespace)).map(aim),
+      ...unqueriedProblems(observed),
+      ...lossProblems(observed).map(aim),
+      ...work.problems.map(({ code, text }) => ({ code, text: withNames(text, names) })),
+      ...conditions.map(aim),
+      ...(observed.sharedNodes ?? []).map((text) => aim(problem("RELIEF_PODS_SHARE_NODE", text))),
+    ]),
   };
 }
 

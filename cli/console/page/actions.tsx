@@ -38,7 +38,7 @@ const Show = createContext<((shown: Action | Report) => void) | undefined>(undef
 
 /** A button that asks before it runs its action. A read-only console disables it. */
 export function ActionButton(props: {
-  /** A function first reads what the action is about. It returns a report if there is nothing to ask. */
+  /** A function reads its subject first. It returns a report if there is nothing to ask. */
   readonly action: Action | (() => Promise<Action | Report>);
   readonly label?: string;
   readonly children: ComponentChildren;

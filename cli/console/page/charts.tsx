@@ -1,7 +1,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import type { HistoryPoint } from "../api.ts";
-import { formatClock, formatNumber } from "./format.ts";
+import { formatNumber } from "./format.ts";
+import { formatClock } from "./text/dates.ts";
 import { Table } from "./table.tsx";
 import type { Quantity } from "./ticks.ts";
 import { Value } from "./values.tsx";

@@ -11,7 +11,8 @@ import type {
 import { type Action, ActionButton, type Report } from "./actions.tsx";
 import { parseBatchId } from "./address.tsx";
 import { change, read } from "./client.ts";
-import { countOf, exactName, formatNumber } from "./format.ts";
+import { countOf, formatNumber } from "./format.ts";
+import { exactName } from "./text/exact-name.ts";
 
 const wording = {
   redrive: {

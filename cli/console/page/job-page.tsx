@@ -1,7 +1,9 @@
 import type { JobDetail, JobFilter, ListedAttempt, ListedJob } from "../api.ts";
 import { Link, parseBatchId, paths } from "./address.tsx";
 import { useRead } from "./client.ts";
-import { exactName, formatClock, formatDuration, withLocalTimes } from "./format.ts";
+import { formatDuration } from "./format.ts";
+import { formatClock, withLocalTimes } from "./text/dates.ts";
+import { exactName } from "./text/exact-name.ts";
 import { CancelParent, JobButtons, statesOf } from "./job-actions.tsx";
 import { shortJobId } from "./jobs-page.tsx";
 import { Banner, Empty, Facts, Page, Section } from "./layout.tsx";

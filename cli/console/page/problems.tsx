@@ -1,6 +1,6 @@
 import type { DemandRow, ProblemView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
-import { withLocalTimes } from "./format.ts";
+import { withLocalTimes } from "./text/dates.ts";
 import { RetryGroup } from "./job-actions.tsx";
 
 const shownAtFirst = 5;

@@ -2,7 +2,8 @@
 import type { DemandDetail, ReplicationRow, ScheduleRow, StalledBatchRow } from "../api.ts";
 import { SetPaused } from "./actions.tsx";
 import { Link, parseBatchId, paths } from "./address.tsx";
-import { countOf, formatDuration, formatLocalTime } from "./format.ts";
+import { countOf, formatDuration } from "./format.ts";
+import { formatLocalTime } from "./text/dates.ts";
 import { Facts, Section } from "./layout.tsx";
 import { type Column, Table } from "./table.tsx";
 import { NextTime, None, Value } from "./values.tsx";

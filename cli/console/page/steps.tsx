@@ -2,7 +2,9 @@
 import type { ComponentChildren } from "preact";
 import type { BatchView, CheckpointView, JobDetail, StepView } from "../api.ts";
 import { Link, paths } from "./address.tsx";
-import { countOf, formatDuration, formatLocalTime, formatNumber } from "./format.ts";
+import { countOf, formatDuration, formatNumber } from "./format.ts";
+import { formatLocalTime } from "./text/dates.ts";
+import { exactName } from "./text/exact-name.ts";
 import { ChangeMatching } from "./job-actions.tsx";
 import { Empty, Section } from "./layout.tsx";
 
@@ -42,7 +44,8 @@ export function Batch(props: {
     <div class="batch">
       <div class="toolbar">
         <p>
-          <strong dir="auto">{props.name}</strong> <span class="muted">· a batch of</span>{" "}
+          <strong dir="auto">{exactName(props.name)}</strong>{" "}
+          <span class="muted">· a batch of</span>{" "}
           <Link href={paths.jobs({ demand, batch })}>
             {counts === undefined ? "jobs" : countOf(counts.added, "job")} in {demand}
           </Link>
@@ -128,7 +131,7 @@ export function Steps(props: {
 function Title({ name, text }: { readonly name: string; readonly text: string }) {
   return (
     <>
-      <strong dir="auto">{name}</strong> <span class="muted">· {text}</span>
+      <strong dir="auto">{exactName(name)}</strong> <span class="muted">· {text}</span>
     </>
   );
 }

@@ -1,6 +1,7 @@
 /** Components that display single values in the same way on all pages. */
 import type { JobState, ListedJob } from "../api.ts";
-import { formatInZone, formatNumber, formatRelative } from "./format.ts";
+import { formatNumber, formatRelative } from "./format.ts";
+import { formatInZone } from "./text/dates.ts";
 
 /** The states have the same names as in the API and in the command's output. */
 export const stateWords: Readonly<Record<JobState, string>> = {

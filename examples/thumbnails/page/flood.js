@@ -12,7 +12,8 @@ button.addEventListener("click", async () => {
 
 const { url } = await ask("/console");
 if (url !== undefined) {
-  Object.assign(document.getElementById("console"), { href: url, hidden: false });
+  document.querySelector("#console a").href = url;
+  document.getElementById("console").hidden = false;
 }
 
 for (;;) {

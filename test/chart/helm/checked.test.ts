@@ -67,7 +67,7 @@ describe("outdated CRDs", () => {
   test("can be taken over by kubectl with --force-conflicts, for crds.enabled=false", async () => {
     await run("rollback spillway 1 -n spillway-system");
     const { text = "" } = (await lineOf(name)) ?? {};
-    expect(text).toMatch(/kubectl apply --server-side -f crds\/ --force-conflicts$/);
+    expect(text).toMatch(/kubectl .*apply --server-side -f crds\/ --force-conflicts$/);
 
     await cluster.admin.kubectl([...apply, "--force-conflicts"]);
 

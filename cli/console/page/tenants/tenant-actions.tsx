@@ -1,8 +1,8 @@
-/** The buttons that pause and resume a tenant. Neither ends a pause that its dialog has not shown. */
+/** The buttons that pause and resume a tenant. Neither ends a pause that it has not shown. */
 import type { TenantName, TenantRow } from "../../api.ts";
 import { type Action, ActionButton, type Report } from "../actions.tsx";
 import { change, read } from "../client.ts";
-import { exactName } from "../format.ts";
+import { exactName } from "../text/exact-name.ts";
 
 type Props = TenantName & Pick<Action, "onEnd">;
 type Verb = "Pause" | "Resume";

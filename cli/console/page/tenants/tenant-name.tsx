@@ -1,7 +1,7 @@
 /** A tenant's name is any text that a program has chosen. */
 import type { JobFilter, TenantName } from "../../api.ts";
 import { Link, paths } from "../address.tsx";
-import { exactName } from "../format.ts";
+import { exactName } from "../text/exact-name.ts";
 
 export function tenantLabel(name: string): string {
   return name === "" ? "(no tenant)" : exactName(name);

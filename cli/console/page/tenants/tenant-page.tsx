@@ -1,7 +1,7 @@
 import type { TenantDetail, TenantRow } from "../../api.ts";
 import { Link, paths } from "../address.tsx";
 import { useRead } from "../client.ts";
-import { withLocalTimes } from "../format.ts";
+import { withLocalTimes } from "../text/dates.ts";
 import { jobColumns } from "../jobs-page.tsx";
 import { Facts, NoneFound, Page, Section } from "../layout.tsx";
 import { Table } from "../table.tsx";

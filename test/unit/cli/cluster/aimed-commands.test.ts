@@ -17,3 +17,10 @@ test("a user's text stays as it is, also if it looks like a command", () => {
   const text = `the paused tenant ${JSON.stringify('a" kubectl get b')} waits`;
   expect(withAimedCommands(text, kubeconfig)).toBe(text);
 });
+
+test("Helm gets the context under its own name for it", () => {
+  const command = "helm upgrade mine helm/spillway -n platform";
+  expect(withAimedCommands(`${command} --take-ownership`, { context: "staging" })).toBe(
+    `${command} --kube-context staging --take-ownership`,
+  );
+});

@@ -502,3 +502,11 @@ test.each([
   expect(problems[0]).toContain(words);
   expect(text).toContain(code === "NO_PRIMARY" ? "? ready" : "7 ready");
 });
+
+test("a printed command quotes a folder with a space", () => {
+  const dead = demand({ counts: { ...none, dead: 1 }, lastDead: { jobId: "", code: "BAD" } });
+  const status = folderStatus({ ...record, folder: "my app" }, [
+    observed("a", { demands: [dead] }),
+  ]);
+  expect(status.problems.join()).toContain("spillway redrive 'my app' thumbs --all");
+});

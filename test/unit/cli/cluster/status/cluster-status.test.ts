@@ -478,3 +478,23 @@ test("status shows no numbers for a queue that neither it nor the operator reach
   expect(status.demands).toMatchObject([{ countsUnknown: true }]);
   expect(formatStatus(clusterSections(status))).toMatch(/\? ready .*\? delayed/);
 });
+
+test("each printed command names the context once, and an error's code stays as it is", () => {
+  const kubeconfig = { context: "staging" };
+  const lastDead = { jobId: "", code: 'kubectl apply "' };
+  const dead = { ...busyDemand, counts: { ...none, dead: 1 }, lastDead };
+  const stuck = condition("Ready", "False", "Stuck", "Run kubectl delete pod a -n shop");
+  const denied = new ClusterError("FORBIDDEN", { text: "no", remedy: "kubectl auth whoami" });
+  const text = clusterStatus(
+    observed({
+      kubeconfig,
+      pods: [pod("web-0", { report: report({ demands: [dead] }) })],
+      demands: [demand({ conditions: [stuck] })],
+      queryError: denied.aimedAt(kubeconfig),
+    }),
+  ).problems.join();
+  expect(text).toContain("spillway redrive -n shop --context staging thumbs --all");
+  expect(text).toContain("kubectl --context staging delete pod a");
+  expect(text).toContain("kubectl --context staging auth whoami");
+  expect(text).toContain(`with ${lastDead.code}`);
+});

@@ -51,3 +51,7 @@ test("pods with different databases make the Demand not ready", () => {
   const other = { ...primary(9, 0), database: { ...database, queueId: 8 } };
   expect(statusOf(primary(4, 5), other).ready).toBe("Ready=False DatabaseAway");
 });
+
+test("a new primary that has not counted its rows gives the status no counts", () => {
+  expect(statusOf(primary(3, 900), { ...primary(4, 0), isUncounted: true }).jobs).toBeUndefined();
+});

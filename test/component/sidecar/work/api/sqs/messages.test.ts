@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { bulkCall } from "../../../../../../sidecar/work/wire/call-messages.ts";
 import { SqsRig } from "./sqs-rig.ts";
 
@@ -196,4 +196,14 @@ describe("a FIFO queue", () => {
       VisibilityTimeout: "30",
     });
   });
+});
+
+test("counts that no primary knows are an error that clients retry, and never 0", async () => {
+  const rig = await SqsRig.start();
+  const replication = { role: "forwarder" };
+  vi.spyOn(rig.work, "describe").mockImplementation(async (own) => ({ ...own, replication }));
+  const ask = (name: "All" | "QueueArn") =>
+    rig.sqs.getQueueAttributes({ ...rig.url, AttributeNames: [name] });
+  await expect(ask("All")).rejects.toMatchObject({ $metadata: { httpStatusCode: 503 } });
+  expect((await ask("QueueArn")).Attributes).toHaveProperty("QueueArn");
 });
