@@ -483,7 +483,7 @@ test("each printed command names the context once, and an error's code stays as 
   const kubeconfig = { context: "staging" };
   const lastDead = { jobId: "", code: 'kubectl apply "' };
   const dead = { ...busyDemand, counts: { ...none, dead: 1 }, lastDead };
-  const stuck = condition("Ready", "False", "Stuck", "Run kubectl delete pod a -n shop");
+  const stuck = condition("Ready", "False", "NoPods", "Run kubectl delete pod a -n shop");
   const denied = new ClusterError("FORBIDDEN", { text: "no", remedy: "kubectl auth whoami" });
   const text = clusterStatus(
     observed({
