@@ -296,6 +296,7 @@ test("the console shows what each user may see, and names a missing right", asyn
       failures: [],
       resumeHint: { command: expect.stringContaining(`kubectl ${optionsOf(ann)} -n shop patch`) },
     });
+    return true;
   });
   await expect(ofAnn.read("jobs", {})).rejects.toThrow(/^403 .*pods\/exec/);
   const { problems, demands } = await ofBob.read("overview", {});
