@@ -211,7 +211,8 @@ test("status and check report relief pods that share a node while another is fre
   }
 
   // The remedy of the message helps. No kubelet would confirm the pod's end.
-  const remedy = /kubectl (delete pod -n crowded [\w-]+)/.exec(lines.join())?.[1] ?? "";
+  const remedy =
+    /kubectl (?:--\S+ \S+ )*(delete pod -n crowded [\w-]+)/.exec(lines.join())?.[1] ?? "";
   await admin.kubectl([...remedy.split(" "), "--force", "--wait=false"]);
   expect(nodesOf(await scheduledPods("crowded"))).toEqual(["node-1", "node-1", "node-2"]);
   expect(await sharedNodes(admin, "crowded")).toEqual([]);

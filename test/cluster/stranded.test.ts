@@ -227,7 +227,7 @@ test("status and check print a command that ends the backoff of each kind of wor
     const lines = await runChecks({ ...options, kubeconfig, namespace: undefined });
     return lines.filter(({ subject }) => subject === "workloads");
   };
-  const command = /`kubectl (annotate [^`]+)`/;
+  const command = /`kubectl (--kubeconfig \S+ --context context annotate [^`]+)`/;
   expect(await check()).toMatchObject([{ status: "bad", text: expect.stringMatching(command) }]);
   const problems = await problemsOf(namespace, "PODS_REFUSED");
   await admin.kubectl(["delete", "mutatingwebhookconfiguration", ownObjects.webhookConfiguration]);

@@ -116,8 +116,8 @@ test("after the CA is replaced, old pods go on, and check says what replacing th
   const writer = await tierIn(inMemory).begin(webIn(inMemory), load);
   for (const command of commands.slice(0, checkAt)) await shell(command);
   const named = [
-    `kubectl delete pod -n ${inMemory} -l spillway.dev/relief=sessions`,
-    `kubectl rollout restart deployment/asks -n ${inMemory}`,
+    ` delete pod -n ${inMemory} -l spillway.dev/relief=sessions`,
+    ` rollout restart deployment/asks -n ${inMemory}`,
   ];
   const report = await eventually(async () => {
     const text = await shell(commands[checkAt] ?? "", true);
