@@ -8,9 +8,11 @@
 import type { KubeconfigOptions } from "../../operator/kubernetes/index.ts";
 import { shellWord } from "../printable.ts";
 
-/** A quotation, which is a user's text, or the start of a command. */
-const quotationOrCommand =
-  /"(?:[^"\\]|\\.)*"|\b(?:kubectl(?= [-a-z])|(?:spillway [a-z]+|helm upgrade \S+ \S+) -n [-\w]+|spillway check)/g;
+/** It is a user's text. */
+const quotation = /"(?:[^"\\]|\\.)*"/;
+const commandStart =
+  /\b(?:kubectl(?= [-a-z])|(?:spillway [a-z]+|helm upgrade \S+ \S+) -n [-\w]+|spillway check)/;
+const quotationOrCommand = new RegExp(`${quotation.source}|${commandStart.source}`, "g");
 
 /** Apply it once, where a message leaves the code that knows the cluster. */
 export function withAimedCommands(text: string, kubeconfig: KubeconfigOptions): string {

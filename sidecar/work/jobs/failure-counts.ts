@@ -1,6 +1,6 @@
 /** The failure counts of a queue: jobs by error code and message, and attempts by worker. */
 import type { WorkerCount } from "../../reports/inspection.ts";
-import type { DemandWorker, Job, JobLease } from "../core/job.ts";
+import type { Attempt, DemandWorker, Job, JobLease } from "../core/job.ts";
 import { failureOf } from "./job-attempts.ts";
 import { type MessagePattern, messagePatternOf } from "./message-groups.ts";
 
@@ -127,8 +127,10 @@ export class WorkerCounts {
     row.lastAtMs = nowMs;
   }
 
-  recordFailure(worker: DemandWorker, code: string, nowMs: number): void {
-    this.#rowOf(worker, nowMs).lastCode = code;
+  /** A cancel is no error of its worker. */
+  recordFailure({ worker, end }: JobLease, attempt: Attempt | undefined, nowMs: number): void {
+    if (attempt?.code === undefined || end === "withdrawn") return;
+    this.#rowOf(worker, nowMs).lastCode = attempt.code || "UNKNOWN";
   }
 
   /** The most failures first. */

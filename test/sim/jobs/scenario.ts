@@ -50,7 +50,8 @@ class JobsRun {
     const options = queueOptions({
       retry: { maxAttempts: 1_000, backoff: { maxMs: 1_000 } },
       lease: { maxRuntimeMs },
-      queue: { maxJobs: random.pick([2, 4, 16, 1_000]) },
+      // A schedule of the manifest takes the room of two jobs.
+      queue: { maxJobs: random.pick([3, 5, 16, 1_000]) },
       // A saved record ends with its last outcome, or by its age.
       retention: random.chance(0.5)
         ? { maxJobs: 3, keys: { maxJobs: 1_000, maxAgeMs: endAtMs } }

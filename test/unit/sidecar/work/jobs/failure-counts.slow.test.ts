@@ -142,7 +142,14 @@ describe("attempts by worker", () => {
     run(() => worker.release());
     run(() => rig.elapse(900), false);
     expect(rig.queue.workerCounts()).toEqual([
-      { id: "worker", capability: "resize", attempts: 5, failed: 3, runMs: 1_400 },
+      {
+        id: "worker",
+        capability: "resize",
+        attempts: 5,
+        failed: 3,
+        runMs: 1_400,
+        lastCode: "LEASE_LOST",
+      },
     ]);
   });
 
