@@ -16,8 +16,8 @@ createServer((request, response) => response.end()).listen(Number(process.env.PO
 `;
 
 const demand = demandManifest(({ spec }) => {
-  // The schedule is one of these.
-  spec.queue = { maxJobs: 4 };
+  // The schedule takes two of these.
+  spec.queue = { maxJobs: 5 };
   spec.maxRunning = { perTenant: 1 };
   spec.lease = { duration: "1h" };
   spec.schedules = [{ name: "leap", cron: "0 12 29 2 *", timeZone: "Asia/Tokyo" }];
