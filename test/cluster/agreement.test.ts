@@ -5,6 +5,7 @@
 import { beforeAll, expect, test } from "vitest";
 import { check, type DefinedKind, schemas } from "../../resources/index.ts";
 import { documentAt, type SchemaDocument } from "../../resources/schema/schema-document.ts";
+import { ambiguityOf } from "../../runtime/pure/cron-rule.ts";
 import {
   capabilityManifest,
   demandManifest,
@@ -163,6 +164,9 @@ test.each([
         const refusal = await serverRefuses(path, changed);
         tried[isRefused ? "refused" : "accepted"]++;
         if (isRefused === (refusal !== undefined)) continue;
+        // `up` checks a zone after the schema, because only it has the list of zones.
+        const zone = place.at(-1) === "timeZone" ? String(value) : "UTC";
+        if (refusal !== undefined && ambiguityOf({ cron: "@daily", timeZone: zone })) continue;
         const told = refusal ?? "accepted by the API server, refused by up";
         disagreements.push(`${place.join(".")} = ${JSON.stringify(value)}: ${told}`);
       }
