@@ -269,7 +269,11 @@ class Queues:
                 has_failed = first._failed_attempts + first._pauses > 0 and not first._checkpoint
                 if first is job or not has_failed or first.state == "running":
                     continue
-                if job._is_run and first._failed_attempts and "idempotency_key" not in first.options:
+                if (
+                    job._is_run
+                    and first._failed_attempts
+                    and "idempotency_key" not in first.options
+                ):
                     self._end_replaced_run(first)
                 else:
                     self._withdraw(first, "cancelled", "SUPERSEDED", "A newer request is ready.")
