@@ -228,7 +228,7 @@ function hasReturned(job: Job, index: number): boolean {
 
 /** Only a job that has stepped aside can be open while a newer one of its key has ended. */
 function wasPassedBy(open: Job, dead: Job): boolean {
-  return open.isRun && checkpointBytes(open) > 0 && open.createdAtMs < dead.createdAtMs;
+  return open.isRun === true && checkpointBytes(open) > 0 && open.createdAtMs < dead.createdAtMs;
 }
 
 function actionOn(list: readonly Job[]): Overtaken["action"] | undefined {
