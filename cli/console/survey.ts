@@ -27,7 +27,7 @@ import type { TargetView } from "./api.ts";
 
 export interface Surveyor {
   readonly target: Omit<TargetView, "isReadOnly">;
-  /** What a command needs to reach the same cluster. */
+  /** The kubeconfig file and the context that printed commands name. */
   readonly kubeconfig?: KubeconfigOptions;
   /** @throws {ClusterError | LocalError} */
   survey(): Promise<Survey>;

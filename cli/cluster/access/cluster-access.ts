@@ -46,7 +46,7 @@ export class ClusterAccess {
     }
   }
 
-  /** What a command needs to reach the same cluster. */
+  /** The kubeconfig file and the context that printed commands name. */
   get kubeconfig(): KubeconfigOptions {
     return this.credentials.kubeconfig;
   }

@@ -1,4 +1,4 @@
-/** What the console, the command and the metrics say while a queue has no working primary. */
+/** Tests the console, the command and the metrics while a queue has no working primary. */
 import { expect, onTestFinished, test } from "vitest";
 import { startSchedules } from "../../integration/console/running-schedules.ts";
 import { eventually } from "../../support/eventually.ts";
