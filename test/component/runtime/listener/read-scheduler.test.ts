@@ -13,7 +13,7 @@ import { collectGarbage } from "../../../support/collect-garbage.ts";
 import { eventually } from "../../../support/eventually.ts";
 
 const crowdSize = 20;
-const chunks = 30_000;
+const chunks = 120_000;
 
 test.each(["tcp", "tls"])(
   "bodies sent in one-byte chunks do not block the event loop: %s",
@@ -25,7 +25,8 @@ test.each(["tcp", "tls"])(
     let read = 0;
     server.on("request", (request) => {
       addresses.push(request.socket.remoteAddress);
-      request.on("data", () => (read += 1));
+      // Node joins the chunks of one read.
+      request.on("data", (joined) => (read += joined.length));
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     onTestFinished(() => {
