@@ -25,6 +25,8 @@ export interface SearchCaller {
 export class SearchRefused extends CodedError<"TOO_MANY_WAITERS" | "QUEUE_AWAY"> {}
 
 interface Waiting {
+  readonly demand: string;
+  readonly tenant: string;
   run(): Promise<void>;
   reject(error: unknown): void;
 }
@@ -51,17 +53,18 @@ export class SearchLine {
     if (signal?.aborted) throw gone();
     const { promise, resolve, reject } = Promise.withResolvers<Row[]>();
     const run = async () => resolve(await this.#connection.query<Row>(text, values));
-    const waiting = { run, reject };
-    this.#join(demand, tenant, waiting);
+    const waiting = { demand, tenant, run, reject };
+    this.#join(waiting);
     const drop = (): void => {
-      if (this.#leave(demand, tenant, waiting)) reject(gone());
+      if (this.#leave(waiting)) reject(gone());
     };
     signal?.addEventListener("abort", drop);
     if (!this.#isRunning) void this.#runAll();
     return promise.finally(() => signal?.removeEventListener("abort", drop));
   }
 
-  #join(demand: string, tenant: string, waiting: Waiting): void {
+  #join(waiting: Waiting): void {
+    const { demand, tenant } = waiting;
     const line = this.#demands.get(demand) ?? {
       count: 0,
       tenants: new Map<string, Set<Waiting>>(),
@@ -80,7 +83,8 @@ export class SearchLine {
   }
 
   /** @returns false if it no longer waits. */
-  #leave(demand: string, tenant: string, waiting: Waiting): boolean {
+  #leave(waiting: Waiting): boolean {
+    const { demand, tenant } = waiting;
     const line = this.#demands.get(demand);
     const own = line?.tenants.get(tenant);
     if (line === undefined || own?.delete(waiting) !== true) return false;
@@ -90,32 +94,47 @@ export class SearchLine {
   }
 
   #takeNext(): Waiting | undefined {
-    const [demand = "", line] = endTurn(this.#demands) ?? [];
-    const [tenant = "", own] = (line && endTurn(line.tenants)) ?? [];
-    const [waiting] = own ?? [];
-    if (waiting !== undefined) this.#leave(demand, tenant, waiting);
+    const line = endTurn(this.#demands);
+    const [waiting] = (line && endTurn(line.tenants)) ?? [];
+    if (waiting !== undefined) this.#leave(waiting);
     return waiting;
   }
 
   async #runAll(): Promise<void> {
     this.#isRunning = true;
+    let hasFailed = false;
     for (let next = this.#takeNext(); next !== undefined; next = this.#takeNext()) {
       try {
         await next.run();
+        hasFailed = false;
       } catch (error) {
         next.reject(error);
         if (error instanceof DatabaseError && error.isRefusal) continue;
-        // Those that have waited behind a timeout do not each wait for one of their own.
-        for (let it = this.#takeNext(); it !== undefined; it = this.#takeNext()) it.reject(error);
+        this.#failWaiting(hasFailed ? undefined : next, error);
+        hasFailed = true;
       }
     }
     this.#isRunning = false;
   }
+
+  /**
+   * Statements behind a timeout do not each wait for one of their own. The first timeout may be due
+   * to one tenant's backlog, so it fails only those `like` it. A second in a row fails all.
+   */
+  #failWaiting(like: Waiting | undefined, error: unknown): void {
+    const lines = like
+      ? [this.#demands.get(like.demand)?.tenants.get(like.tenant) ?? []]
+      : [...this.#demands.values()].flatMap(({ tenants }) => [...tenants.values()]);
+    for (const waiting of lines.flatMap((it) => [...it])) {
+      this.#leave(waiting);
+      waiting.reject(error);
+    }
+  }
 }
 
-/** Moves the first entry to the end. @returns it. */
-function endTurn<Value>(turns: Map<string, Value>): [string, Value] | undefined {
+/** Moves the first entry to the end. @returns its value. */
+function endTurn<Value>(turns: Map<string, Value>): Value | undefined {
   const [first] = turns;
   if (first !== undefined && turns.delete(first[0])) turns.set(...first);
-  return first;
+  return first?.[1];
 }

@@ -56,9 +56,19 @@ test("one tenant fills neither its Demand's line, nor that of another", async ()
 test.each([
   ["AWAY", "AWAY"],
   ["REFUSED", "ran"],
-] as const)("after an error %s, the next gets %s", async (code, expected) => {
+] as const)("after an error %s, its tenant gets %s, and others run", async (code, expected) => {
   const { ask, first } = busyLine();
-  const next = ask("a", "");
+  const all = [ask("first", ""), ask("first", "other"), ask("a", "")];
   first.reject(new DatabaseError(code, "It has failed."));
-  expect(await next).toBe(expected);
+  expect(await Promise.all(all)).toEqual([expected, "ran", "ran"]);
+});
+
+test("a database that hangs costs the line two timeouts", async () => {
+  let timeouts = 0;
+  const query = () => Promise.reject(new DatabaseError("AWAY", `Timeout ${++timeouts}.`));
+  const line = new SearchLine({ query });
+  const ask = (tenant: string) => line.query("a", { tenant }, { text: "", values: [] });
+  const all = await Promise.allSettled(["a", "b", "c", "d"].map(ask));
+  expect(all.map(({ status }) => status)).toEqual(Array(4).fill("rejected"));
+  expect(timeouts).toBe(2);
 });
