@@ -70,16 +70,19 @@ test.each([name, "127.0.0.1"])(
   },
 );
 
-test("credentials in the proxy URL are sent to the proxy, and errors omit the password", async () => {
-  const { port } = await apiServer(false);
-  const proxy = await proxyOf({ credentials: "ann:p@ss" });
-  const server = `http://127.0.0.1:${port}`;
-  const at = `127.0.0.1:${proxy.port}`;
-  expect(await call({ server, proxy: `http://ann:p%40ss@${at}` })).toMatchObject(gone);
-  const refused = await call({ server, proxy: `http://ann:wrong@${at}` }).catch(String);
-  expect(refused).toMatch(facts(`127.0.0.1:${port}`, `proxy ${at}`, "407"));
-  expect(refused).not.toContain("wrong");
-});
+test.for(["http", "https"])(
+  "a proxy gets its credentials, and errors omit the password: %s",
+  async (scheme) => {
+    const { port, caPem: ca } = await apiServer(scheme === "https");
+    const proxy = await proxyOf({ credentials: "ann:p@ss" });
+    const server = `${scheme}://127.0.0.1:${port}`;
+    const at = `127.0.0.1:${proxy.port}`;
+    expect(await call({ server, proxy: `http://ann:p%40ss@${at}` }, { ca })).toMatchObject(gone);
+    const refused = await call({ server, proxy: `http://ann:wrong@${at}` }, { ca }).catch(String);
+    expect(refused).toMatch(facts(`127.0.0.1:${port}`, `proxy ${at}`, "407"));
+    expect(refused).not.toContain("wrong");
+  },
+);
 
 test("an unreachable proxy, and a proxy that cannot reach the server, are reported", async () => {
   const proxy = await proxyOf();
