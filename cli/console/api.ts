@@ -128,6 +128,8 @@ export interface DemandRow {
   readonly isPaused: boolean;
   /** The ready jobs that pauses and limits hold back. Only set if some are of a paused tenant. */
   readonly heldBack?: number | undefined;
+  /** A worker's pause holds back its jobs whose cost is above 0. */
+  readonly isPausedByWorker?: true | undefined;
   readonly waiting: number | null;
   readonly delayed: number | null;
   readonly running: number | null;

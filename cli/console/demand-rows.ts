@@ -28,6 +28,7 @@ export function demandRow(demand: SourceDemand, queue: DemandReport | undefined)
     name: demand.name,
     isPaused: pauseRows(demand, queue).length > 0,
     heldBack: known?.limited?.by.includes("tenant.pause") ? known.limited.jobs : undefined,
+    isPausedByWorker: known?.limited?.by.includes("demand.pause") || undefined,
     waiting: known?.counts.ready ?? null,
     delayed: known?.counts.delayed ?? null,
     running: known?.counts.running ?? null,

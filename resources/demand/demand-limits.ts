@@ -38,7 +38,7 @@ const rate = (description: string) =>
         .min(minRate)
         .max(1_000_000)
         .meta({
-          description: "Jobs given to worker pods per second, on average.",
+          description: "Tokens per second. Each attempt takes its job's cost, by default 1.",
           // For an integer value, the API server truncates the minimum too, so 0 would pass.
           "x-kubernetes-validations": [
             celRule(`self >= ${minRate}`, {
@@ -47,7 +47,7 @@ const rate = (description: string) =>
             }),
           ],
         }),
-      burst: count("Jobs that may be given out at once after a pause.").default(1),
+      burst: count("The most tokens that are saved in an idle time.").default(1),
     })
     .meta({ description });
 
@@ -57,7 +57,8 @@ export const rateLimitField = z
     perTenant: rate("The rate of each tenant. Jobs without one count as one tenant.").optional(),
   })
   .meta({
-    description: "How fast jobs are given to workers. Every attempt counts.",
+    description:
+      "How fast jobs are given to workers. Every attempt counts, except a parent's look at its batch.",
   });
 
 export const scheduleNameFormat: StringFormat = {

@@ -13,7 +13,9 @@ function invalidOptions(nowEpochMs: number): JobOptions[] {
   return [
     ...keys.flatMap((name) => ["", "k".repeat(257), "a\nb"].map((key) => ({ [name]: key }))),
     ...["", "send mail", "é", "k".repeat(65)].map((kind) => ({ kind })),
-    { priority: 10 },
+    { priority: 11 },
+    { cost: -1 },
+    { cost: 1_000_000_001 },
     { priority: -1 },
     { maxAttempts: 0 },
     { maxAttempts: 101 },

@@ -269,6 +269,16 @@ const pushAnswers = [
       "attempt with `INVALID_ARGUMENT`",
   ],
   [
+    "one of these statuses with a header such as `Spillway-Pause-Demand: 30s`",
+    "As `fail` with `pauseDemand`: no job whose cost is above 0 starts for that long. The rest " +
+      "is as for a tenant, but the limit is 7 days",
+  ],
+  [
+    "any status with a header such as `Spillway-Cost: 2750`",
+    "The rates count that instead of the job's cost. If the value is no number from 0 to " +
+      "1,000,000,000, the job is dead",
+  ],
+  [
     "any status with a header such as `Spillway-Sleep: 1h`",
     "As `release` with `sleep`: the job comes back after that time, and no attempt is counted. " +
       "If the value is no duration, or above 366 days, the job is dead",

@@ -19,6 +19,8 @@ const questions: Readonly<Record<string, string>> = {
     "Adds and drains of plain jobs beside 10,000 tenants that have settings, or a pause and a job. The goal is 0.9 of each rate.",
   crowds:
     "How long one tenant's jobs wait beside 10,000 other tenants that are paused, at their rate, or whose schedules are all due in the same minute.",
+  provider:
+    "Thirty importers and interactive documents share a mock LLM provider with a sliding window, on 64 slots. **costs** follows [the guide](../jobs/providers.md). With **snoozes**, workers share a bucket and snooze while it is empty, and each document has a tenant of weight 100. The provider and its users run 15 times as fast as in life, for 20 minutes of life.",
   listener:
     "Express with connect-redis in eight pods, on the Redis listener and on Redis. connect-redis renews the TTL in every request, and Spillway stores each renewal in its replicas before it replies. Redis has no replica.",
   queue:
@@ -62,6 +64,7 @@ const commands: Readonly<Record<string, string>> = {
   tenants: "workloads tenants",
   managed: "workloads managed",
   crowds: "workloads crowds",
+  provider: "workloads provider",
   listener: "workloads listener",
   saving: "workloads saving",
   before: "workloads before",

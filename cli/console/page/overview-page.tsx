@@ -24,8 +24,20 @@ const columns: readonly Column<DemandRow>[] = [
   { title: "Last 15 min", kind: "narrow", cell: ({ trend }) => <Trend of={trend} /> },
 ];
 
-function isFlowing({ heldBack, waiting }: DemandRow): boolean {
-  return heldBack === undefined && waiting !== null;
+function isFlowing({ heldBack, isPausedByWorker, waiting }: DemandRow): boolean {
+  return heldBack === undefined && !isPausedByWorker && waiting !== null;
+}
+
+function WorkerPauses({ of: demands }: { readonly of: readonly DemandRow[] }) {
+  return demands
+    .filter((it) => it.isPausedByWorker)
+    .map(({ name }) => (
+      <p key={name} class="banner warn">
+        <strong>A worker has paused {name}.</strong> Only jobs of cost 0 start. A waiting job shows
+        why, and until when.{" "}
+        <Link href={paths.jobs({ demand: name, state: "ready" })}>Show the jobs</Link>
+      </p>
+    ));
 }
 
 function PausedTenants({ of: demands }: { readonly of: readonly DemandRow[] }) {
@@ -62,6 +74,7 @@ export function OverviewPage() {
               </p>
             )}
           <PausedTenants of={demands} />
+          <WorkerPauses of={demands} />
           {interimPods !== undefined && <p class="banner warn">{interimPods}</p>}
           <Section title="Demands">
             {demands.length === 0 ? (

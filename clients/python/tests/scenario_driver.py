@@ -142,9 +142,14 @@ class Driver:
         names = ("pauses", "kind", "tenant", "batch_id", "scheduled_at", "traceparent")
         seen = {it: getattr(attempt, it) for it in names} | {"name": task.get("name")}
         self.report("started", attempt.id, attempt=attempt.attempt, **seen)
+        if "realCost" in task:
+            attempt.set_cost(task["realCost"])
         results = self.run_calls(attempt, task)
         if "snoozeMs" in task:
             attempt.snooze(task["snoozeMs"] / 1000)
+        if "pauseDemandMs" in task and attempt.pauses == 0:
+            seconds = task["pauseDemandMs"] / 1000
+            raise spillway.RetryableError("TOO_FAST", "Wait.", pause_demand_seconds=seconds)
         fail_as_told(task, attempt.attempt)
         return task.get("result", results)
 

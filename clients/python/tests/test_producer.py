@@ -101,7 +101,7 @@ def test_a_bad_add_is_refused_and_the_next_one_works(rig: Rig) -> None:
         ("INVALID_PAYLOAD", float("nan"), {}),
         ("INVALID_PAYLOAD", {1, 2}, {}),
         ("PAYLOAD_TOO_LARGE", "x" * 17 * 2**20, {}),
-        ("INVALID_ARGUMENT", 1, {"priority": 10}),
+        ("INVALID_ARGUMENT", 1, {"priority": 11}),
         ("INVALID_ARGUMENT", 1, {"priority": -1}),
         ("INVALID_ARGUMENT", 1, {"delay_seconds": float("inf")}),
         ("INVALID_ARGUMENT", 1, {"run_at": datetime(2020, 1, 1)}),

@@ -25,10 +25,10 @@ def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> N
     rig.work(work)
     demand = rig.demand()
     with tracer.start_as_current_span("request"):
-        handle = demand.add(None)
+        handle = demand.add(None, kind="page")
     handle.result()
     with pytest.raises(SpillwayError):
-        demand.add(None, priority=10)
+        demand.add(None, priority=11)
 
     request, send, failed, process, query, refused = sorted(
         exporter.get_finished_spans(), key=lambda span: span.start_time or 0
@@ -49,6 +49,7 @@ def test_an_add_and_each_attempt_have_a_span_in_the_callers_trace(rig: Rig) -> N
             "messaging.operation.name": operation,
             "messaging.operation.type": operation,
             "messaging.message.id": handle.id,
+            "spillway.job.kind": "page",
         }
     for span, code in [(failed, "LATER"), (refused, "INVALID_ARGUMENT")]:
         assert span.status.status_code == StatusCode.ERROR

@@ -9,7 +9,7 @@ import {
 import type { OptionTypes } from "../option-types.ts";
 import type { SystemError } from "./outcome.ts";
 import { validatePayloadSize } from "./work-backend.ts";
-import { optionsMessage } from "../../../sidecar/work/shared-with-clients.ts";
+import { optionsMessage, validateCost } from "../../../sidecar/work/shared-with-clients.ts";
 
 /** Options of a job. All durations are in ms from now. A key has 1 to 256 characters. */
 export interface JobOptions {
@@ -25,7 +25,8 @@ export interface JobOptions {
   readonly tenant?: string;
   /**
    * If a job with this key, tenant and kind waits, also for a retry, the add gets its id, and
-   * replaces its request, delay, deadline and trace context. Its priority and other keys stay.
+   * replaces its request, delay, deadline and trace context. Its other keys stay, and so do its
+   * priority and its cost unless they are given.
    */
   readonly uniqueKey?: string;
   /**
@@ -41,8 +42,16 @@ export interface JobOptions {
   readonly cron?: string;
   /** The IANA time zone of `cron`, such as `Europe/Berlin`. @default "UTC" */
   readonly timeZone?: string;
-  /** 0 to 9, and 9 is the most urgent. @default 4 */
+  /**
+   * 0 to 10, and a higher one goes first. 10 is urgent: it passes the jobs of other tenants too, and
+   * the children of its batches inherit it. @default 4
+   */
   readonly priority?: number;
+  /**
+   * The tokens that each attempt takes from the Demand's rate and from its tenant's, up to
+   * 1,000,000,000. With 0, neither the Demand's rate nor `pauseDemandMs` holds the job. @default 1
+   */
+  readonly cost?: number;
   /** The job does not start before this time has passed. At most 366 days. */
   readonly delayMs?: number;
   /** Instead of `delayMs`: when the job starts, within 366 days. A past time means at once. */
@@ -87,6 +96,7 @@ export const jobOptionTypes: OptionTypes<JobOptions> = {
   cron: "string",
   timeZone: "string",
   priority: "number",
+  cost: "number",
   delayMs: "number",
   runAt: "unchecked",
   deadlineMs: "number",
@@ -108,7 +118,8 @@ export function validateAdd(request: Uint8Array, options: JobOptions): SystemErr
     validateSchedule(options) ??
     validateKind(options.kind) ??
     validateUint32("maxAttempts", options.maxAttempts, "a whole number from 1 to 100") ??
-    validateUint32("priority", options.priority, "a whole number from 0 to 9") ??
+    validateUint32("priority", options.priority, "a whole number from 0 to 10") ??
+    validateCost("cost", options.cost)?.detail ??
     validateMs("delayMs", options.delayMs, "0 to 366 days") ??
     validateRunAt(options.runAt) ??
     validateMs("deadlineMs", options.deadlineMs, "1 ms to 7 days more than the delay");
@@ -136,6 +147,7 @@ export function addMessage(request: Uint8Array, options: JobOptions): Add {
       cron: options.cron,
       timeZone: options.timeZone,
       priority: options.priority,
+      cost: options.cost,
       delayMs: roundUp(options.delayMs),
       runAtEpochMs: options.runAt?.getTime(),
       deadlineMs: roundUp(options.deadlineMs),

@@ -17,7 +17,7 @@ const statement = `select spillway.add(
   $7::pg_catalog.text, $8::pg_catalog.text, $9::pg_catalog.text, $10::pg_catalog.text,
   kind => $11::pg_catalog.text, max_attempts => $12::int,
   unique_key => $13::pg_catalog.text, if_exists => $14::pg_catalog.text,
-  cron => $15::pg_catalog.text, time_zone => $16::pg_catalog.text,
+  cron => $15::pg_catalog.text, time_zone => $16::pg_catalog.text, cost => $17::float,
   delay => $5::float operator(pg_catalog.*) interval '1 ms') as id`;
 
 /** What a missing schema or grant needs, by SQLSTATE. */
@@ -71,7 +71,7 @@ export async function addRow(
   const keys = [job.tenant, job.orderingKey, job.idempotencyKey, job.traceparent];
   const given = [job.demand, job.json, job.priority, ...times, ...keys];
   const named = [job.kind, job.maxAttempts, job.uniqueKey, job.ifExists, job.cron, job.timeZone];
-  const values = [...given, ...named].map((it) => it ?? null);
+  const values = [...given, ...named, job.cost].map((it) => it ?? null);
   try {
     return await selectId(client, statement, values);
   } catch (cause) {

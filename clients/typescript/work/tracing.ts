@@ -49,17 +49,18 @@ export interface JobSpan {
 
 /**
  * Starts the span `send NAME` or `process NAME`.
- * @param traceparent its parent. Without a valid one, an add continues the active span, and an
- *   attempt begins a new trace.
+ * @param job its `traceparent` is the span's parent. Without a valid one, an add continues the
+ *   active span, and an attempt begins a new trace.
  * @returns undefined if the program has registered no tracer provider.
  */
 export function startSpan(
   operation: "send" | "process",
   name: string,
-  traceparent: string | undefined,
+  job: { readonly traceparent?: string | undefined; readonly kind?: string | undefined },
 ): JobSpan | undefined {
   const registry = globals[registryKey];
   if (registry?.trace === undefined) return undefined;
+  const { traceparent, kind } = job;
   const manager = registry.context;
   // The context that is active when a job arrives is that of the code that opened the connection.
   const base = (operation === "send" ? manager?.active() : undefined) ?? contextOf(new Map());
@@ -70,6 +71,7 @@ export function startSpan(
     "messaging.destination.name": name,
     "messaging.operation.name": operation,
     "messaging.operation.type": operation,
+    ...(kind !== undefined && { "spillway.job.kind": kind }),
   };
   const span = registry.trace
     .getTracer("spillway")

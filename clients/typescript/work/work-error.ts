@@ -5,6 +5,7 @@
 import { jsonExcess } from "../../../runtime/pure/value-count.ts";
 import {
   type ApplicationErrorInfo,
+  validateDemandPause,
   validateWait,
 } from "../../../sidecar/work/shared-with-clients.ts";
 import { brandError } from "../error-brand.ts";
@@ -69,6 +70,12 @@ export class RetryableError extends Error {
    * share one. At most 366 days. @default none
    */
   readonly pauseTenantMs: number | undefined;
+  /**
+   * Pauses all jobs of the Demand whose cost is above 0 for this long, in ms. The attempt is not
+   * counted, and the job keeps its place. Use it for a 429 of an API that all tenants share. It never
+   * shortens a pause, and `Demand.resume` ends it. At most 7 days. @default none
+   */
+  readonly pauseDemandMs: number | undefined;
 
   static {
     brandError(this, "RetryableError");
@@ -77,19 +84,26 @@ export class RetryableError extends Error {
   /**
    * @param code your own code, at most 64 characters, for example `DATABASE_UNAVAILABLE`.
    * @param message a sentence for the producer, at most 4,096 characters.
-   * @throws {SdkError} `INVALID_OPTION` if the pause is too long.
+   * @throws {SdkError} `INVALID_OPTION` if a pause is too long.
    */
   constructor(
     code: string,
     message: string,
-    options?: WorkErrorOptions & { readonly delayMs?: number; readonly pauseTenantMs?: number },
+    options?: WorkErrorOptions & {
+      readonly delayMs?: number;
+      readonly pauseTenantMs?: number;
+      readonly pauseDemandMs?: number;
+    },
   ) {
     super(message, options);
     this.code = code;
     this.details = options?.details;
     this.delayMs = options?.delayMs;
     this.pauseTenantMs = options?.pauseTenantMs;
-    const tooLong = validateWait("pauseTenantMs", this.pauseTenantMs);
+    this.pauseDemandMs = options?.pauseDemandMs;
+    const tooLong =
+      validateWait("pauseTenantMs", this.pauseTenantMs) ??
+      validateDemandPause("pauseDemandMs", this.pauseDemandMs);
     if (tooLong !== undefined) throw new SdkError("INVALID_OPTION", tooLong.detail);
   }
 }

@@ -39,6 +39,8 @@ export class Attempt {
   isAborted = false;
   /** Its lease has ended because the job was cancelled or has expired. */
   isWithdrawn = false;
+  /** What it has really cost, if its function has said so. */
+  cost: number | undefined;
   onAbort: (() => void) | undefined;
   /** Gets the response to the save in flight. */
   onSaved: ((refusal: Refusal | undefined) => void) | undefined;
@@ -103,6 +105,7 @@ export class Attempt {
       $typeName: "spillway.app.v1.Settle",
       delivery: this.job.delivery,
       kind,
+      cost: this.cost,
     } as const;
     // An error has at most 24,896 characters, of up to 3 bytes each.
     const payloadBytes = kind.case === "complete" ? kind.value.length : 74_688;

@@ -1,6 +1,8 @@
 /**
  * Decides whose job gets a free slot. The grantable jobs of one tenant and one priority form a
- * *lane*, and the lanes of one priority a *level*.
+ * *lane*, and the lanes of one priority a *level*. A job of cost 0 is *costless*, and its priority
+ * counts as half a step higher here (`rankOf`). Only those levels compete while the Demand's rate is
+ * closed.
  *
  * **Between tenants** `compare` decides: the fewest running jobs, then the highest priority, then
  * the least worker time. The first sees a job while it runs, so it needs no estimate. The others
@@ -12,28 +14,40 @@
  * k lower priorities wait, each gets one of 9 + k grants. This is counted twice: by the levels for
  * the ties between tenants, and by each tenant for its own lanes. With only the first count, other
  * tenants could take every turn of a low priority. A job's age plays no part, so a backlog never
- * delays an urgent job.
+ * delays a higher priority.
  *
  * **Worker time** is charged when an attempt ends, and is measured on a virtual clock. A grant
  * brings the clock and its tenant to the later of their times, and a tenant that begins to wait is
  * brought up to the clock. So nobody saves credit, and nobody owes time from before its last grant.
  *
+ * **Costs** are charged at the grant, on a virtual clock of their own, and are corrected when the
+ * attempt ends. While the Demand's rate is scarcer than the slots, the tenant with the least cost for
+ * its weight goes next, if it runs fewer jobs than there are free slots. Without that condition, a
+ * tenant whose functions hang would get every slot. A queue whose jobs name no cost skips all this.
+ *
+ * **Urgent jobs** form one *tier*, and all others the second. The rules above hold within a tier,
+ * and each has its own clock of costs. The urgent tier goes first, but while the other waits, that
+ * one keeps a tenth of the slots and a tenth of the cost. A tenth of the grants would leave it almost
+ * nothing beside large or slow urgent jobs. Without a rate for the Demand, no grant costs more than 1.
+ *
  * **Leasing ahead.** A job that waits in a worker takes the next free slot, whoever frees it. So a
  * slow tenant would get the slots of a quick one. While several tenants wait, the job of one that
  * is much slower than the quickest is granted only for a slot that is free.
  *
- * Nothing is stored. A new primary counts the leases, and forgets the times and the turns.
+ * Nothing is stored. A new primary counts the leases, and forgets the times, costs and turns.
  *
  * Source: P. Goyal, H. Vin, H. Cheng, "Start-time Fair Queueing", 1996.
  */
 import { type HeapAccess, IndexedHeap } from "../../../runtime/pure/collections/indexed-heap.ts";
 import type { Rate } from "../../../runtime/pure/token-bucket.ts";
+import { urgentPriority } from "./add-options.ts";
 import { maxAheadRunMs } from "./credit-limits.ts";
 
 /** The fields of a job that a lane needs. */
 interface Queued {
   readonly order: number;
   readonly failed: number;
+  readonly cost: number;
   readyIndex: number;
 }
 
@@ -89,11 +103,29 @@ const byTurn: HeapAccess<Ranked> = {
   },
 };
 
+const byCost: HeapAccess<Ranked & Pick<Lane<Queued>, "spent" | "costIndex">> = {
+  before: (left, right) => (left.spent - right.spent || left.tenant.turn - right.tenant.turn) < 0,
+  indexOf: (lane) => lane.costIndex,
+  setIndex: (lane, index) => {
+    lane.costIndex = index;
+  },
+};
+
+/** The Demand's rate, as far as the order depends on it. See ../jobs/tenants/demand-rate.ts. */
+export interface SharedRate {
+  /** It holds back all jobs that are not costless. */
+  readonly isClosed: boolean;
+  /** The last tick has ended with it closed. */
+  readonly isScarce: boolean;
+  /** The most that one attempt can take from it. */
+  readonly maxCharge: number;
+}
+
 /** The usage that counts against the limits of a tenant, or of a whole queue. See limiter.ts. */
 export interface Usage {
   /** The number of live leases. */
   running: number;
-  /** The number of grants that have reserved a token and have not left the pod yet. */
+  /** The tokens that are reserved for grants which have not left the pod yet. */
   unsent: number;
   /** When the token bucket will be full. */
   fullAtMs: number;
@@ -134,6 +166,9 @@ export class Tenant<T extends Queued> implements Usage {
   owesTurn = false;
   /** Its worker time, on the virtual clock. */
   usedMs = 0;
+  /** The cost of its jobs in each tier, on the clock of that tier. */
+  spent = 0;
+  urgentSpent = 0;
   /** How long its attempts have lately taken. Undefined until one has ended. */
   runMs: number | undefined;
   /** Rises when it begins to wait and with each grant, so that equal tenants take turns. */
@@ -177,9 +212,9 @@ export class Tenant<T extends Queued> implements Usage {
   }
 
   /** Chooses the next of its own jobs, which the caller must grant. */
-  choose(): T | undefined {
-    const { lanes } = this;
-    if (lanes.length === 1) return lanes[0]?.first();
+  choose(competes: (level: Level<T>) => boolean): T | undefined {
+    if (this.lanes.length === 1) return this.lanes[0]?.first();
+    const lanes = this.lanes.filter(({ level }) => competes(level));
     const lane = lanes.find(isDue) ?? lanes.find(hasJob);
     if (lane !== undefined) countTurn(lanes, lane, hasJob);
     if (!this.owesTurn) return lane?.first();
@@ -188,9 +223,9 @@ export class Tenant<T extends Queued> implements Usage {
     return firsts.sort((one, other) => one.order - other.order)[0];
   }
 
-  /** @returns n if this priority gets one of its n grants, or undefined if none is higher. */
-  shareOf(priority: number): number | undefined {
-    const [highest, ...lower] = this.lanes.filter(hasJob);
+  /** @returns n if this level gets one of its n grants in the tier, or undefined if none is higher. */
+  shareOf({ priority, tier }: Level<T>): number | undefined {
+    const [highest, ...lower] = this.lanes.filter((it) => it.level.tier === tier && hasJob(it));
     return (highest?.level.priority ?? 0) > priority ? maxPassedOver + lower.length : undefined;
   }
 }
@@ -209,10 +244,26 @@ export class Lane<T extends Queued> {
   /** Its indexes in the heaps of its level, or -1. */
   ageIndex = -1;
   turnIndex = -1;
+  costIndex = -1;
 
   constructor(tenant: Tenant<T>, level: Level<T>) {
     this.tenant = tenant;
     this.level = level;
+  }
+
+  get size(): number {
+    return this.firstAttempts.size + (this.retries?.size ?? 0);
+  }
+
+  /** The cost of its tenant in its tier. */
+  get spent(): number {
+    return this.level.tier.isUrgent ? this.tenant.urgentSpent : this.tenant.spent;
+  }
+
+  set spent(spent: number) {
+    if (this.level.tier.isUrgent) this.tenant.urgentSpent = spent;
+    else this.tenant.spent = spent;
+    reorder(this.tenant);
   }
 
   first(): T | undefined {
@@ -231,6 +282,15 @@ export class Lane<T extends Queued> {
   }
 }
 
+/** The urgent jobs of a queue, or all others. */
+interface Tier<T extends Queued> {
+  readonly isUrgent: boolean;
+  /** The highest first. */
+  readonly levels: Level<T>[];
+  running: number;
+  costClock: number;
+}
+
 /** The lanes of one priority that have a job to grant. */
 class Level<T extends Queued> {
   readonly priority: number;
@@ -238,9 +298,21 @@ class Level<T extends Queued> {
   passedOver = 0;
   readonly byTurn = new IndexedHeap<Lane<T>>(byTurn);
   readonly byAge = new IndexedHeap<Lane<T>>(byFirstJob);
+  /** Undefined until a job of the queue has named a cost, and in a costless level. */
+  byCost: IndexedHeap<Lane<T>> | undefined;
+  readonly tier: Tier<T>;
+  readonly isCostless: boolean;
 
-  constructor(priority: number) {
+  constructor(priority: number, tier: Tier<T>) {
     this.priority = priority;
+    this.tier = tier;
+    this.isCostless = !Number.isInteger(priority);
+  }
+
+  orderByCost(): void {
+    if (this.isCostless) return;
+    this.byCost = new IndexedHeap<Lane<T>>(byCost);
+    for (const lane of this.byTurn.values()) this.byCost.put(lane);
   }
 
   /** The first lane with a job that has not failed before. */
@@ -262,10 +334,13 @@ class Level<T extends Queued> {
     if (first === undefined) {
       this.byTurn.remove(lane);
       this.byAge.remove(lane);
+      this.byCost?.remove(lane);
     } else if (!isMember || lane.order !== first.order) {
       lane.order = first.order;
       this.byAge.put(lane);
-      if (!isMember) this.byTurn.put(lane);
+      if (isMember) return;
+      this.byTurn.put(lane);
+      this.byCost?.put(lane);
     }
   }
 }
@@ -273,7 +348,15 @@ class Level<T extends Queued> {
 /** The grantable jobs of a queue. Each change costs O(log n) for each priority of its tenant. */
 export class Fairness<T extends Queued> {
   /** The priorities that have been used, the highest first. Most queues have one. */
-  readonly #levels: Level<T>[] = [];
+  #levels: readonly Level<T>[] = [];
+  readonly #urgent: Tier<T> = { isUrgent: true, levels: [], running: 0, costClock: 0 };
+  readonly #others: Tier<T> = { isUrgent: false, levels: [], running: 0, costClock: 0 };
+  /** Above 0, urgent jobs have had more than nine tenths of the cost while others waited. */
+  #urgentLead = 0;
+  #hasCosts = false;
+  /** The limiter sets these two. The slots are the workers', or `maxRunning.demand` if fewer. */
+  rate: SharedRate = { isClosed: false, isScarce: false, maxCharge: 1 };
+  slots = 0;
   #grantable = 0;
   #waitingTenants = 0;
   #clockMs = 0;
@@ -286,7 +369,20 @@ export class Fairness<T extends Queued> {
     return this.#grantable;
   }
 
-  /** The number of tenants that have such a job. */
+  get hasCostlessJob(): boolean {
+    return this.#hasCosts && this.#levels.some((it) => it.isCostless && it.byTurn.size > 0);
+  }
+
+  get hasUrgentJob(): boolean {
+    return this.#urgent.levels.some(({ byTurn }) => byTurn.size > 0);
+  }
+
+  /** Whether a job or an attempt has ever named a cost. */
+  get hasCosts(): boolean {
+    return this.#hasCosts;
+  }
+
+  /** The number of tenants that have a grantable job. */
   get waitingTenants(): number {
     return this.#waitingTenants;
   }
@@ -303,11 +399,7 @@ export class Fairness<T extends Queued> {
   /** Finds or creates a lane. */
   lane(tenant: Tenant<T>, priority: number): Lane<T> {
     for (const lane of tenant.lanes) if (lane.level.priority === priority) return lane;
-    const level = this.#levels.find((it) => it.priority === priority) ?? new Level<T>(priority);
-    if (!this.#levels.includes(level)) {
-      this.#levels.push(level);
-      this.#levels.sort((one, other) => other.priority - one.priority);
-    }
+    const level = this.#levels.find((it) => it.priority === priority) ?? this.#addLevel(priority);
     const lane = new Lane(tenant, level);
     // `push` would reserve room for 16 more lanes in every tenant.
     tenant.lanes = tenant.lanes.concat(lane).sort((a, b) => b.level.priority - a.level.priority);
@@ -319,7 +411,32 @@ export class Fairness<T extends Queued> {
     return this.#levels.find((it) => it.priority === priority)?.byTurn.size ?? 0;
   }
 
+  /** Call it when a cost is named. */
+  orderByCost(): void {
+    if (this.#hasCosts) return;
+    this.#hasCosts = true;
+    for (const level of this.#levels) level.orderByCost();
+  }
+
+  /** Charges a grant with what it takes from the Demand's rate. */
+  charge(lane: Lane<T>, cost: number): void {
+    if (!this.#hasCosts || cost === 0) return;
+    const { tenant, level } = lane;
+    const { tier } = level;
+    tier.costClock = Math.max(tier.costClock, lane.spent);
+    lane.spent = tier.costClock + cost / tenant.weight;
+    // As in `leaseEnded`, new tenants must move the clock.
+    if (tenant.runMs === undefined) tier.costClock += cost / (this.#waitingTenants + 1);
+  }
+
+  /** Adds to the charge of an attempt, or with a negative number lowers it. */
+  correct(lane: Lane<T>, more: number): void {
+    if (this.#hasCosts) lane.spent += more / lane.tenant.weight;
+  }
+
   add(lane: Lane<T>, job: T): void {
+    if (this.#hasCosts && !hasJob(lane))
+      lane.spent = Math.max(lane.spent, lane.level.tier.costClock);
     lane.add(job);
     this.#countJob(lane, 1);
   }
@@ -342,16 +459,19 @@ export class Fairness<T extends Queued> {
     for (const lane of tenant.lanes) lane.level.update(lane);
   }
 
-  /** Time that was charged at the old weight is forgotten, so that the new one acts at once. */
+  /** What was charged at the old weight is forgotten, so that the new one acts at once. */
   configure(tenant: Tenant<T>, settings: TenantSettings | undefined): void {
     const { weight } = tenant;
     tenant.settings = settings;
     if (tenant.weight === weight) return;
     tenant.usedMs = Math.min(tenant.usedMs, this.#clockMs);
+    tenant.spent = Math.min(tenant.spent, this.#others.costClock);
+    tenant.urgentSpent = Math.min(tenant.urgentSpent, this.#urgent.costClock);
     reorder(tenant);
   }
 
-  leaseBegan(tenant: Tenant<T>): void {
+  leaseBegan({ tenant, level }: Lane<T>): void {
+    level.tier.running += 1;
     tenant.running += 1;
     this.#goToBack(tenant);
     this.#clockMs = tenant.usedMs;
@@ -359,7 +479,8 @@ export class Fairness<T extends Queued> {
   }
 
   /** @param ranMs is undefined if the attempt has used no known time of a worker. */
-  leaseEnded(tenant: Tenant<T>, ranMs: number | undefined): void {
+  leaseEnded({ tenant, level }: Lane<T>, ranMs: number | undefined): void {
+    level.tier.running -= 1;
     tenant.running -= 1;
     if (ranMs !== undefined) {
       // New tenants start at the clock. Unless they move it, they could pass others for ever.
@@ -371,12 +492,21 @@ export class Fairness<T extends Queued> {
     reorder(tenant);
   }
 
-  /** Chooses the next job, which the caller must grant. It looks at no more than ten levels. */
+  /** Chooses the next job, which the caller must grant. It looks at no more than 22 levels. */
   choose(): T | undefined {
     const lane = this.#next();
-    if (lane === undefined) return undefined;
-    if (this.#levels.length > 1) countTurn(this.#levels, lane.level, (it) => isTied(it, lane));
-    return lane.tenant.choose();
+    if (lane === undefined || this.#levels.length === 1) return lane?.first();
+    const { tier } = lane.level;
+    const competes = (level: Level<T>): boolean => level.tier === tier && this.#isOpen(level);
+    countTurn(tier.levels, lane.level, (it) => competes(it) && isTied(it, lane));
+    const job = lane.tenant.choose(competes);
+    const rival = this.#nextOf(tier.isUrgent ? this.#others : this.#urgent)?.first();
+    if (rival === undefined) return job;
+    // A costless job counts like its rival, or either tier could have every grant.
+    const cost = Math.min(job?.cost || rival.cost || 1, this.rate.maxCharge);
+    if (tier.isUrgent) this.#urgentLead += cost;
+    else this.#urgentLead = Math.max(0, this.#urgentLead) - maxPassedOver * cost;
+    return job;
   }
 
   /**
@@ -385,7 +515,10 @@ export class Fairness<T extends Queued> {
    */
   nextFirstAttempt(): T | undefined {
     let best: Lane<T> | undefined;
-    for (const level of this.#levels) best = earlier(best, level.withFirstAttempt());
+    for (const level of this.#levels) {
+      if (best?.level.tier.isUrgent && !level.tier.isUrgent) break;
+      if (this.#isOpen(level)) best = earlier(best, level.withFirstAttempt());
+    }
     return best?.firstAttempts.peek();
   }
 
@@ -396,13 +529,58 @@ export class Fairness<T extends Queued> {
 
   /** The lane whose tenant gets the next slot. */
   #next(): Lane<T> | undefined {
+    const other = this.#nextOf(this.#others);
+    const urgent = this.#nextOf(this.#urgent);
+    if (urgent === undefined || other === undefined) return urgent ?? other;
+    // Jobs that are leased ahead exceed the slots.
+    const slots = Math.max(this.slots, this.#running + 1);
+    const hasAllSlots = this.#urgent.running >= slots - Math.floor(slots / 10);
+    return hasAllSlots || this.#urgentLead > 0 ? other : urgent;
+  }
+
+  #nextOf(tier: Tier<T>): Lane<T> | undefined {
+    if (this.#hasCosts && this.rate.isScarce && !this.rate.isClosed) {
+      const cheapest = this.#cheapest(tier);
+      if (cheapest && cheapest.tenant.runningShare < this.slots - this.#running) return cheapest;
+    }
     let best: Lane<T> | undefined;
-    for (const level of this.#levels) best = earlier(best, level.byTurn.peek());
+    for (const level of tier.levels) {
+      if (this.#isOpen(level)) best = earlier(best, level.byTurn.peek());
+    }
     if (best === undefined) return undefined;
-    for (const level of this.#levels) {
-      if (level.passedOver >= maxPassedOver && isTied(level, best)) return level.byTurn.peek();
+    for (const level of tier.levels) {
+      if (level.passedOver < maxPassedOver || !this.#isOpen(level)) continue;
+      if (isTied(level, best)) return level.byTurn.peek();
     }
     return best;
+  }
+
+  /** The lane of the waiting tenant that has spent least. It is never costless. */
+  #cheapest({ levels }: Tier<T>): Lane<T> | undefined {
+    let best: Lane<T> | undefined;
+    for (const level of levels) {
+      const lane = level.byCost?.peek();
+      if (lane !== undefined && (best === undefined || byCost.before(lane, best))) best = lane;
+    }
+    return best;
+  }
+
+  get #running(): number {
+    return this.#urgent.running + this.#others.running;
+  }
+
+  #isOpen({ isCostless }: Level<T>): boolean {
+    return isCostless || !this.rate.isClosed;
+  }
+
+  #addLevel(priority: number): Level<T> {
+    const tier = priority >= urgentPriority ? this.#urgent : this.#others;
+    const level = new Level(priority, tier);
+    if (this.#hasCosts) level.orderByCost();
+    tier.levels.push(level);
+    tier.levels.sort((one, other) => other.priority - one.priority);
+    this.#levels = [...this.#urgent.levels, ...this.#others.levels];
+    return level;
   }
 
   #countJob(lane: Lane<T>, change: 1 | -1): void {
@@ -438,9 +616,13 @@ function earlier<L extends Ranked>(one: L | undefined, other: L | undefined): L 
   return compare(other, one) < 0 ? other : one;
 }
 
-/** Restores the order of the levels after a change of what `compare` reads. */
+/** Restores the order of the levels after a change of what `compare` or `byCost` reads. */
 function reorder<T extends Queued>({ lanes }: Tenant<T>): void {
-  for (const lane of lanes) if (lane.turnIndex >= 0) lane.level.byTurn.put(lane);
+  for (const lane of lanes) {
+    if (lane.turnIndex < 0) continue;
+    lane.level.byTurn.put(lane);
+    lane.level.byCost?.put(lane);
+  }
 }
 
 /** Whether the level has a tenant with as few running jobs as that of the best lane. */

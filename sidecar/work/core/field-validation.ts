@@ -1,6 +1,7 @@
 /** Validates single fields of adds and calls. Each function returns undefined for a valid one. */
 import { maxKeyLength, validateKey } from "../../../runtime/pure/job-key.ts";
 import { batchLimits, parseBatchId } from "./batch-id.ts";
+import { maxCost } from "./limits.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 /** The most job ids that a filter may name. */
@@ -21,6 +22,15 @@ export function validateNumber(
     bound: value < min ? min : max,
     value,
   };
+}
+
+/** A cost may have a fraction, because it is often an estimate such as a length divided by four. */
+export function validateCost(field: string, cost: number | undefined): WorkRefusal | undefined {
+  if (cost === undefined || (Number.isFinite(cost) && cost >= 0 && cost <= maxCost)) {
+    return undefined;
+  }
+  const detail = `${field} is ${String(cost)}. It must be a number from 0 to ${maxCost}.`;
+  return { code: "INVALID_ARGUMENT", detail, bound: cost < 0 ? 0 : maxCost };
 }
 
 export function validateString(field: string, value: string | undefined): WorkRefusal | undefined {

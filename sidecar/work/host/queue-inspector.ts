@@ -204,6 +204,7 @@ export class QueueInspector implements InspectionService {
       batch: job.batch,
       createdAtMs: job.createdAtMs + offsetMs,
       priority: job.priority,
+      cost: job.cost,
       attemptCount: job.acquired,
       idempotencyKey: details.idempotencyKey,
       orderingKey: details.orderingKey,

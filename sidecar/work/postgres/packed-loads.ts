@@ -54,7 +54,7 @@ export function unpack(packed: Buffer, lanes: readonly Lane[]): Columns[] {
 
 /** It reads the fields in their order. The columns of keys are null. */
 function readRow(fields: Fields, lanes: readonly Lane[]): Columns {
-  const { priority = 0, key: tenant = "" } = lanes[(fields.number() ?? 0) - 1] ?? {};
+  const { priority: level = 0, key: tenant = "" } = lanes[(fields.number() ?? 0) - 1] ?? {};
   const row_id = fields.number() ?? 0;
   const secret = fields.bytes() ?? Buffer.alloc(0);
   const readyUs = fields.number() ?? 0;
@@ -71,7 +71,7 @@ function readRow(fields: Fields, lanes: readonly Lane[]): Columns {
   const record = fields.bytes();
   // biome-ignore format: one line for each column would hide the few that are computed.
   return {
-    row_id, secret, priority, tenant, sequence, contract_tag, idempotency_key, kind, batch, request,
+    row_id, secret, level, tenant, sequence, contract_tag, idempotency_key, kind, batch, request,
     state: "ready", has_job: true, is_of_key: false,
     ready_us: readyUs + epochUs,
     age_ms: (fields.nowUs - recordedUs) / 1_000,

@@ -7,6 +7,8 @@ import { type AddOptions, defaultPriority, optionsMessage } from "../core/add-op
 import { blankRecord } from "../jobs/state-records.ts";
 import {
   hasLeftKey,
+  levelOf,
+  optionsOfLevel,
   type Row,
   type RowChange,
   type RowName,
@@ -20,7 +22,7 @@ export interface Columns {
   readonly row_id: number;
   readonly secret: Buffer;
   readonly state: Row["state"];
-  readonly priority: number;
+  readonly level: number;
   readonly tenant: string;
   readonly ready_us: number;
   readonly has_job: boolean;
@@ -47,7 +49,7 @@ export interface Columns {
 }
 
 export const columnNames =
-  "row_id, secret, state, priority, tenant, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
+  "row_id, secret, state, level, tenant, ready_us, has_job, age_ms, ready_in_ms, due_in_ms, " +
   "deadline_in_ms, run_at_ms, sequence, contract_tag, ordering_key, idempotency_key, " +
   "kind, batch, options, request, record, is_of_key, unique_key, keeps_existing, " +
   "merged_into, running_row_id, added_ms_ago";
@@ -92,7 +94,7 @@ export class RowJobIdIssuer {
 }
 
 export function rowOf(columns: Columns, idIssuer: RowJobIdIssuer, readRequest: RequestReader): Row {
-  const { state, priority, tenant: key, ready_us: fromUs, request, contract_tag } = columns;
+  const { state, level: priority, tenant: key, ready_us: fromUs, request, contract_tag } = columns;
   const { rowId, jobId } = idIssuer.nameOf(columns.row_id, columns.secret);
   const uniqueKey = columns.is_of_key ? scopedKeyOf(columns) : undefined;
   const mergedInto = columns.merged_into ?? undefined;
@@ -136,6 +138,11 @@ function recordOf(columns: Columns): JobRecord {
     // Version 1 of the schema has records of ended jobs that have lost their tenant.
     record.options = optionsMessage({ ...record.options, tenant: columns.tenant });
   }
+  if (columns.record !== null && columns.level !== levelOf(record.options)) {
+    // The window would look for the job in another lane. An ended job has lost its cost, and so has
+    // one whose record a sidecar of schema 2 has written.
+    record.options = optionsMessage({ ...record.options, ...optionsOfLevel(columns.level) });
+  }
   // These count within one queue, which is another at each load.
   record.position = 0;
   record.outcomeNumber = undefined;
@@ -151,6 +158,7 @@ function recordOf(columns: Columns): JobRecord {
 
 function newRecord(columns: Columns): JobRecord {
   const record = blankRecord("", "ready");
+  const { priority } = optionsOfLevel(columns.level);
   record.run = 1;
   record.readyMsAgo = -columns.ready_in_ms;
   record.lifetimeMs = columns.deadline_in_ms ?? undefined;
@@ -158,7 +166,7 @@ function newRecord(columns: Columns): JobRecord {
   record.isRun = columns.options?.isRun;
   record.options = optionsMessage({
     $typeName: "spillway.app.v1.AddOptions",
-    priority: columns.priority === defaultPriority ? undefined : columns.priority,
+    priority: priority === defaultPriority ? undefined : priority,
     runAtEpochMs: columns.run_at_ms === null ? undefined : Math.round(columns.run_at_ms),
     kind: columns.kind ?? undefined,
     tenant: columns.tenant || undefined,

@@ -49,7 +49,8 @@ export class Paging {
   /** Whether any ready row could be granted now, unless its tenant is restricted. */
   get allowsGrant(): boolean {
     const { limiter } = this.#state.store;
-    return this.#state.isGranting && limiter.allowsGrant && limiter.allowsNewTenant;
+    const isOpen = limiter.allowsGrant && !limiter.demandRate.isClosed;
+    return this.#state.isGranting && isOpen && limiter.allowsNewTenant;
   }
 
   /** A sequence that no job has. Those of earlier terms may be anywhere. */
@@ -178,9 +179,9 @@ export class Paging {
     store.ready.parked.delete(sequence);
   }
 
-  /** The number of lanes of a priority that have a job to grant. */
-  lanesOf(priority: number): number {
-    return this.#state.store.fairness.lanesOf(priority);
+  /** The number of lanes of a level that have a job to grant. See `rankOf`. */
+  lanesOf(rank: number): number {
+    return this.#state.store.fairness.lanesOf(rank);
   }
 
   /** @param key is empty for the jobs without one. */
@@ -207,10 +208,9 @@ export class Paging {
   }
 
   /** The number of jobs that wait for their turn in a lane. */
-  jobsOf(priority: number, key: string): number {
+  jobsOf(rank: number, key: string): number {
     const lanes = this.#state.store.tenants.find(key)?.lanes;
-    const lane = lanes?.find(({ level }) => level.priority === priority);
-    return (lane?.firstAttempts.size ?? 0) + (lane?.retries?.size ?? 0);
+    return lanes?.find(({ level }) => level.priority === rank)?.size ?? 0;
   }
 
   /** See `Limiter.restrictedTenants`. */

@@ -3,7 +3,6 @@ import type { ChangeTenant, PauseTenant } from "../../../proto/gen/spillway/app/
 import type { TenantPause, TenantSettings } from "../core/fairness.ts";
 import { invalid, validateNumber, validateString } from "../core/field-validation.ts";
 import { maxDelayMs } from "../core/limits.ts";
-import { oneLine } from "../core/one-line.ts";
 import type { WorkRefusal, WorkResult } from "../core/refusal.ts";
 import { sameRate } from "../jobs/tenants/rate-bucket.ts";
 import {
@@ -70,7 +69,7 @@ export function extendPause(
   const old = currentPause(state, name, nowMs);
   if (old !== undefined && old.untilMs >= untilMs) return;
   state.store.limiter.setPause(name, {
-    reason: oneLine(reason, tenantLimits.reasonLength - 1),
+    reason,
     sinceEpochMs: old?.sinceEpochMs ?? nowEpochMs(state),
     untilMs,
     isOfCall: old?.isOfCall ?? false,

@@ -4,6 +4,7 @@ import { formatSeconds } from "../../../runtime/pure/duration-format.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
 import type { Explanation, Reason } from "../queue/views/explanation.ts";
 import { limitNameOf } from "../jobs/tenants/limiter.ts";
+import { maxEpochMs } from "../core/limits.ts";
 import { oneLine } from "../core/one-line.ts";
 
 /** An application's text is truncated to this length in the message. The facts have all of it. */
@@ -28,7 +29,7 @@ export function redactedExplanation(view: ExplanationView): ExplanationView {
     if (code === "ENDED") {
       return { code, message: message.split(": ", 2).join(": "), facts: { ...facts, detail: "" } };
     }
-    if (code === "TENANT_PAUSED") {
+    if (code === "TENANT_PAUSED" || code === "PAUSED_BY_WORKER") {
       return { code, message: message.split(": ", 1).join(), facts: { ...facts, reason: "" } };
     }
     const text = typeof jobId === "string" ? message.replace(jobId, "another job") : message;
@@ -64,16 +65,19 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
       return { code, message, facts: { worker, until } };
     }
     case "TENANT_PAUSED":
+    case "PAUSED_BY_WORKER":
       return pausedView(reason, nowEpochMs);
     case "RATE_LIMITED": {
-      const { code, scope, remainingMs } = reason;
+      const { code, scope, remainingMs, cost } = reason;
       const allows = `${limitNameOf(reason)} allows the next job of ${scopeNames[scope]}`;
+      const takes = cost === undefined ? "" : `. It counts costs, and this job's is ${cost}`;
+      const facts = { scope, ...(cost !== undefined && { cost }) };
       if (remainingMs === Infinity) {
-        const message = `${allows} after the backup has confirmed the last ones`;
-        return { code, message, facts: { scope } };
+        const message = `${allows} after the backup has confirmed the last ones${takes}`;
+        return { code, message, facts };
       }
       const until = dateAfter(remainingMs, nowEpochMs);
-      return { code, message: `${allows} at ${until}`, facts: { scope, until } };
+      return { code, message: `${allows} at ${until}${takes}`, facts: { ...facts, until } };
     }
     case "RUNNING":
       return runningView(reason);
@@ -85,12 +89,16 @@ function reasonViewOf(reason: Reason, nowEpochMs: number): ReasonView {
 }
 
 function pausedView(
-  { code, reason, remainingMs }: Extract<Reason, { readonly code: "TENANT_PAUSED" }>,
+  { code, reason, remainingMs }: Extract<Reason, { readonly reason: string }>,
   nowEpochMs: number,
 ): ReasonView {
   const until = remainingMs === Infinity ? undefined : dateAfter(remainingMs, nowEpochMs);
   const why = reason === "" ? "" : `: ${oneLine(reason, maxDetailLength)}`;
-  const message = `its tenant is paused until ${until ?? "it is resumed"}${why}`;
+  const what =
+    code === "TENANT_PAUSED"
+      ? "its tenant is paused"
+      : "a worker has paused all jobs whose cost is above 0";
+  const message = `${what} until ${until ?? "it is resumed"}${why}`;
   return { code, message, facts: { reason, ...(until !== undefined && { until }) } };
 }
 
@@ -122,6 +130,7 @@ function messageOf(
         | "WORKER_LOST"
         | "RUNNING"
         | "TENANT_PAUSED"
+        | "PAUSED_BY_WORKER"
         | "RATE_LIMITED";
     }
   >,
@@ -138,8 +147,14 @@ function messageOf(
     }
     case "LOWER_PRIORITY":
       return `a higher priority goes first: priority ${String(reason.priority)} gets 1 of every ${String(reason.oneIn)} jobs that its tenant starts`;
-    case "TAKING_TURNS":
-      return `its tenant runs ${formatCount(reason.running, "job")}, and takes turns with ${formatCount(reason.otherTenants, "other tenant")}. A free slot goes to the one that runs fewest, and then by priority`;
+    case "URGENT_FIRST":
+      return "urgent jobs go first, and leave the others a tenth of the cost and of the slots";
+    case "TAKING_TURNS": {
+      const rule = reason.isByCost
+        ? "The Demand's rate goes to the one whose jobs have cost least"
+        : "A free slot goes to the one that runs fewest, and then by priority";
+      return `its tenant runs ${formatCount(reason.running, "job")}, and takes turns with ${formatCount(reason.otherTenants, "other tenant")}. ${rule}`;
+    }
     case "PAUSED":
       return reason.by === "manifest"
         ? "the Demand is paused. Set spec.paused to false to continue"
@@ -176,7 +191,7 @@ function messageOf(
 }
 
 function dateAfter(remainingMs: number, nowEpochMs: number): string {
-  return new Date(Math.round(nowEpochMs + remainingMs)).toISOString();
+  return new Date(Math.min(Math.round(nowEpochMs + remainingMs), maxEpochMs)).toISOString();
 }
 
 function formatCount(count: number, noun: string): string {

@@ -15,13 +15,17 @@ export const reasonCodes = [
   "UNIQUE_KEY_BLOCKED",
   /** A call or a worker has paused the job's tenant. `reason` says why. */
   "TENANT_PAUSED",
+  /** A worker has paused all jobs of the Demand whose cost is above 0. `reason` says why. */
+  "PAUSED_BY_WORKER",
   /** As many jobs run as `maxRunning` allows, for the Demand or for the job's tenant. */
   "MAX_RUNNING",
   /** `rateLimit` allows no job yet, for the Demand or for the job's tenant. */
   "RATE_LIMITED",
+  /** Urgent jobs wait. They leave the others a tenth of the cost and of the slots. */
+  "URGENT_FIRST",
   /** The job's tenant has jobs of a higher priority. The job's priority gets only its share. */
   "LOWER_PRIORITY",
-  /** Other tenants have waiting jobs too. A free slot goes to the one that runs fewest. */
+  /** Other tenants have waiting jobs too. A free slot goes to the one that runs fewest, and a scarce rate to the one that has spent least. */
   "TAKING_TURNS",
   /** The Demand was removed, or no longer selects the program. Its jobs are deleted later. */
   "DEMAND_REMOVED",

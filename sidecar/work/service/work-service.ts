@@ -15,7 +15,7 @@ import type { Result } from "../../refusals/refusal.ts";
 import type { Call, CallResult } from "./calls.ts";
 
 export type { ExplanationView } from "./calls.ts";
-export type { PulledJob, Settlement } from "../worker/capability-events.ts";
+export type { FinalSettlement, PulledJob, Settlement } from "../worker/capability-events.ts";
 export type { JobFilter } from "../jobs/job-filter.ts";
 export type { AddOptions } from "../core/add-options.ts";
 export type { Bulk, BulkSlice } from "../queue/demand-events.ts";

@@ -26,3 +26,4 @@ export {
   WindowPod,
   type WindowPodComponents,
 } from "./window-pod.ts";
+export { levelOf, optionsOfLevel } from "./level-numbers.ts";

@@ -1,5 +1,6 @@
 /** Decides which lanes are scanned and loaded next. window.ts explains it. */
 import type { Paging } from "../queue/paging.ts";
+import { levelNumbers } from "./level-numbers.ts";
 import { type KnownLane, Level, type LevelView } from "./level.ts";
 import {
   type Lane,
@@ -13,8 +14,6 @@ import {
 
 /** The lanes of one priority share this many jobs, or fewer if they are large. */
 const levelJobs = 1_000;
-
-const priorities = [9, 8, 7, 6, 5, 4, 3, 2, 1, 0];
 
 type View = LevelView & Pick<Paging, "jobsOf" | "lacksBytes">;
 type Wanted = Statement<"load">["lanes"];
@@ -36,7 +35,7 @@ export class Lanes {
   constructor(view: View, maxJobs = () => Infinity) {
     this.#view = view;
     this.#maxJobs = maxJobs;
-    this.#levels = new Map(priorities.map((it) => [it, new Level(it, view)]));
+    this.#levels = new Map(levelNumbers.map((it) => [it, new Level(it, view)]));
   }
 
   /** Whether a priority with many lanes has room for their next page. */
@@ -101,10 +100,10 @@ export class Lanes {
     const wanted: (KnownLane & { readonly count: number })[] = [];
     this.#planned = new Set();
     for (const level of this.#levels.values()) {
-      const { priority, lanes, cursor } = level;
+      const { priority, rank, lanes, cursor } = level;
       level.isNew = false;
       // A full window still takes a job of a priority that has none, or an urgent one would wait.
-      if (lanes.size === 0 || (bytes.used >= bytes.max && view.lanesOf(priority) > 0)) continue;
+      if (lanes.size === 0 || (bytes.used >= bytes.max && view.lanesOf(rank) > 0)) continue;
       const share = this.shareOf(priority, bytes.max);
       // A key with a rate limit is blocked at most moments, and must have jobs when it is not.
       const hasSpare = cursor === undefined && bytes.used < bytes.max / 2;
@@ -112,7 +111,7 @@ export class Lanes {
       for (const lane of lanes.values()) {
         if (!lane.isWanted || view.lacksBytes(lane.key)) continue;
         const own = view.isBlocked(lane.key) ? blockedShare : share;
-        const jobs = view.jobsOf(priority, lane.key);
+        const jobs = view.jobsOf(rank, lane.key);
         if (own === 0 || jobs > own / 2) continue;
         wanted.push({ ...lane, count: own - jobs });
         this.#planned.add(lane);
@@ -157,5 +156,5 @@ export class Lanes {
 }
 
 function nameOf({ priority, key }: LaneName): string {
-  return `${String(priority)}${key}`;
+  return `${String(priority)} ${key}`;
 }

@@ -9,7 +9,9 @@
  * all* its lanes. It then turns only a page a second, or more while many rows are added, because
  * the news may miss a row that commits very late. If a lane finds no place, the rounds go on.
  */
+import { rankOf } from "../core/add-options.ts";
 import type { Paging } from "../queue/paging.ts";
+import { optionsOfLevel } from "./level-numbers.ts";
 import { type Cursor, type Lane, pageLanes, type ScannedLane } from "./statements.ts";
 
 /** A level that knows all turns a page after `idleMs`, or after `busyMs` and as many new rows. */
@@ -32,7 +34,9 @@ export interface KnownLane extends Lane {
 }
 
 export class Level {
+  /** Its number in statements, and its rank in the engine. See level-numbers.ts. */
   readonly priority: number;
+  readonly rank: number;
   lanes = new Map<string, KnownLane>();
   /** The last key of the last page. Undefined if that page had all lanes. */
   cursor: string | undefined;
@@ -54,6 +58,7 @@ export class Level {
 
   constructor(priority: number, view: LevelView) {
     this.priority = priority;
+    this.rank = rankOf(optionsOfLevel(priority));
     this.#view = view;
   }
 
@@ -70,7 +75,7 @@ export class Level {
   }
 
   get #hasRoom(): boolean {
-    return !this.isNew && this.#view.lanesOf(this.priority) < pageLanes;
+    return !this.isNew && this.#view.lanesOf(this.rank) < pageLanes;
   }
 
   /**
@@ -160,7 +165,7 @@ export class Level {
 
   /** Among many free lanes, each waits for its page, or new ones would keep the others out. */
   #makePlace(): boolean {
-    const isCrowded = !this.wantsNews || this.#view.lanesOf(this.priority) >= pageLanes / 2;
+    const isCrowded = !this.wantsNews || this.#view.lanesOf(this.rank) >= pageLanes / 2;
     if (!this.knowsAll && isCrowded) return false;
     if (this.lanes.size < this.#maxLanes) return true;
     for (const { key, hasMore } of this.lanes.values()) if (!hasMore) this.lanes.delete(key);

@@ -10,7 +10,7 @@ import type {
 } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { SettledStatus } from "../../../proto/gen/spillway/work/v1/work_pb.ts";
 import { assertNever } from "../../../runtime/pure/ports.ts";
-import type { CapabilityInput, Settlement } from "./capability-events.ts";
+import type { CapabilityInput, FinalSettlement, Settlement } from "./capability-events.ts";
 import { closeIfIdle } from "./capability-channels.ts";
 import { releaseForPause } from "./capability-intake.ts";
 import type { CapabilityState } from "./capability-state.ts";
@@ -36,7 +36,6 @@ const tooManyCalls: WorkRefusal = {
 };
 
 type Heartbeat = Extract<Settlement, { readonly kind: "heartbeat" }>;
-type FinalSettlement = Exclude<Settlement, { readonly kind: "heartbeat" | "save" }>;
 
 /** How long a job should rest after the queue had no memory for its checkpoint. */
 const fullRetryMs = 5_000;
@@ -83,7 +82,7 @@ export function handleLeaseAction(
       if (action.kind === "complete") state.runTimes.add(nowMs - (lease.startedAtMs ?? nowMs));
       else state.runTimes.forget();
       settle(state, lease, { settlement: action, calls: [call] }, nowMs);
-      if (action.kind === "fail" && (action.pauseTenantMs ?? 0) > 0) releaseForPause(state, lease);
+      if (isPause(action)) releaseForPause(state, lease);
       return;
     case "settling":
       joinSettlement(state, lease, call, action);
@@ -108,13 +107,18 @@ export function settle(
 ): void {
   const { settlement } = request;
   // A pause uses no attempt anyway, and must reach the queue.
-  const isExcused = state.isRestarting && settlement.kind === "fail" && !settlement.pauseTenantMs;
+  const isExcused = state.isRestarting && settlement.kind === "fail" && !isPause(settlement);
   const message = settlementMessage(lease, isExcused ? restartRelease : settlement);
   if (lease.save !== undefined) state.endSave(lease, { kind: "refused", refusal: settledFirst });
   lease.settlement = { name: settlement.kind, message, calls: request.calls };
   state.leases.setPhase(lease, "settling");
   state.leases.schedule(lease, nowMs + state.options.settlementTimeoutMs);
   state.trySend(lease.target, message);
+}
+
+function isPause(settlement: FinalSettlement): boolean {
+  if (settlement.kind !== "fail") return false;
+  return (settlement.pauseTenantMs ?? 0) > 0 || (settlement.pauseDemandMs ?? 0) > 0;
 }
 
 const settledFirst: WorkRefusal = {
@@ -309,30 +313,32 @@ function refuse(state: CapabilityState, call: number, refusal: WorkRefusal): voi
 
 function settlementMessage(lease: HeldLease, settlement: FinalSettlement): ToDemand {
   const { wire } = lease;
+  const { cost } = settlement;
   switch (settlement.kind) {
     case "complete": {
       const { result } = settlement;
-      const value = { $typeName: "spillway.work.v1.Complete", lease: wire, result } as const;
+      const value = { $typeName: "spillway.work.v1.Complete", lease: wire, result, cost } as const;
       return toDemand({ case: "complete", value });
     }
     case "fail": {
       const error = errorMessage(settlement.error);
-      const value = { $typeName: "spillway.work.v1.Fail", lease: wire, error } as const;
+      const value = { $typeName: "spillway.work.v1.Fail", lease: wire, error, cost } as const;
       const { delayMs, pauseTenantMs } = settlement;
       const delay = delayMs !== undefined && { delayMs: splitWait(delayMs)[0] };
+      const pauseDemandMs = splitWait(settlement.pauseDemandMs ?? 0)[0] || undefined;
       const [pauseMs, longPauseTenantMs] = splitWait(pauseTenantMs ?? 0);
       const pause = pauseMs > 0 && { pauseTenantMs: pauseMs, longPauseTenantMs };
-      return toDemand({ case: "fail", value: { ...value, ...delay, ...pause } });
+      return toDemand({ case: "fail", value: { ...value, ...delay, ...pause, pauseDemandMs } });
     }
     case "reject": {
       const error = errorMessage(settlement.error);
-      const value = { $typeName: "spillway.work.v1.Reject", lease: wire, error } as const;
+      const value = { $typeName: "spillway.work.v1.Reject", lease: wire, error, cost } as const;
       return toDemand({ case: "reject", value });
     }
     case "release": {
       const reason = settlement.reason.slice(0, 4_096);
       const { delayMs, cause } = settlement;
-      const value = { $typeName: "spillway.work.v1.Release", lease: wire, reason } as const;
+      const value = { $typeName: "spillway.work.v1.Release", lease: wire, reason, cost } as const;
       const [shortMs, longDelayMs] = splitWait(delayMs ?? 0);
       const delay = delayMs !== undefined && { delayMs: shortMs, longDelayMs };
       return toDemand({ case: "release", value: { ...value, ...delay, ...(cause && { cause }) } });

@@ -13,8 +13,7 @@
  *
  * **A worker that turns slow** gives back what has not started within `aheadParkMs`, without
  * counting an attempt. It then forgets its run times, so it leases nothing ahead until jobs end
- * quickly again. When a job pauses its tenant, the worker releases the parked jobs at
- * once.
+ * quickly again. When a job asks for a pause, the worker releases the parked jobs at once.
  */
 import { maxAheadRunMs } from "../core/credit-limits.ts";
 

@@ -44,8 +44,9 @@ export interface Client {
   clear?(queue: string): Promise<unknown>;
   /** Works for all queues. @returns a function that stops the worker. */
   work(slots: number, run: (job: Job) => Promise<void>): Promise<() => Promise<unknown>>;
-  /** Only Spillway has it. */
+  /** Only Spillway has these two. */
   tenant?(queue: string, name: string): Sdk.Tenant;
+  readonly sdk?: typeof Sdk;
 }
 
 /**
@@ -85,6 +86,7 @@ async function spillway({ address, queues, checkout = "" }: ClientSetup): Promis
         : demandOf(name).addMany(jobs, optionsOf && ((_, index) => optionsOf(index))),
     addInTransaction: (sql, name, job) => demandOf(name).addInTransaction(sql, job),
     tenant: (name, tenant) => demandOf(name).tenant(tenant),
+    sdk,
     clear: (name) => demandOf(name).cancelMany({ all: true }),
     async work(concurrency, run) {
       const all = queues.map((name) => {

@@ -20,6 +20,7 @@ import { express, listener } from "./express.ts";
 import { sizes, slots } from "./jobs.ts";
 import { managed } from "./managed.ts";
 import { demands, postgres } from "./postgres.ts";
+import { provider } from "./provider.ts";
 import { plans } from "./rounds.ts";
 import { saving } from "./saving.ts";
 import { tenants } from "./tenants.ts";
@@ -49,6 +50,7 @@ if (import.meta.main) {
       tenants,
       managed,
       crowds,
+      provider,
       before,
       saving,
       endurance: endurance({ hasKeys: false }),

@@ -7,6 +7,7 @@ import { atRate, type Rate } from "../sessions/load.ts";
 import { type ClientName, type ClientSetup, clients, type Job } from "./clients.ts";
 import { commitCommands } from "./commits.ts";
 import { floodCommands, trialCommands } from "./floods.ts";
+import { type ProviderPlan, shareProvider } from "./provider-load.ts";
 
 /** One call adds at most this much. */
 const page = { jobs: 1_000, bytes: 4e6 } as const;
@@ -48,6 +49,11 @@ const commands = {
   ...floodCommands(client, setup.queues),
   ...trialCommands(client),
   ...commitCommands(client, setup.queues),
+
+  shareProvider(plan: ProviderPlan) {
+    if (client.sdk === undefined) throw new Error("Only Spillway has costs.");
+    return shareProvider(client.sdk, setup.queues[0] ?? "", plan);
+  },
 
   /** Adds jobs to the first queue, of `tenants` tenants in turn. @returns the jobs per second. */
   async fill({ count, sizeBytes, hasRecords, tenants, hasKeys }: Backlog) {

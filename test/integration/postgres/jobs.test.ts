@@ -246,7 +246,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     const b = producer("pages", "b");
     const id = "1.parent.0.send";
     expect(await a.call("batch", { id })).toMatchObject({ isKnown: false, open: 0 });
-    expect(await a.page(id, 0, [{}, { priority: 10 }])).toMatchObject({ code: "INVALID_ARGUMENT" });
+    expect(await a.page(id, 0, [{}, { priority: 11 }])).toMatchObject({ code: "INVALID_ARGUMENT" });
     expect(await a.page(id, 1, [{}])).toMatchObject({ isKnown: false });
     expect(await a.page(id, 0, [{}], "\0")).toMatchObject({ pages: 1, cursor: "\0", open: 1 });
     // Both senders insert their rows, and then wait for the record.
@@ -259,7 +259,7 @@ skipUnless(hasPostgres(), needsPostgres)("jobs in PostgreSQL", () => {
     await client.query("commit");
     const record = { pages: 2, cursor: "", added: 3, open: 3, isSealed: false };
     expect(await raced).toMatchObject([record, record]);
-    expect(await a.page(id, 1, [{ priority: 10 }])).toMatchObject(record);
+    expect(await a.page(id, 1, [{ priority: 11 }])).toMatchObject(record);
     expect(await a.page(id, 2, [])).toMatchObject({ pages: 3, isSealed: true });
     expect(await a.page(id, 3, [{}])).toMatchObject({ pages: 3, added: 3 });
     expect(await a.bulk("count", { batch: id })).toBe(3);

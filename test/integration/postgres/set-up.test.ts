@@ -255,7 +255,7 @@ skipUnless(hasPostgres(), needsPostgres)("a database", () => {
     ["UNKNOWN_DEMAND", "'letters', '{}'"],
     ["INVALID_PAYLOAD", "'mails', null"],
     ["PAYLOAD_TOO_LARGE", "'mails', to_jsonb(repeat('x', 17000000))"],
-    ["INVALID_ARGUMENT", "'mails', '{}', priority => 10"],
+    ["INVALID_ARGUMENT", "'mails', '{}', priority => 11"],
     ["INVALID_ARGUMENT", "'mails', '{}', kind => 'é'"],
     ["INVALID_ARGUMENT", "'mails', '{}', max_attempts => 0"],
     ["INVALID_ARGUMENT", "'mails', '{}', ordering_key => ''"],

@@ -98,7 +98,7 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
     leases.set(id, lease);
     report({ pauses: 0, ...job, type: "started", name: task.name });
     const isCancelled = task.hang && (await hangOf(lease).promise) === "cancelled";
-    if (!isCancelled) return settlementOf(task, attempt);
+    if (!isCancelled) return settlementOf(task, attempt, job.pauses);
     report({ type: "cancelled", id });
     return ["release", {}];
   };
@@ -109,7 +109,9 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
     if (isClosed) return;
     for (const job of jobs) {
       const [verb, body] = await work(job);
-      await call(socket, post(`/v1/leases/${job.lease}/${verb}`, body));
+      const { realCost } = job.request;
+      const cost = realCost === undefined ? undefined : { "spillway-cost": String(realCost) };
+      await call(socket, post(`/v1/leases/${job.lease}/${verb}`, body, cost));
     }
     return runSlot();
   };
@@ -129,9 +131,13 @@ async function startWorker({ name, concurrency, report }: DriverSetup, socket: s
 
 type Settlement = readonly [verb: string, body: unknown];
 
-function settlementOf(task: Task, attempt: number): Settlement {
+function settlementOf(task: Task, attempt: number, pauses = 0): Settlement {
   const { failures = 0, retryMs: delayMs, pauseTenantMs, throws, reject, result = null } = task;
   if (task.snoozeMs) return ["release", renamed({ sleepMs: task.snoozeMs })];
+  if (task.pauseDemandMs && pauses === 0) {
+    const error = { code: "TOO_FAST", message: "Wait." };
+    return ["fail", renamed({ error, pauseDemandMs: task.pauseDemandMs })];
+  }
   if (attempt <= failures) return ["fail", renamed({ error: { code: "NOT_YET" }, delayMs })];
   if (pauseTenantMs) {
     return ["fail", renamed({ error: { code: "TOO_FAST", message: "Wait." }, pauseTenantMs })];

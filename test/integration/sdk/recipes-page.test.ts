@@ -1,4 +1,4 @@
-/** The files of docs/jobs/recipes.md and docs/jobs/tenants.md, with the checks in recipes/. */
+/** The files of three guides in docs/jobs, with the checks in recipes/. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
@@ -11,7 +11,7 @@ import { top } from "../../tidy/tree.ts";
 const folder = usersFolder(["@types/node"]);
 
 beforeAll(() => {
-  for (const page of ["recipes", "tenants"]) {
+  for (const page of ["recipes", "tenants", "providers"]) {
     writePageFiles(readFileSync(join(top, `docs/jobs/${page}.md`), "utf8"), folder);
   }
   cpSync(join(import.meta.dirname, "recipes"), folder, { recursive: true });
@@ -32,7 +32,20 @@ test("the recipes for tenants in TypeScript do what the guide says", async () =>
   );
 });
 
+test("the guide to a shared provider in TypeScript does what it says", async () => {
+  expect(await runIn(folder, "node --test provider-checks.mjs")).toMatch(/pass 3\b/);
+});
+
 skipUnless(hasPython(), needsPython)("Python", () => {
+  test("the guide to a shared provider does what it says", async () => {
+    expect(
+      await runIn(
+        folder,
+        `${pythonPath()} -m pytest -p spillway._pytest_plugin provider_checks.py`,
+      ),
+    ).toContain("2 passed");
+  });
+
   test("the recipes do what the page says", async () => {
     expect(
       await runIn(folder, `${pythonPath()} -m pytest -p spillway._pytest_plugin checks.py`),

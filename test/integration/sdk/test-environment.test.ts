@@ -88,7 +88,7 @@ describe("jobs", () => {
     const mails = demandOf("mail");
     mails.addWorkItem(1, { uniqueKey: "a" });
     mails.addWorkItem(2, { uniqueKey: "a" });
-    await expect(mails.add(3, { priority: 10 })).rejects.toMatchObject({
+    await expect(mails.add(3, { priority: 11 })).rejects.toMatchObject({
       code: "INVALID_ARGUMENT",
     });
     expect(await environment.added(mails)).toMatchObject([{ request: 2 }]);

@@ -12,6 +12,7 @@ import { repository as head } from "../../support/running-folder.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { rollQueues } from "./rolling-queues.ts";
 import { rollSessions } from "./rolling-sessions.ts";
+import { runRows } from "./urgent-jobs.ts";
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
 
@@ -40,6 +41,12 @@ describe("an upgrade and a rollback under load", () => {
   test("sign nobody out if only the disk of one relief process has the sessions", async () => {
     expect(await rollSessions([base, head, base], 1)).toEqual([]);
   });
+});
+
+test("after a rollback, the older sidecars run urgent jobs and those with costs", async () => {
+  const options = ["priority => 10", "cost => 0", "priority => 10, cost => 0", "cost => 2.5"];
+  options.push("priority => 9", "cost => 0, unique_key => 'k'", "priority => 10, delay => '1 s'");
+  expect((await runRows(head, base, options)).sort()).toEqual(options.sort());
 });
 
 describe("the test notices", () => {

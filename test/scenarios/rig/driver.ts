@@ -10,6 +10,8 @@ import type { Json } from "../../support/manifests.ts";
 export interface Task {
   /** `Queue.started` lists it. */
   readonly name?: string;
+  /** The worker says that the attempt has cost this much. */
+  readonly realCost?: number;
   /** The worker waits until the job is cancelled, or until `Queue.finish` lets it go on. */
   readonly hang?: true;
   /** The worker does these in order. The list of their results is the default of `result`. */
@@ -22,6 +24,8 @@ export interface Task {
   readonly retryMs?: number;
   /** The attempt fails with `TOO_FAST`, and pauses the tenant for this long. */
   readonly pauseTenantMs?: number;
+  /** The first attempt fails with `TOO_FAST`, and pauses the Demand for this long. */
+  readonly pauseDemandMs?: number;
   /** The worker throws an error of its language, which has this message and no code. */
   readonly throws?: string;
   /** The worker rejects the job with this error. */

@@ -90,10 +90,10 @@ export class Queue {
 
   /** Adds through `spillway.add`, and commits. It needs the feature `sql`. */
   addInSql(task: Task = {}, options: JobOptions = {}): Promise<string> {
-    // The client would refuse an invalid rule, and SQL does not. The rule is the last two values.
+    // The client would refuse an invalid rule, and SQL does not. Only the cost follows the rule.
     const { cron = null, timeZone = null, ...others } = options;
     const query = async (text: string, values: unknown[]) => ({
-      rows: await this.sql(text, ...values.slice(0, -2), cron, timeZone),
+      rows: await this.sql(text, ...values.slice(0, -3), cron, timeZone, values.at(-1)),
     });
     return this.#fixture.driver.call("addInTransaction", { query }, task, others);
   }

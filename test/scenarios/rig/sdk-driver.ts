@@ -59,9 +59,12 @@ export class SdkDriver implements Driver {
     const { id, attempt, pauses, kind, tenant, batchId, traceparent } = job;
     const seen = { id, name: task.name, attempt, pauses, kind, tenant, batchId, traceparent };
     this.#report({ type: "started", ...seen, scheduledAt: job.scheduledAt?.toISOString() });
+    if (task.realCost !== undefined) job.setCost(task.realCost);
     if (task.hang) await this.#hang(job);
     const results = await this.#calls(task.steps ?? [], job);
     if (task.snoozeMs) await job.snooze(task.snoozeMs);
+    const { pauseDemandMs } = task;
+    if (pauseDemandMs && !pauses) throw new RetryableError("TOO_FAST", "Wait.", { pauseDemandMs });
     failAsTold(task, attempt);
     return task.result ?? (task.steps ? results : null);
   }

@@ -134,6 +134,20 @@ export const replicationBreaks: readonly SourceBreak[] = [
     to: "Number(this.components.self.nodeId.slice(1))",
   },
   {
+    name: "cost-is-not-taken",
+    checker: "rate",
+    file: "sidecar/work/jobs/tenants/limiter.ts",
+    from: "this.demandRate.take(cost, nowMs);",
+    to: "this.demandRate.take(Math.min(1, cost), nowMs);",
+  },
+  {
+    name: "failover-ends-a-pause",
+    checker: "demand-pause",
+    file: "sidecar/work/jobs/tenants/demand-rate.ts",
+    from: "this.extendPause({ reason, untilMs }, sequence);",
+    to: "this.extendPause({ reason, untilMs: untilMs - remainingMs }, sequence);",
+  },
+  {
     name: "one-job-too-many",
     checker: "max-running",
     file: "sidecar/work/jobs/tenants/limiter.ts",

@@ -31,6 +31,13 @@ export const workBreaks: readonly SourceBreak[] = [
     to: '    this.#setState(job, "ready");\n    void nowMs;',
   },
   {
+    name: "urgent-jobs-go-last",
+    checker: "urgent-first",
+    file: "sidecar/work/core/fairness.ts",
+    from: "this.#urgentLead > 0 ? other",
+    to: "this.#urgentLead < Infinity ? other",
+  },
+  {
     name: "running-jobs-do-not-count",
     checker: "fewest-running",
     file: "sidecar/work/core/fairness.ts",

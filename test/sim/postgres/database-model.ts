@@ -26,6 +26,7 @@ import type { AddOptions } from "../../../sidecar/work/core/add-options.ts";
 
 export interface NewRow {
   readonly request: Uint8Array;
+  /** The number of its level. */
   readonly priority: number;
   readonly key: string;
   readonly orderingKey?: string | undefined;
@@ -282,10 +283,10 @@ export class DatabaseModel {
     const sized = this.#sizer(maxBytes);
     const ready = Map.groupBy(
       this.#ready().filter(({ rowId }) => !known.has(rowId)),
-      ({ priority, key }) => `${priority}${key}`,
+      ({ priority, key }) => `${priority} ${key}`,
     );
     const found = lanes.flatMap(({ priority, key, fromUs, count }) =>
-      (ready.get(`${priority}${key}`) ?? []).filter((it) => it.fromUs >= fromUs).slice(0, count),
+      (ready.get(`${priority} ${key}`) ?? []).filter((it) => it.fromUs >= fromUs).slice(0, count),
     );
     const allowed = found.filter((it) => !this.#isErased(it));
     const rows = allowed.map((row) => {
@@ -453,8 +454,8 @@ export class DatabaseModel {
   }
 
   #news(named: readonly Omit<Lane, "fromUs">[]): ResultOf<"scan">["news"] {
-    const names = new Set(named.map(({ priority, key }) => `${priority}${key}`));
-    const heads = this.#ready().filter(({ priority, key }) => names.delete(`${priority}${key}`));
+    const names = new Set(named.map(({ priority, key }) => `${priority} ${key}`));
+    const heads = this.#ready().filter(({ priority, key }) => names.delete(`${priority} ${key}`));
     return { lanes: heads.map(laneOf), mark: { rowId: this.#lastId, transaction: 0 } };
   }
 
@@ -487,7 +488,7 @@ export class DatabaseModel {
         row_id: rowId,
         secret,
         state,
-        priority,
+        level: priority,
         tenant: key,
         ready_us: fromUs,
         has_job: hasJob,

@@ -7,7 +7,7 @@
  * In three seeds of seven, the transactions send hints, at each pod in turn.
  */
 import type { Term } from "../../../sidecar/terms/queue-term.ts";
-import { rowIdOf } from "../../../sidecar/work/window/index.ts";
+import { levelOf, rowIdOf } from "../../../sidecar/work/window/index.ts";
 import { queueOptions } from "../../support/engine-options.ts";
 import { SeededRandom } from "../../support/seeded-random.ts";
 import { Promises } from "../replication/checkers.ts";
@@ -85,9 +85,11 @@ export class PostgresRun {
         ...(random.chance(0.3) &&
           !hasManyLanes && { rateLimit: { demand: { perSecond: 2, burst: 3 } } }),
       });
-    this.#isSteady = isCalm && !extremes && seed % 3 !== 0;
+    const hasCosts = seed % 11 === 6 && !jobs && !extremes && !hasManyLanes;
+    this.#isSteady = isCalm && !extremes && !hasCosts && seed % 3 !== 0;
     this.#sendsHints = seed % 7 < 3;
     const promises = new Promises(world, options);
+    promises.costs.hasCosts = hasCosts;
     promises.isExtreme = extremes !== undefined;
     promises.mayInterrupt = promises.mayCountLapses = !isCalm || promises.isExtreme;
     this.dependencies = {
@@ -181,7 +183,9 @@ export class PostgresRun {
     const delayMs = fate === "run" ? random.pick([0, 0, 0, 0, 500, 3_000]) : hourMs;
     const deadlineMs = fate === "expire" ? 4_000 : this.dependencies.options.queue.deadlineMs;
     const priority = key.startsWith("tenant") ? 4 : random.pick([4, 4, 4, 7]);
-    const row = database.insert({ request, priority, key, orderingKey, delayMs, deadlineMs });
+    const options = promises.costs.optionsOf(job.number);
+    const lane = { priority: levelOf({ priority, ...options }), key };
+    const row = database.insert({ request, ...lane, options, orderingKey, delayMs, deadlineMs });
     if (fate !== "run") Object.assign(job, { isDone: true, minAttempt: Infinity });
     const hinted = this.#sendsHints ? this.alive[job.number % this.alive.length] : undefined;
     hinted?.run(() => hinted.handle({ type: "expect" }));

@@ -6,6 +6,7 @@ import type { JobInfo } from "../../../sidecar/work/core/job.ts";
 import { Violation } from "../work/observed.ts";
 import type { World } from "../world.ts";
 import { ScheduleLoad } from "../schedule-load.ts";
+import { CostChecker } from "./cost-checker.ts";
 
 /** One piece of work. It may be added several times, with one idempotency key or (id, number). */
 export interface Job {
@@ -46,6 +47,7 @@ export const maxSkewMs = 2_000;
 
 export class Promises {
   readonly schedules: ScheduleLoad;
+  readonly costs = new CostChecker();
   readonly jobs: Job[] = [];
   readonly counts = { adds: 0, runs: 0, interrupted: 0, longestAddMs: 0 };
   /** How often the queue was lost. */
@@ -63,8 +65,6 @@ export class Promises {
   readonly #world: World;
   readonly #options: DemandOptions;
   readonly #runs = new Map<string, Job>();
-  readonly #returnsMs: number[] = [];
-  readonly #grantsMs: number[] = [];
   readonly #grantCounts = new Map<string | undefined, number>();
   readonly #calls = new Set<Call>();
   readonly #awaited = new Map<Caller, Set<string>>();
@@ -107,6 +107,7 @@ export class Promises {
   queueLost(): void {
     this.losses += 1;
     this.schedules.queueLost();
+    this.costs.queueLost();
     this.#firstJob = this.jobs.length;
     this.#lateGrants.clear();
   }
@@ -168,6 +169,7 @@ export class Promises {
     if (this.#lateGrants.has(id)) {
       throw new Violation("grant-after-result", `job ${String(job.number)} runs after its result`);
     }
+    this.costs.runBegan(id);
     this.#expectJobId(job, id);
     this.#expect(attempt >= job.minAttempt, "attempts", job, `runs as attempt ${String(attempt)}`);
     const { nowMs } = this.#world;
@@ -187,7 +189,7 @@ export class Promises {
     this.#expect(!skipped, "order", job, `runs before job ${String(skipped?.number)}`);
   }
 
-  runEnded(lease: string, how: "complete" | "fail" | "interrupted"): void {
+  runEnded(lease: string, how: "complete" | "fail" | "pause" | "interrupted"): void {
     const job = this.#running.get(lease)?.job;
     if (job === undefined) return;
     this.#running.delete(lease);
@@ -199,9 +201,15 @@ export class Promises {
   }
 
   /** The queue has confirmed a worker's settlement, or refused it. */
-  settled(job: Job, { attempt }: PulledJob, how: "complete" | "fail" | "refused"): void {
+  settled(job: Job, { attempt }: PulledJob, how: "complete" | "fail" | "pause" | "refused"): void {
     this.#expect(how !== "refused" || this.mayInterrupt, "work-goes-on", job, "lost its result");
-    if (how !== "refused") job.minAttempt = how === "fail" ? attempt + 1 : Infinity;
+    if (how === "complete" || how === "fail")
+      job.minAttempt = how === "fail" ? attempt + 1 : Infinity;
+  }
+
+  /** The queue has confirmed that this job has paused the Demand. */
+  paused(job: Job, untilMs: number): void {
+    if (job.number >= this.#firstJob) this.costs.paused(this.#world.nowMs, untilMs - 2 * maxSkewMs);
   }
 
   /** The worker's pod has ended while it ran this job, so its lease runs out. */
@@ -224,32 +232,8 @@ export class Promises {
     return this.#grantCounts.get(id) ?? 0;
   }
 
-  /** A worker has received a grant. A stalled connection bunches them, so their sending counts. */
-  granted(sentAtMs: number): void {
-    this.#grantsMs.push(sentAtMs);
-  }
-
-  /** Such a job returns its token. */
-  returnedUnstarted(atMs: number): void {
-    this.#returnsMs.push(atMs);
-  }
-
   checkRate(): void {
-    const { burst, perSecond } = this.#options.rateLimit?.demand ?? {
-      burst: Infinity,
-      perSecond: 1,
-    };
-    let tokens = burst;
-    let lastMs = 0;
-    for (const atMs of this.#grantsMs.toSorted((one, other) => one - other)) {
-      tokens = Math.min(burst, tokens + ((atMs - lastMs) * perSecond) / 1_000) - 1;
-      lastMs = atMs;
-      if (tokens < -1e-6 && (this.#returnsMs[0] ?? Infinity) <= atMs) {
-        this.#returnsMs.shift();
-        tokens += 1;
-      }
-      if (tokens < -1e-6) throw new Violation("rate", `too many grants at ${atMs.toFixed(0)} ms`);
-    }
+    this.costs.checkRate(this.#options.rateLimit?.demand);
   }
 
   /** Whether this program waits for the response to an add, or for an outcome. */

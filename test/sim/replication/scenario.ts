@@ -80,6 +80,7 @@ function run(
   });
   const options = extremes?.options ?? usualOptions;
   const promises = new Promises(world, options);
+  promises.costs.hasCosts = seed % 11 === 6 && !extremes;
   const hasStandbys = seed % 3 === 0 || seed % 24 === 5 || Pods === SavedDemand;
   const recordMs = hasStandbys && seed % 9 !== 0 ? 15 : 0;
   // The responses to a pod's adds wait behind the records that it is sent. After a switchover, the
@@ -130,7 +131,8 @@ function run(
     // A run is replaced if it waits until the next time, as under a limit or behind a burst.
     const isLimited = hasShortJobs || (options.rateLimit ?? options.maxRunning) !== undefined;
     const isSteady = weather === "rollouts" && Pods === SimDemand;
-    if (isSteady && !isLimited && !extremes) promises.schedules.checkEveryTime(busyUntilMs);
+    if (isSteady && !isLimited && !extremes && !promises.costs.hasCosts)
+      promises.schedules.checkEveryTime(busyUntilMs);
     const missing = findMissing();
     if (missing !== undefined) throw missing;
     if (!demand.isSettled) throw new Violation("stuck", "the story of the pods has not ended");

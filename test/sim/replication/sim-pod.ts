@@ -169,6 +169,7 @@ export class SimPod extends CheckedPod {
       ...(idempotencyKey !== undefined && { idempotencyKey }),
       ...(job.number % 2 === 1 && { kind: "odd" }),
       ...(orderingKey !== undefined && { orderingKey }),
+      ...this.#dependencies.promises.costs.optionsOf(job.number),
     };
     this.#lastNumber += 1;
     this.#calls.set(this.#lastNumber, this.#dependencies.promises.addBegan(job, this));

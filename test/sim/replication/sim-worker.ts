@@ -17,7 +17,12 @@ import { Ticker } from "./ticker.ts";
 import { isRun } from "../schedule-load.ts";
 
 const usualOptions = poolOptions({ concurrency: 3 });
+/** It outlasts a failover. */
+const pauseMs = 15_000;
 const error = { code: "SIM", message: "it failed", retryable: true, details: "" };
+
+const nameOf = (lease?: Lease): string => `${lease?.sequence}.${lease?.delivery}`;
+const numberOf = (request: Uint8Array): number => ((request[0] ?? 0) << 8) + (request[1] ?? 0);
 
 export class SimWorker extends SimSidecar {
   override readonly pool: Ticker<CapabilityInput, CapabilityEffect>;
@@ -31,6 +36,8 @@ export class SimWorker extends SimSidecar {
   /** The leases that it has started or given back. */
   readonly #seen = new Set<string>();
   readonly #running = new Set<string>();
+  readonly #costs = new Map<string, number>();
+  #term = 0;
   #lastCall = 0;
   #isDraining = false;
 
@@ -69,13 +76,19 @@ export class SimWorker extends SimSidecar {
   learn(term: Term): void {
     const { primary } = term;
     this.primaryId = primary.nodeId;
+    this.#term = term.number;
     const candidate = { ...primary, demand: demandName, desired: 10, max: 10, connected: 0, term };
     this.pool.handle({ type: "candidates", candidates: [candidate] });
   }
 
   protected override onReceivedFromQueue({ kind }: ToWorker, sentAtMs: number): void {
-    const grants = kind.case === "deliver" ? kind.value.jobs.length : 0;
-    for (let count = 0; count < grants; count++) this.#dependencies.promises.granted(sentAtMs);
+    const { costs } = this.#dependencies.promises;
+    for (const job of kind.case === "deliver" ? kind.value.jobs : []) {
+      const isPlain = job.kind === undefined || job.kind === "odd";
+      const { cost = 1 } = isPlain && !isRun(job) ? costs.optionsOf(numberOf(job.request)) : {};
+      this.#costs.set(nameOf(job.lease), cost);
+      costs.granted(job.id, { sentAtMs, cost, term: this.#term });
+    }
   }
 
   #perform(effect: CapabilityEffect): void {
@@ -92,11 +105,13 @@ export class SimWorker extends SimSidecar {
   }
 
   #countReturn({ kind }: ToDemand): void {
-    const nameOf = (lease?: Lease): string => `${lease?.sequence}.${lease?.delivery}`;
     if (kind.case === "started") for (const it of kind.value.leases) this.#seen.add(nameOf(it));
     if (kind.case !== "release" || this.#seen.has(nameOf(kind.value.lease))) return;
     this.#seen.add(nameOf(kind.value.lease));
-    this.#dependencies.promises.returnedUnstarted(this.world.nowMs);
+    this.#dependencies.promises.costs.returnedUnstarted(
+      this.world.nowMs,
+      this.#costs.get(nameOf(kind.value.lease)) ?? 1,
+    );
   }
 
   #pull(): void {
@@ -121,7 +136,7 @@ export class SimWorker extends SimSidecar {
       return;
     }
     const { lease, request } = pulled;
-    const number = ((request[0] ?? 0) << 8) + (request[1] ?? 0);
+    const number = numberOf(request);
     const isScheduled = isRun(pulled);
     if (!isScheduled && request.length !== this.#dependencies.requestBytes) {
       throw new Violation("request", `${this.id} got a request of ${String(request.length)} bytes`);
@@ -146,13 +161,19 @@ export class SimWorker extends SimSidecar {
     world.after(random.integer(minMs, maxMs), () => {
       if (!this.#running.delete(lease)) return;
       const kind = !isScheduled && random.chance(0.1) ? "fail" : "complete";
-      promises.runEnded(lease, kind);
+      const { hasCosts } = promises.costs;
+      const pauseDemandMs = hasCosts && kind === "fail" && number % 4 === 0 ? pauseMs : undefined;
+      const how = pauseDemandMs ? "pause" : kind;
+      promises.runEnded(lease, how);
+      const cost = hasCosts && number % 9 === 0 ? 3.5 : undefined;
       const action =
         kind === "fail"
-          ? ({ kind, error } as const)
-          : ({ kind, result: request.slice(0, 2) } as const);
+          ? ({ kind, error, cost, pauseDemandMs } as const)
+          : ({ kind, cost, result: request.slice(0, 2) } as const);
+      const untilMs = world.nowMs + pauseMs;
       this.act(lease, action, (reply) => {
-        promises.settled(job, pulled, reply.kind === "settled" ? kind : "refused");
+        promises.settled(job, pulled, reply.kind === "settled" ? how : "refused");
+        if (reply.kind === "settled" && pauseDemandMs) promises.paused(job, untilMs);
       });
     });
   }

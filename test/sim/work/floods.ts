@@ -20,7 +20,7 @@ interface FloodKind extends Partial<Pick<Flood, "count" | "behaviour" | "sizeByt
 
 const floodKinds: Readonly<Record<string, FloodKind>> = {
   slow: { behaviour: "slow", count: 15 },
-  urgent: { optionsOf: () => ({ priority: 9 }) },
+  urgent: { optionsOf: (index) => ({ priority: index % 4 === 3 ? 9 : 10, cost: index % 3 }) },
   hanging: { behaviour: "endless", count: 8 },
   many: { count: 250 },
   large: { sizeBytes: 1_500 },
@@ -29,6 +29,8 @@ const floodKinds: Readonly<Record<string, FloodKind>> = {
   unique: { optionsOf: (index) => ({ uniqueKey: `flood${String(index % 30)}` }) },
   due: { optionsOf: () => ({ delayMs: 2_000 }) },
 };
+
+const isUrgent = ({ priority }: { readonly priority: number }): boolean => priority === 10;
 
 /** One to three floods. Each has the tenant that is named after its kind. */
 export function drawFloods(random: SeededRandom): Flood[] {
@@ -41,14 +43,16 @@ export function drawFloods(random: SeededRandom): Flood[] {
 }
 
 /**
- * A free slot goes to the tenant with the fewest running jobs. Grants come last in a turn, so a
- * tenant that still waits after it has waited during all of them.
+ * A free slot goes to the tenant with the fewest running jobs, among the urgent jobs or among the
+ * others. While an urgent job waits and none runs, no two others start in a row. Grants come last in
+ * a turn, so a job that still waits after it has waited during all of them.
  */
 export class FewestRunning implements Watcher {
   readonly name = "fewest-running";
   /** The turns in which a tenant got a job while another one waited. */
   contested = 0;
   readonly #ledger: LeaseLedger;
+  readonly #passes = new WeakMap<ObservedDemand, number>();
 
   constructor(ledger: LeaseLedger) {
     this.#ledger = ledger;
@@ -63,7 +67,8 @@ export class FewestRunning implements Watcher {
     const running = (tenant = ""): number =>
       live.filter((it) => (it.tenant ?? "") === tenant).length;
     const sequences = new Set(delivered.map(({ lease }) => Number(lease.sequence)));
-    const served = new Set(live.filter((it) => sequences.has(it.sequence)).map((it) => it.tenant));
+    const granted = live.filter((it) => sequences.has(it.sequence));
+    const served = new Set(granted.map((it) => it.tenant));
     // A failing worker gets no retry, so it may pass a tenant that has only those.
     const waiting = list("ready").filter(({ failed }) => failed === 0);
     if (waiting.some(({ tenant }) => !served.has(tenant))) this.contested += 1;
@@ -71,9 +76,17 @@ export class FewestRunning implements Watcher {
       demand.queue
         .explain(sequence, nowMs)
         ?.reasons.every((it) => !it.code.endsWith("KEY_BLOCKED"));
+    const isPassing =
+      !live.some(isUrgent) && waiting.some((it) => isUrgent(it) && isFree(it.sequence));
+    const passes = isPassing ? (this.#passes.get(demand) ?? 0) + granted.length : 0;
+    this.#passes.set(demand, passes);
+    if (passes > 1)
+      throw new Violation("urgent-first", `${demand.id} has passed an urgent job twice`);
     for (const tenant of served) {
       const before = running(tenant) - 1;
-      const passed = waiting.find((it) => running(it.tenant) < before && isFree(it.sequence));
+      const own = granted.filter((it) => it.tenant === tenant);
+      const rivals = waiting.filter((it) => own.every((job) => isUrgent(job) === isUrgent(it)));
+      const passed = rivals.find((it) => running(it.tenant) < before && isFree(it.sequence));
       if (passed === undefined) continue;
       throw new Violation(
         this.name,

@@ -100,6 +100,7 @@ export class ProducerApp {
       ...(random.chance(0.1) && { delayMs: random.integer(0, 3_000) }),
       ...(random.chance(0.1) && { deadlineMs: random.integer(50, 8_000) }),
       ...(this.#hasTenants && random.chance(0.8) && { tenant: random.pick(["a", "b", "c"]) }),
+      ...(this.#hasTenants && { cost: request.length % 3 }),
       ...(random.chance(0.15) && orderingKeyOf(random.integer(0, 3))),
       ...(random.chance(0.1) && idempotencyKeyOf(random.integer(0, 40))),
     };

@@ -164,7 +164,11 @@ export class WorkerApp {
     const quickMs = this.#random.integer(1, this.#habits.maxQuickMs ?? 40);
     switch (behaviour) {
       case "quick":
-        this.#after(quickMs, job, { kind: "complete", result });
+        this.#after(quickMs, job, {
+          kind: "complete",
+          result,
+          cost: job.tenant ? quickMs : undefined,
+        });
         return;
       case "slow":
         this.#beat(job);

@@ -87,7 +87,9 @@ function Limits({ heldBackBy }: TenantRow) {
 /** The numbers are not rounded, because people compare them with their own configuration. */
 function Settings({ weight, maxRunning, rateLimit }: TenantRow["settings"]) {
   const inherited = <span class="muted">As in the Demand</span>;
-  const rate = rateLimit && `${rateLimit.perSecond}/s, with a burst of ${rateLimit.burst ?? 1}`;
+  const rate =
+    rateLimit &&
+    `${rateLimit.perSecond} tokens/s, with a burst of ${rateLimit.burst ?? 1}. A job takes its cost, by default 1.`;
   return (
     <Facts
       of={[

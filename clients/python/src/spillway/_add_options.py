@@ -1,15 +1,19 @@
 """The options of an add, and the message that carries them."""
 
 from collections.abc import Mapping
+from contextlib import AbstractContextManager
 from datetime import datetime
 from typing import Literal, TypedDict
 
 from spillway._contract import Contract
-from spillway._errors import SpillwayError, check_option, check_text, check_whole, to_ms
+from spillway._errors import SpillwayError, check_cost, check_option, check_text, check_whole, to_ms
 from spillway._stream import MAX_COMMAND_BYTES
+from spillway._tracing import Span, span
 from spillway.app.v1 import work_pb2 as pb
 
 NO_RESULT = "A schedule never runs, so it has no result. Do not wait for one: its runs have them."
+
+URGENT_PRIORITY = 10
 
 _TEXT_OPTIONS = ("tenant", "kind", "cron", "time_zone", "traceparent")
 _NOT_IN_SCHEDULE = ("delay_seconds", "run_at", "deadline_seconds", "idempotency_key")
@@ -44,7 +48,12 @@ class AddOptions(TypedDict, total=False):
     time_zone: str | None
     """The IANA time zone of `cron`, such as `Europe/Berlin`. Default: UTC."""
     priority: int | None
-    """From 0 to 9, and 9 is the most urgent. Default: 4."""
+    """From 0 to 10, and a higher one goes first. 10 is urgent: it passes the jobs of other tenants
+    too, and the children of its batches inherit it. Default: 4."""
+    cost: float | None
+    """The tokens that each attempt takes from the Demand's rate and from its tenant's, up to
+    1,000,000,000. With 0, neither the Demand's rate nor `pause_demand_seconds` holds the job.
+    Default: 1."""
     delay_seconds: float | None
     """The job does not start before this time has passed. At most 366 days."""
     run_at: datetime | None
@@ -72,7 +81,9 @@ def check_add_options(options: Mapping[str, object]) -> None:
             if value is None:
                 continue
             if name == "priority":
-                check_whole(name, value, 0, 9)
+                check_whole(name, value, 0, URGENT_PRIORITY)
+            elif name == "cost":
+                check_cost(value)
             elif name == "max_attempts":
                 check_whole(name, value, 1, 100)
             elif name.endswith("_key") or name in _TEXT_OPTIONS:
@@ -90,6 +101,11 @@ def pop_traceparent(options: AddOptions) -> str | None:
     if (traceparent := options.pop("traceparent", None)) is not None:
         check_add_options({"traceparent": traceparent})
     return traceparent
+
+
+def send_span(demand: str, options: AddOptions) -> AbstractContextManager[Span]:
+    """Returns the span of an add, and takes its parent out of the options."""
+    return span("send", demand, pop_traceparent(options), options.get("kind"))
 
 
 def encode_request[Request](contract: Contract[Request], request: Request) -> bytes:
@@ -123,6 +139,7 @@ def encode_add[Request](
             kind=options.get("kind"),
             max_attempts=options.get("max_attempts"),
             priority=options.get("priority"),
+            cost=options.get("cost"),
             delay_ms=None if delay is None else to_ms("delay_seconds", delay, 366),
             run_at_epoch_ms=_epoch_ms(options.get("run_at")),
             deadline_ms=None if deadline is None else to_ms("deadline_seconds", deadline, 373),

@@ -16,7 +16,7 @@ from spillway._add_options import (
     AddOptions,
     check_add_options,
     encode_add,
-    pop_traceparent,
+    send_span,
 )
 from spillway._admin import Admin, JobFilter, OnProgress
 from spillway._awaitables import await_future
@@ -41,7 +41,7 @@ from spillway._producer import Call, Entry, Producer, closed_error
 from spillway._sql import STATEMENT, parameters_of, raising_refusals
 from spillway._stream import MAX_COMMAND_BYTES, check_connection, socket_path
 from spillway._tenants import AsyncTenant, Tenant, TenantPage, list_tenants
-from spillway._tracing import Span, span
+from spillway._tracing import Span
 from spillway.app.v1 import work_pb2 as pb
 
 
@@ -287,7 +287,7 @@ class _Demand[Request = Any, Result = Any]:
     @contextmanager
     def _adding(self, request: Request, options: AddOptions) -> Iterator[tuple[Producer, Entry]]:
         """Sends an add. The block waits for its response."""
-        with span("send", self.name, pop_traceparent(options)) as traced:
+        with send_span(self.name, options) as traced:
             entry = self._entry(request, options, traced.traceparent)
             producer = self._producer()
             with self._sending(producer, lambda: [entry]):
@@ -302,7 +302,7 @@ class _Demand[Request = Any, Result = Any]:
         self, connection: Connection, request: Request, options: AddOptions
     ) -> Iterator[tuple[list[Any], Span]]:
         """The block runs the statement with these parameters, unless the span has a job id."""
-        with span("send", self.name, pop_traceparent(options)) as traced, raising_refusals():
+        with send_span(self.name, options) as traced, raising_refusals():
             entry = self._entry(request, options, traced.traceparent)
             parameters = parameters_of(connection, self.name, request, cast(pb.Add, entry.add))
             if _Demand._stand_in is not None:
@@ -349,7 +349,7 @@ class _Demand[Request = Any, Result = Any]:
                 message = f"`each` has returned no valid options: {cause!r}."
                 raise SpillwayError("ITERATION_FAILED", message) from cause
 
-        with span("send", self.name, pop_traceparent(options)) as traced:
+        with send_span(self.name, options) as traced:
             producer = self._producer()
             adds = ManyAdds(producer, entry_of, lambda it: handle_class(self, producer, it.id, it))
             with self._sending(producer, adds.unanswered):

@@ -148,6 +148,9 @@ class RetryableError(_CodedError):
         pause_tenant_seconds: Pauses the job's tenant for this long, with this error as the reason,
             unless it has a longer pause. The attempt is not counted. Use it for a 429 of another
             API. Jobs without a tenant share one. Beyond 366 days it raises `ValueError`.
+        pause_demand_seconds: Pauses all jobs of the Demand whose cost is above 0, unless they have
+            a longer pause. The attempt is not counted, and the job keeps its place. Use it for a
+            429 of an API that all tenants share. Beyond 7 days it raises `ValueError`.
     """
 
     def __init__(
@@ -158,6 +161,7 @@ class RetryableError(_CodedError):
         details: Any = None,
         delay_seconds: float | None = None,
         pause_tenant_seconds: float | None = None,
+        pause_demand_seconds: float | None = None,
     ) -> None:
         super().__init__(code, message)
         self.details = details
@@ -167,6 +171,18 @@ class RetryableError(_CodedError):
             if pause_tenant_seconds is None
             else to_ms("pause_tenant_seconds", pause_tenant_seconds, MAX_WAIT_DAYS)
         )
+        self.pause_demand_ms = (
+            None
+            if pause_demand_seconds is None
+            else to_ms("pause_demand_seconds", pause_demand_seconds, 7)
+        )
+
+
+def pause_ms_of(error: BaseException) -> int:
+    """Returns the longest pause that an exception asks for, or 0."""
+    if not isinstance(error, RetryableError):
+        return 0
+    return max(error.pause_tenant_ms or 0, error.pause_demand_ms or 0)
 
 
 class StepError(_CodedError):
@@ -221,6 +237,12 @@ def check_option(name: str, value: object, is_valid: bool, wanted: str) -> None:
     """Refuses a wrong option by its name."""
     if not is_valid:
         raise ValueError(f"{name} is {reprlib.repr(value)}. It must be {wanted}")
+
+
+def check_cost(cost: object) -> None:
+    """Raises `ValueError` unless a rate can count it. Source: sidecar/work/core/limits.ts."""
+    is_valid = isinstance(cost, int | float) and not isinstance(cost, bool) and 0 <= cost <= 1e9
+    check_option("cost", cost, is_valid, "a number from 0 to 1000000000")
 
 
 def check_whole(name: str, value: object, least: int, most: int) -> None:
@@ -286,7 +308,7 @@ def deciding_error(error: BaseException) -> BaseException:
         return leaves[0]
     retryable = [it for it in leaves if isinstance(it, RetryableError)]
     if len(retryable) == len(leaves):
-        return max(retryable, key=lambda it: (it.pause_tenant_ms or 0, it.delay_ms or 0))
+        return max(retryable, key=lambda it: (pause_ms_of(it), it.delay_ms or 0))
     return error
 
 

@@ -28,6 +28,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from spillway._add_options import (
+    URGENT_PRIORITY,
     AddOptions,
     check_add_options,
     encode_add,
@@ -161,7 +162,7 @@ class Parent:
         page, requests = pb.BatchPage(number=before.pages), None
         if callable(self.source):
             requests = yield from self._read_source(self.source, before, page)
-        with span("send", self.demand.name, self._traceparent) as traced:
+        with span("send", self.demand.name, self._traceparent, self.options.get("kind")) as traced:
             if requests is None:
                 options = self._fill_from_list(page, before.cursor, traced.traceparent)
             else:
@@ -261,6 +262,8 @@ class Parent:
         own = self.options if self.each is None else self.options | self.each(request)
         if own.get("tenant") is None and self.steps.job.tenant:
             own = own | {"tenant": self.steps.job.tenant}
+        if own.get("priority") is None and self.steps.job.is_urgent:
+            own = own | {"priority": URGENT_PRIORITY}
         try:
             add = encode_add(
                 self.demand._contract, request, own, own.get("traceparent") or traceparent

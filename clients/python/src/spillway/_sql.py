@@ -22,7 +22,7 @@ STATEMENT = """select spillway.add(
   %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text, %s::pg_catalog.text,
   kind => %s::pg_catalog.text, max_attempts => %s::int,
   cron => %s::pg_catalog.text, time_zone => %s::pg_catalog.text,
-  unique_key => %s::pg_catalog.text, if_exists => %s::pg_catalog.text,
+  unique_key => %s::pg_catalog.text, if_exists => %s::pg_catalog.text, cost => %s::float,
   delay => %s::float operator(pg_catalog.*) interval '1 ms') as id"""
 
 _FIELDS = (
@@ -39,6 +39,7 @@ _FIELDS = (
     "time_zone",
     "unique_key",
     "if_exists",
+    "cost",
     "delay_ms",
 )
 

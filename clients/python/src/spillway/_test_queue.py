@@ -94,10 +94,13 @@ class AddedJob:
             return self._scope(options.unique_key)
         return (self._tenant(), options.ordering_key) if options.ordering_key else None
 
+    def _cost(self) -> float:
+        return self._add.options.cost if "cost" in self.options else 1
+
     def _replace(self, new: AddedJob) -> None:
         """Takes the request of an add. Source: sidecar/work/jobs/unique-keys.ts."""
-        for name in ("priority", "idempotency_key"):
-            if name in self.options and (name != "priority" or name not in new.options):
+        for name in ("priority", "cost", "idempotency_key"):
+            if name in self.options and (name == "idempotency_key" or name not in new.options):
                 value = cast(dict[str, Any], new.options)[name] = self.options.get(name)
                 setattr(new._add.options, name, value)
         if self.attempts > 0:
@@ -199,6 +202,8 @@ class Queues:
         self.now_epoch_ms = time.time_ns() // 1_000_000
         self.jobs: list[AddedJob] = []
         self.paused: set[str] = set()
+        # When the pause that a worker has asked for ends, by the name of its Demand.
+        self.worker_pauses: dict[str, int] = {}
         self.tenant_pauses: dict[_TenantKey, pb.TenantPause] = {}
         self._tenant_settings: dict[_TenantKey, pb.TenantSettings] = {}
         self._batches: dict[tuple[str, str], pb.Batch] = {}
@@ -250,16 +255,21 @@ class Queues:
 
     def may_start(self, job: AddedJob) -> bool:
         is_ready = job.state == "ready" and not job._is_discarded
-        return is_ready and not self.held_back_by(job._tenant()) and self.ahead_of(job) is None
+        causes = self.held_back_by(job._tenant(), job._cost())
+        return is_ready and not causes and self.ahead_of(job) is None
 
     def start(self, job: AddedJob) -> None:
-        """Takes a token of its tenant's rate, and supersedes the dead job of its unique key."""
-        if self._rate_of(tenant := job._tenant()).per_second:
-            self._buckets[tenant] = self._tokens_of(tenant) - 1, self.now_epoch_ms
+        """Charges its tenant's rate, and supersedes the dead job of its unique key."""
+        self.charge(job, job._cost())
         if job._add.options.unique_key:
             if (before := self._last_started.get(job._line(), job)) is not job:
                 before._is_superseded = True
             self._last_started[job._line()] = job
+
+    def charge(self, job: AddedJob, tokens: float) -> None:
+        """Takes tokens of its tenant's rate, or with a negative number gives them back."""
+        if self._rate_of(tenant := job._tenant()).per_second:
+            self._buckets[tenant] = self._tokens_of(tenant) - tokens, self.now_epoch_ms
 
     def supersede(self) -> None:
         """Ends each job that has failed, and holds up a ready one of its unique key."""
@@ -356,7 +366,7 @@ class Queues:
 
     def next_wake_epoch_ms(self) -> float:
         """Returns when time next changes a job or a tenant, or infinity."""
-        times = [*map(end_of, self.tenant_pauses.values())]
+        times = [*map(end_of, self.tenant_pauses.values()), *self.worker_pauses.values()]
         times += [it for it in map(self.token_epoch_ms, self._buckets) if it > self.now_epoch_ms]
         for job in self.open_jobs():
             times.append(job._expiry_epoch_ms)
@@ -368,6 +378,7 @@ class Queues:
         """Ends the delays, deadlines and pauses that are over, and adds the runs of schedules."""
         self.now_epoch_ms = now_epoch_ms = max(self.now_epoch_ms, int(epoch_ms))
         self._recent = list(self.open_jobs())
+        self.worker_pauses = {k: v for k, v in self.worker_pauses.items() if v > now_epoch_ms}
         for tenant, pause in list(self.tenant_pauses.items()):
             if end_of(pause) <= now_epoch_ms:
                 del self.tenant_pauses[tenant]
@@ -382,24 +393,34 @@ class Queues:
                 job.state = "ready"
         self.supersede()
 
-    def held_back_by(self, tenant: _TenantKey) -> list[str]:
+    def held_back_by(self, tenant: _TenantKey, cost: float = 1) -> list[str]:
         """No limit of running jobs applies, because they run one at a time."""
         causes = {
             "tenant.pause": tenant in self.tenant_pauses,
             "tenant.rateLimit": self.token_epoch_ms(tenant) > self.now_epoch_ms,
-            "demand.pause": tenant[0] in self.paused,
+            "demand.pause": tenant[0] in self.paused
+            or (cost > 0 and tenant[0] in self.worker_pauses),
         }
         return [name for name, applies in causes.items() if applies]
 
     def pause_by_worker(self, job: AddedJob, fail: pb.Fail) -> None:
-        """Lets the job wait, and pauses its tenant, unless that has a pause that lasts as long."""
-        now_epoch_ms, pause_ms = (
-            self.now_epoch_ms,
+        """Lets the job wait, and pauses its tenant or its Demand. It shortens no pause."""
+        now_epoch_ms, name = self.now_epoch_ms, job._demand.name
+        pause_ms, demand_ms = (
             fail.long_pause_tenant_ms or fail.pause_tenant_ms,
+            fail.pause_demand_ms,
         )
         job._pauses += 1
-        # A delay that the pause covers is left out, so that `resume` starts the job.
-        job._wait(now_epoch_ms, fail.delay_ms if fail.delay_ms > pause_ms else 0, is_retry=True)
+        # Source: `failSettlement` in sidecar/work/queue/demand-protocol.ts.
+        wanted_ms = max(fail.delay_ms, 0 if job._cost() else demand_ms)
+        held_ms = max(pause_ms, demand_ms if job._cost() else 0)
+        job._wait(now_epoch_ms, wanted_ms if wanted_ms > held_ms else 0, is_retry=True)
+        if demand_ms > 0:
+            self.worker_pauses[name] = max(
+                self.worker_pauses.get(name, 0), now_epoch_ms + demand_ms
+            )
+        if pause_ms == 0:
+            return
         before = self.tenant_pauses.get(job._tenant())
         if before is None or end_of(before) < now_epoch_ms + pause_ms:
             message = fail.error.message.partition("; caused by ")[0]
@@ -421,6 +442,8 @@ class Queues:
             case "set_paused":
                 has_changed = (name in self.paused) != sent.set_paused
                 (self.paused.add if sent.set_paused else self.paused.discard)(name)
+                if not sent.set_paused and self.worker_pauses.pop(name, None):
+                    has_changed = True
                 return pb.Called(has_changed=has_changed)
             case "read_tenants":
                 return pb.Called(tenants=self._read_tenants(name, sent.read_tenants))

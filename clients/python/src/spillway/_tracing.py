@@ -26,7 +26,7 @@ class Span:
 
 
 @contextmanager
-def span(operation: str, name: str, traceparent: str | None) -> Iterator[Span]:
+def span(operation: str, name: str, traceparent: str | None, kind: object) -> Iterator[Span]:
     """Runs a block in a span `send NAME` or `process NAME`.
 
     Its parent is `traceparent`, or else the current span.
@@ -46,6 +46,8 @@ def span(operation: str, name: str, traceparent: str | None) -> Iterator[Span]:
             "messaging.operation.type": operation,
         },
     ) as current:
+        if isinstance(kind, str):
+            current.set_attribute("spillway.job.kind", kind)
         carrier: dict[str, str] = {}
         _propagator.inject(carrier)
         facts.traceparent = carrier.get("traceparent", traceparent)

@@ -8,8 +8,10 @@ import { longPoll } from "../../../http/server/connection-queue.ts";
 import { parseDurationField } from "../../../http/bodies/duration-field.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import type { Result, Refusal } from "../../../refusals/refusal.ts";
+import { urgentPriority } from "../../core/add-options.ts";
 import { maxAttemptsLimit } from "../../queue/job-validation.ts";
 import type { AddOptions } from "../../service/work-service.ts";
+import { costSchema } from "./job-schemas.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
 const duration = { type: "string", maxLength: 64 } as const;
@@ -91,8 +93,15 @@ const traceparent = {
 const priority = {
   type: "integer",
   minimum: 0,
-  maximum: 9,
-  description: "0 to 9. 9 is the most urgent. Default: 4.",
+  maximum: urgentPriority,
+  description:
+    "A higher one goes first. 10 is urgent: it passes the jobs of other tenants too. Default: 4.",
+} as const;
+const cost = {
+  ...costSchema,
+  description:
+    "The tokens that each attempt takes from the rates. With 0, the Demand's rate does not hold " +
+    "the job. Default: 1.",
 } as const;
 
 /** A schema would count the bytes of a header, so its length is checked when it is decoded. */
@@ -108,6 +117,7 @@ export const addHeadersSchema = {
   properties: {
     "idempotency-key": keyHeader(idempotency),
     "spillway-priority": priority,
+    "spillway-cost": cost,
     "spillway-delay": delay,
     "spillway-deadline": deadline,
     "spillway-ordering-key": keyHeader(ordering),
@@ -134,6 +144,7 @@ export const addOptionsSchema = {
   properties: {
     idempotencyKey: idempotency,
     priority,
+    cost,
     delay,
     runAt,
     deadline,
@@ -153,6 +164,7 @@ export const addOptionsSchema = {
 export interface AddOptionsInput {
   readonly idempotencyKey?: string | undefined;
   readonly priority?: number | undefined;
+  readonly cost?: number | undefined;
   readonly delay?: string | undefined;
   /** It has no header. */
   readonly runAt?: string | undefined;
@@ -172,6 +184,7 @@ export interface AddOptionsInput {
 export interface AddHeaders {
   readonly "idempotency-key"?: string;
   readonly "spillway-priority"?: number;
+  readonly "spillway-cost"?: number;
   readonly "spillway-delay"?: string;
   readonly "spillway-deadline"?: string;
   readonly "spillway-ordering-key"?: string;
@@ -194,6 +207,7 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
   const input: AddOptionsInput = {
     idempotencyKey: decodeKeyHeader(headers["idempotency-key"]),
     priority: headers["spillway-priority"],
+    cost: headers["spillway-cost"],
     delay: headers["spillway-delay"],
     deadline: headers["spillway-deadline"],
     orderingKey: decodeKeyHeader(headers["spillway-ordering-key"]),
@@ -212,6 +226,7 @@ export function addOptionsOfHeaders(headers: AddHeaders): Result<AddOptions> {
 const headerNames: Readonly<Record<Exclude<keyof AddOptionsInput, "runAt">, string>> = {
   idempotencyKey: "Idempotency-Key",
   priority: "Spillway-Priority",
+  cost: "Spillway-Cost",
   delay: "Spillway-Delay",
   deadline: "Spillway-Deadline",
   orderingKey: "Spillway-Ordering-Key",
@@ -267,6 +282,7 @@ function resolveAddOptions(input: AddOptionsInput, pathOf: FieldPathOf): Result<
     $typeName: "spillway.app.v1.AddOptions",
     idempotencyKey: input.idempotencyKey,
     priority: input.priority,
+    cost: input.cost,
     delayMs: delayMs.value,
     runAtEpochMs: input.runAt === undefined ? undefined : Date.parse(input.runAt),
     deadlineMs: deadlineMs.value,

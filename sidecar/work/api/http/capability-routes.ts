@@ -204,7 +204,7 @@ const pullSchema = {
               deadline: { ...text, description: "Time until the deadline." },
               pauses: {
                 ...number,
-                description: "How often it was failed with `pauseTenant`, if ever.",
+                description: "How often it was failed with a pause, if ever.",
               },
               createdAt: { ...text, description: "When it was added. It never changes." },
               scheduledAt: { ...text, description: "The time of its schedule, or its `runAt`." },

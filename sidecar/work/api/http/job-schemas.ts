@@ -1,4 +1,5 @@
 /** The JSON schemas of jobs that several routes share. */
+import { maxCost } from "../../core/limits.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { jobStates } from "../../core/job.ts";
 import { reasonCodes } from "../../service/reason-code.ts";
@@ -138,7 +139,7 @@ export const jobSchema = {
       required: ["acquired", "failed"],
       properties: { acquired: count, failed: count },
     },
-    priority: { type: "integer", minimum: 0, maximum: 9 },
+    priority: { type: "integer", minimum: 0, maximum: 10 },
     createdAt: { type: "string", format: "date-time" },
     worker: { type: "string" },
     progress: progressSchema,
@@ -199,3 +200,5 @@ export const explanationSchema = {
     },
   },
 } as const;
+
+export const costSchema = { type: "number", minimum: 0, maximum: maxCost } as const;

@@ -2,7 +2,7 @@
  * The routes that settle one lease or many, and those of checkpoints. `settlements.ts` explains
  * what the settlements share.
  */
-import type { FastifyInstance, FastifyReply } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import {
   emptyResponse,
   responseObject,
@@ -20,8 +20,10 @@ import type { SettlementResult } from "../../service/work-service.ts";
 import {
   bodyWithSettle,
   leaseSchema,
+  realCostSchema,
   settledListSchema,
   settledSchema,
+  type SettledLease,
   type SettleEntry,
   type SettlementBody,
   settlementSchemas,
@@ -32,6 +34,17 @@ import type { WorkContext } from "./work-context.ts";
 const tag = { tags: ["Work, worker side"] } as const;
 
 const leaseParams = closedObject({ lease: leaseSchema }, ["lease"]);
+
+const costHeaders = { type: "object", properties: { "spillway-cost": realCostSchema } } as const;
+
+interface LeaseRoute {
+  Params: { lease: string };
+  Headers: { "spillway-cost"?: number };
+}
+
+function settledLeaseOf({ params, headers }: FastifyRequest<LeaseRoute>): SettledLease {
+  return { lease: params.lease, cost: headers["spillway-cost"] };
+}
 
 const responses = {
   200: jsonResponse("It worked. If you repeat a call, it takes effect once.", settledSchema),
@@ -50,7 +63,7 @@ function sendSettled(reply: FastifyReply, settled: Result<SettlementResult>): Fa
 
 /** Completes a delivery. Register it among the routes whose bodies are payloads. */
 export function completeRoute(app: FastifyInstance, settler: Settler): void {
-  app.route<{ Params: { lease: string } }>({
+  app.route<LeaseRoute>({
     method: "POST",
     url: "/v1/leases/:lease/complete",
     bodyLimit: apiLimits.jsonBodyBytes,
@@ -59,11 +72,12 @@ export function completeRoute(app: FastifyInstance, settler: Settler): void {
       operationId: "complete",
       summary: "Completes a job. The body is the response message.",
       params: leaseParams,
+      headers: costHeaders,
       body: { content: payloadContent },
       response: responses,
     },
     handler: async (request, reply) => {
-      const { lease } = request.params;
+      const lease = settledLeaseOf(request);
       const settled = await settler.complete(lease, (codec) => payloadFromBody(codec, request));
       return sendSettled(reply, settled);
     },
@@ -83,7 +97,7 @@ const summaries = [
 /** The settlements whose bodies are not payloads. */
 export function leaseRoutes(app: FastifyInstance, settler: Settler): void {
   for (const [name, summary] of summaries) {
-    app.route<{ Params: { lease: string }; Body: SettlementBody }>({
+    app.route<LeaseRoute & { Body: SettlementBody }>({
       method: "POST",
       url: `/v1/leases/:lease/${name}`,
       schema: {
@@ -91,11 +105,12 @@ export function leaseRoutes(app: FastifyInstance, settler: Settler): void {
         operationId: name,
         summary,
         params: leaseParams,
+        ...(name !== "heartbeat" && { headers: costHeaders }),
         body: settlementSchemas[name],
         response: responses,
       },
-      handler: async ({ params, body }, reply) =>
-        sendSettled(reply, await settler.settle(params.lease, name, body)),
+      handler: async (request, reply) =>
+        sendSettled(reply, await settler.settle(settledLeaseOf(request), name, request.body)),
     });
   }
 }

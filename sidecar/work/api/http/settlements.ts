@@ -3,7 +3,8 @@
  *
  * A worker sends one to `/v1/leases/LEASE/NAME`, or many in the list `settle` of a bulk call or a
  * pull. An entry of that list is `{ "lease": LEASE, NAME: BODY }`, with the body that the single
- * route takes. All three ways come through `Settler`, so they share their validation and errors.
+ * route takes. Its `cost` is that route's header `Spillway-Cost`.
+ * All three ways come through `Settler`, so they share their validation and errors.
  *
  * Entries are independent. One that is refused, even by its schema, gets an error at its position
  * in the response, and the others take effect. So a message that is too long for `fail` does not
@@ -23,10 +24,12 @@ import { afterOtherRequests } from "../../../http/server/request-batching.ts";
 import { closedObject } from "../../../http/bodies/schemas.ts";
 import type {
   ApplicationErrorInfo,
+  FinalSettlement,
   Settlement,
   SettlementResult,
 } from "../../service/work-service.ts";
-import { applicationErrorSchema, jobStateSchema } from "./job-schemas.ts";
+import { validateDemandPause } from "../../worker/long-waits.ts";
+import { applicationErrorSchema, costSchema, jobStateSchema } from "./job-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
 import { parseSleep, parseWaitField, unknownKind } from "./releases.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
@@ -55,6 +58,13 @@ export const settlementSchemas = {
         "No job with this job's tenant starts for this long, such as 30s, and a " +
         "retryable attempt is not counted. Use it for a 429 of another API. Jobs without a " +
         "tenant share one. At most 366 days.",
+    },
+    pauseDemand: {
+      type: "string",
+      maxLength: 64,
+      description:
+        "No job of the Demand whose cost is above 0 starts for this long, and a retryable " +
+        "attempt is not counted. Use it for a 429 of an API that all tenants share. At most 7 days.",
     },
     error: applicationErrorSchema,
   }),
@@ -92,6 +102,7 @@ export interface SettlementBody {
   readonly retryable?: boolean;
   readonly delay?: string;
   readonly pauseTenant?: string;
+  readonly pauseDemand?: string;
   readonly error?: {
     readonly code?: string;
     readonly message?: string;
@@ -104,8 +115,19 @@ export interface SettlementBody {
   readonly progress?: string;
 }
 
+/** The lease that is settled, and what its attempt has really cost. */
+export interface SettledLease {
+  readonly lease: string;
+  readonly cost?: number | undefined;
+}
+
+export const realCostSchema = {
+  ...costSchema,
+  description: "What the attempt has really cost. It replaces the job's cost in the rates.",
+} as const;
+
 /** An entry of `settle`. `complete` is the bytes of its JSON, as `parseSettleBody` leaves it. */
-export type SettleEntry = { readonly lease: string; readonly complete?: Uint8Array } & {
+export type SettleEntry = SettledLease & { readonly complete?: Uint8Array } & {
   readonly [Name in SettlementName]?: SettlementBody;
 };
 
@@ -115,7 +137,12 @@ export type SettleResponse = SettlementResult | { readonly problem: ProblemBody 
 const entryNames = ["complete", "fail", "reject", "release", "heartbeat"] as const;
 
 const entrySchema = closedObject(
-  { lease: leaseSchema, complete: { description: "The response message." }, ...settlementSchemas },
+  {
+    lease: leaseSchema,
+    cost: realCostSchema,
+    complete: { description: "The response message." },
+    ...settlementSchemas,
+  },
   ["lease"],
 );
 
@@ -179,7 +206,7 @@ export class Settler {
 
   /** @param encode checks the result against the contract. If it refuses, the lease is kept. */
   complete(
-    lease: string,
+    { lease, cost }: SettledLease,
     encode: (codec: PayloadCodec) => Result<Uint8Array>,
   ): Promise<Result<SettlementResult>> {
     const { work } = this.#node;
@@ -189,20 +216,26 @@ export class Settler {
     const contract = contractOf(work, "capability", capability);
     if (!contract.ok) return Promise.resolve(contract);
     const result = encode(contract.value.response);
-    if (result.ok) return this.#send(lease, { kind: "complete", result: result.value });
+    if (result.ok) return this.#send(lease, { kind: "complete", result: result.value, cost });
     work.reportRefusedResult(lease, redactedDetail(result.refusal));
     return Promise.resolve(result);
   }
 
   /** @param at the prefix of field paths in refusals, for example `settle[2].fail.`. */
   settle(
-    lease: string,
+    { lease, cost }: SettledLease,
     name: SettlementName,
     body: SettlementBody,
     at = "",
   ): Promise<Result<SettlementResult>> {
+    if (name === "heartbeat") {
+      if (cost === undefined) return this.#send(lease, { kind: name, progress: body.progress });
+      const detail =
+        "A heartbeat takes no cost. Send it with the settlement that ends the attempt.";
+      return Promise.resolve({ ok: false, refusal: { code: "INVALID_ARGUMENT", detail } });
+    }
     const parsed = parseSettlement(name, body, at);
-    return parsed.ok ? this.#send(lease, parsed.value) : Promise.resolve(parsed);
+    return parsed.ok ? this.#send(lease, { ...parsed.value, cost }) : Promise.resolve(parsed);
   }
 
   /**
@@ -233,10 +266,10 @@ export class Settler {
       const refusal = { code: "INVALID_ARGUMENT", detail, fieldPath: at } as const;
       return Promise.resolve({ ok: false, refusal });
     }
-    const { lease, complete = new Uint8Array() } = entry;
+    const { complete = new Uint8Array() } = entry;
     return name === "complete"
-      ? this.complete(lease, (codec) => payloadFromJson(codec, complete, `${at}.complete`))
-      : this.settle(lease, name, entry[name] ?? {}, `${at}.${name}.`);
+      ? this.complete(entry, (codec) => payloadFromJson(codec, complete, `${at}.complete`))
+      : this.settle(entry, name, entry[name] ?? {}, `${at}.${name}.`);
   }
 
   async #send(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
@@ -248,13 +281,12 @@ export class Settler {
 }
 
 function parseSettlement(
-  kind: SettlementName,
+  kind: Exclude<SettlementName, "heartbeat">,
   body: SettlementBody,
   at: string,
-): Result<Settlement> {
-  const { retryable = true, progress } = body;
+): Result<FinalSettlement> {
+  const { retryable = true } = body;
   if (kind === "release") return parseRelease(body, at);
-  if (kind === "heartbeat") return { ok: true, value: { kind, progress } };
   const error = errorOf(body, kind === "fail" && retryable, at);
   if (!error.ok) return error;
   if (kind === "reject") return { ok: true, value: { kind, error: error.value } };
@@ -262,11 +294,17 @@ function parseSettlement(
   if (!delayMs.ok) return delayMs;
   const pauseTenantMs = parseWaitField(body.pauseTenant, `${at}pauseTenant`);
   if (!pauseTenantMs.ok) return pauseTenantMs;
-  const durations = { delayMs: delayMs.value, pauseTenantMs: pauseTenantMs.value };
+  const pauseDemandMs = parseWaitField(body.pauseDemand, `${at}pauseDemand`, validateDemandPause);
+  if (!pauseDemandMs.ok) return pauseDemandMs;
+  const durations = {
+    delayMs: delayMs.value,
+    pauseTenantMs: pauseTenantMs.value,
+    pauseDemandMs: pauseDemandMs.value,
+  };
   return { ok: true, value: { kind, error: error.value, ...durations } };
 }
 
-function parseRelease(body: SettlementBody, at: string): Result<Settlement> {
+function parseRelease(body: SettlementBody, at: string): Result<FinalSettlement> {
   const { sleep, reason = "the application released it" } = body;
   if (sleep === undefined) {
     return { ok: true, value: body.unknownKind ? unknownKind : { kind: "release", reason } };

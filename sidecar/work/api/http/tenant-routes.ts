@@ -68,7 +68,7 @@ const statusSchema = {
     heldBackBy: {
       type: "array",
       description: "What would keep its next job from starting now.",
-      items: { ...text, enum: [...limitNames, "queue.maxBytes", "demand.pause"] },
+      items: { ...text, enum: [...limitNames, "queue.maxBytes"] },
     },
   },
 } as const;

@@ -45,6 +45,10 @@ export type PushResponse =
       readonly retryAfter: string | undefined;
       /** `Spillway-Pause-Tenant` as it was sent. */
       readonly pauseTenant?: string | undefined;
+      /** `Spillway-Pause-Demand` as it was sent. */
+      readonly pauseDemand?: string | undefined;
+      /** `Spillway-Cost` as it was sent. */
+      readonly cost?: string | undefined;
       /** `Spillway-Sleep` as it was sent. */
       readonly sleep?: string | undefined;
       /** It has `Spillway-Unknown-Kind: true`. */
@@ -148,9 +152,19 @@ async function readResponse(
     if (body === undefined) return { kind: "tooLarge", status };
     const { "content-type": contentType = "", "retry-after": retryAfter } = response.headers;
     const pauseTenant = response.headers["spillway-pause-tenant"]?.toString();
+    const pauseDemand = response.headers["spillway-pause-demand"]?.toString();
+    const cost = response.headers["spillway-cost"]?.toString();
     const sleep = response.headers["spillway-sleep"]?.toString();
     const isUnknownKind = response.headers["spillway-unknown-kind"] === "true" || undefined;
-    const headers = { contentType, retryAfter, pauseTenant, sleep, isUnknownKind };
+    const headers = {
+      contentType,
+      retryAfter,
+      pauseTenant,
+      pauseDemand,
+      cost,
+      sleep,
+      isUnknownKind,
+    };
     return { kind: "answered", status, ...headers, body };
   } catch (error) {
     return { kind: "lost", reason: errorMessage(error) };

@@ -3,7 +3,9 @@
  * - The header `Spillway-Sleep` or `Spillway-Unknown-Kind` gives the job back, with any status.
  * - 2xx completes the job.
  * - 408, 425, 429, 5xx and a lost connection fail the attempt, which is retried. With the header
- *   `Spillway-Pause-Tenant`, it also pauses the job's tenant.
+ *   `Spillway-Pause-Tenant`, it also pauses the job's tenant, and with `Spillway-Pause-Demand` all
+ *   jobs whose cost is above 0.
+ * - The header `Spillway-Cost` corrects the job's cost, with any status.
  * - Every other status rejects the job.
  * - A refused connection releases it. So does a missing route: see push-delivery.ts.
  */
@@ -13,8 +15,10 @@ import { jsonExcess } from "../../../../runtime/pure/value-count.ts";
 import { formatExactJson, parseExactJson } from "../../../contract/exact-json.ts";
 import { jsonMediaType, mediaTypeOf } from "../../../http/bodies/media-type.ts";
 import { payloadFromBytes, redactedDetail } from "../../../http/bodies/payload.ts";
-import type { ApplicationErrorInfo, Settlement } from "../../service/work-service.ts";
-import { validateWait } from "../../worker/long-waits.ts";
+import type { ApplicationErrorInfo, FinalSettlement } from "../../service/work-service.ts";
+import { validateCost } from "../../core/field-validation.ts";
+import { maxCost } from "../../core/limits.ts";
+import { validateDemandPause, validateWait } from "../../worker/long-waits.ts";
 import { parseSleep, unknownKind } from "../http/releases.ts";
 import type { PushResponse } from "./push-exchange.ts";
 
@@ -42,7 +46,7 @@ export function settlementOfResponse(
   response: FinishedResponse,
   codec: PayloadCodec,
   nowEpochMs: number,
-): Settlement {
+): FinalSettlement {
   switch (response.kind) {
     case "refused":
       return { kind: "release", reason: `the application's port refused: ${response.reason}` };
@@ -55,7 +59,7 @@ export function settlementOfResponse(
       return { kind: "reject", error: errorOf("PAYLOAD_TOO_LARGE", message, false) };
     }
     case "answered":
-      return settlementOfStatus(response, codec, nowEpochMs);
+      return withCost(settlementOfStatus(response, codec, nowEpochMs), response.cost);
     default: {
       const never: never = response;
       return never;
@@ -73,11 +77,20 @@ export function isMissingRoute(response: PushResponse): response is HttpResponse
   return (response.sleep ?? response.isUnknownKind) === undefined;
 }
 
+function withCost(settlement: FinalSettlement, header: string | undefined): FinalSettlement {
+  if (header === undefined) return settlement;
+  const cost = header === "" ? Number.NaN : Number(header);
+  if (validateCost("cost", cost) === undefined) return { ...settlement, cost };
+  const sent = JSON.stringify(header.slice(0, 64));
+  const message = `Spillway-Cost is ${sent}. It must be a number from 0 to ${maxCost}.`;
+  return { kind: "reject", error: errorOf("INVALID_ARGUMENT", message, false) };
+}
+
 function settlementOfStatus(
   response: HttpResponse,
   codec: PayloadCodec,
   nowEpochMs: number,
-): Settlement {
+): FinalSettlement {
   const { status, sleep, isUnknownKind } = response;
   if (isUnknownKind) return unknownKind;
   if (sleep !== undefined) {
@@ -94,13 +107,23 @@ function settlementOfStatus(
   const error = errorOfBody(response, true);
   const failure = { kind: "fail", error, ...(delayMs !== undefined && { delayMs }) } as const;
   const pauseTenantMs = parseDurationMs(response.pauseTenant?.slice(0, 64) ?? "");
-  const tooLong = validateWait("Spillway-Pause-Tenant", pauseTenantMs);
+  const pauseDemandMs = parseDurationMs(response.pauseDemand?.slice(0, 64) ?? "");
+  const tooLong =
+    validateWait("Spillway-Pause-Tenant", pauseTenantMs) ??
+    validateDemandPause("Spillway-Pause-Demand", pauseDemandMs);
   if (tooLong) return { ...failure, error: errorOf(tooLong.code, tooLong.detail, true) };
-  return pauseTenantMs > 0 ? { ...failure, pauseTenantMs } : failure;
+  return {
+    ...failure,
+    ...(pauseTenantMs > 0 && { pauseTenantMs }),
+    ...(pauseDemandMs > 0 && { pauseDemandMs }),
+  };
 }
 
 /** An empty body is the empty message, if that is valid, or `null` in a JSON contract. */
-function settlementOfResult({ contentType, body }: HttpResponse, codec: PayloadCodec): Settlement {
+function settlementOfResult(
+  { contentType, body }: HttpResponse,
+  codec: PayloadCodec,
+): FinalSettlement {
   if (body.length === 0 && codec.encoding === "json") {
     return { kind: "complete", result: new TextEncoder().encode("null") };
   }

@@ -8,11 +8,11 @@
  * **A percentage** in `maxRunning.perTenant` refers to the slots of the admitted workers. It rounds
  * down, and is at least 1. When workers leave, a tenant may be above it until its jobs end.
  *
- * **Rates.** In t seconds at most `burst` + t × `perSecond` grants leave the pod. Three rules
- * uphold the promise:
+ * **Rates.** In t seconds the grants that leave the pod cost at most `burst` + t × `perSecond`,
+ * besides the debt of the last one. demand-rate.ts limits that debt. Three rules uphold the promise:
  * - Buckets (rate-bucket.ts) are not records. A queue begins with empty ones, since its predecessor
  *   may just have used a whole burst. The same holds after a change of the Demand's rate.
- * - A grant that waits for the backup reserves its token, and uses it only when it is sent.
+ * - A grant that waits for the backup reserves its tokens, and uses them only when it is sent.
  *   Otherwise the bucket would refill during a stall, and all those grants would leave at once.
  * - A tenant that was forgotten does not return with a fuller bucket (tenants.ts).
  *
@@ -23,17 +23,25 @@
 import type { Rate } from "../../../../runtime/pure/token-bucket.ts";
 import type { DemandReport } from "../../../reports/demand-report.ts";
 import type { DemandOptions } from "../demand-options.ts";
-import type { Fairness, Tenant, TenantPause, TenantSettings, Usage } from "../../core/fairness.ts";
-import type { Job } from "../../core/job.ts";
+import type {
+  Fairness,
+  Lane,
+  Tenant,
+  TenantPause,
+  TenantSettings,
+  Usage,
+} from "../../core/fairness.ts";
+import { type Job, laneOf } from "../../core/job.ts";
+import { DemandRate } from "./demand-rate.ts";
 import {
   convertedFullAtMs,
   fillTimeMs,
-  intervalMs,
   sameRate,
+  startsOf,
+  take,
   tokenAtMs,
-  useToken,
 } from "./rate-bucket.ts";
-import type { RecordOf, RestoredRecord } from "../state-records.ts";
+import type { RecordOf, RestoredRecord, StateRecords } from "../state-records.ts";
 import { pauseOfRecord, settingsOf } from "./tenant-records.ts";
 import type { Tenants } from "./tenants.ts";
 
@@ -52,7 +60,16 @@ export type ReachedLimit =
   /** `remainingMs` is Infinity while a whole burst of grants waits for the backup. */
   | { readonly code: "RATE_LIMITED"; readonly scope: Scope; readonly remainingMs: number }
   /** `remainingMs` is Infinity if the pause has no end. */
-  | { readonly code: "TENANT_PAUSED"; readonly reason: string; readonly remainingMs: number };
+  | { readonly code: "TENANT_PAUSED"; readonly reason: string; readonly remainingMs: number }
+  /** A worker has paused all jobs whose cost is above 0. */
+  | { readonly code: "PAUSED_BY_WORKER"; readonly reason: string; readonly remainingMs: number };
+
+/** A grant whose tokens are reserved. */
+interface Unsent {
+  readonly number: number;
+  readonly tenant: Tenant<Job>;
+  readonly cost: number;
+}
 
 /** The ready jobs of a queue that has loaded only some of them. */
 export interface ReadyCounts {
@@ -70,17 +87,19 @@ export const limitNames = [
   "tenant.maxRunning",
   "tenant.rateLimit",
   "tenant.pause",
+  "demand.pause",
 ] as const;
 
 /** Each change costs O(log n) in the number of tenants. */
 export class Limiter {
   /** Whether grants leave the pod only at `grantsSent`. */
   holdsGrants = false;
+  readonly demandRate: DemandRate;
   readonly #tenants: Tenants;
   readonly #fairness: Fairness<Job>;
-  readonly #demand: Usage = { running: 0, unsent: 0, fullAtMs: -Infinity };
-  /** The grants that have reserved tokens, in order. */
-  readonly #unsent: { readonly number: number; readonly tenant: Tenant<Job> }[] = [];
+  readonly #demand: Usage;
+  /** In the order of the grants. */
+  readonly #unsent: Unsent[] = [];
   #maxRunning: NonNullable<DemandOptions["maxRunning"]> = {};
   #rateLimit: NonNullable<DemandOptions["rateLimit"]> = {};
   /** The slots of the admitted workers. */
@@ -92,16 +111,19 @@ export class Limiter {
   /** When tokens were freed outside of a tick. */
   #freedAtMs = Infinity;
 
-  constructor(tenants: Tenants, fairness: Fairness<Job>) {
+  constructor(tenants: Tenants, fairness: Fairness<Job>, records: StateRecords) {
     this.#tenants = tenants;
     this.#fairness = fairness;
+    this.demandRate = new DemandRate(records);
+    this.#demand = this.demandRate.usage;
+    fairness.rate = this.demandRate;
   }
 
   /** Whether the limits of the whole queue allow a grant now. */
   get allowsGrant(): boolean {
     const { running } = this.#demand;
     if (running >= (this.#maxRunning.demand ?? Infinity)) return false;
-    return tokenAtMs(this.#demand, this.#rateLimit.demand) <= this.#nowMs;
+    return !this.demandRate.isClosed || this.#fairness.hasCostlessJob;
   }
 
   /** Whether a tenant that is not known would have a token now. */
@@ -115,21 +137,21 @@ export class Limiter {
     const before = this.#rateLimit;
     this.#maxRunning = maxRunning;
     this.#rateLimit = rateLimit;
-    if (!sameRate(before.demand, rateLimit.demand)) this.#emptyDemandBucket();
+    this.demandRate.configure(rateLimit.demand);
     if (!sameRate(before.perTenant, rateLimit.perTenant)) this.#emptyTenantBuckets();
-    this.#applyMaxPerTenant();
+    this.#applyMaxRunning();
   }
 
   /** Follows the slots of the admitted workers. Scans all tenants if that changes their limit. */
   setSlots(slots: number): void {
     if (slots === this.#slots) return;
     this.#slots = slots;
-    this.#applyMaxPerTenant();
+    this.#applyMaxRunning();
   }
 
   dropTokens(nowMs: number): void {
     this.#nowMs = nowMs;
-    this.#emptyDemandBucket();
+    this.demandRate.empty(nowMs);
     if (this.#rateLimit.perTenant !== undefined) this.#emptyTenantBuckets();
     for (const tenant of this.#tenants.records.tenants()) {
       const rate = tenant.settings?.rateLimit;
@@ -144,12 +166,14 @@ export class Limiter {
     if (this.#nowMs === -Infinity) this.dropTokens(nowMs);
     this.#nowMs = nowMs;
     this.#freedAtMs = Infinity;
+    this.demandRate.advance(nowMs);
     for (let due = this.#tenants.due(nowMs); due; due = this.#tenants.due(nowMs)) this.#review(due);
   }
 
   nextDeadlineMs(): number {
-    const tokenMs = tokenAtMs(this.#demand, this.#rateLimit.demand);
+    const { tokenAtMs: tokenMs, pause } = this.demandRate;
     return Math.min(
+      pause?.untilMs ?? Infinity,
       tokenMs > this.#nowMs && this.#fairness.grantable > 0 ? tokenMs : Infinity,
       this.#tenants.nextDeadlineMs,
       this.#freedAtMs,
@@ -187,46 +211,56 @@ export class Limiter {
     if (tenant.openJobs === 0 && tenant !== this.#tenants.unnamed) this.#review(tenant);
   }
 
-  leaseBegan(tenant: Tenant<Job>): void {
+  leaseBegan(lane: Lane<Job>): void {
     this.#demand.running += 1;
-    this.#fairness.leaseBegan(tenant);
-    if (this.#maxRunningOf(tenant) !== undefined) this.#review(tenant);
+    this.#fairness.leaseBegan(lane);
+    if (this.#maxRunningOf(lane.tenant) !== undefined) this.#review(lane.tenant);
   }
 
   /** See `Fairness.leaseEnded`. */
-  leaseEnded(tenant: Tenant<Job>, ranMs: number | undefined): void {
+  leaseEnded(lane: Lane<Job>, ranMs: number | undefined): void {
     this.#demand.running -= 1;
-    this.#fairness.leaseEnded(tenant, ranMs);
-    if (this.#maxRunningOf(tenant) !== undefined) this.#review(tenant);
+    this.#fairness.leaseEnded(lane, ranMs);
+    if (this.#maxRunningOf(lane.tenant) !== undefined) this.#review(lane.tenant);
   }
 
   /** Reserves the tokens for the grant with this number. */
-  granted(tenant: Tenant<Job>, number: number): void {
-    if (this.#rateLimit.demand === undefined && this.#rateOf(tenant) === undefined) return;
-    this.#demand.unsent += 1;
-    tenant.unsent += 1;
-    if (this.holdsGrants) this.#unsent.push({ number, tenant });
-    else this.#useTokens(tenant, this.#nowMs);
+  granted(job: Job, number: number): void {
+    const { cost } = job;
+    const lane = laneOf(job);
+    const { tenant } = lane;
+    this.#fairness.charge(lane, this.demandRate.chargeOf(cost));
+    if (cost === 0 || (this.#rateLimit.demand ?? this.#rateOf(tenant)) === undefined) return;
+    if (this.holdsGrants) {
+      this.#unsent.push({ number, tenant, cost });
+      this.#reserve(tenant, Math.ceil(cost));
+    } else this.#useTokens(tenant, cost, this.#nowMs);
     this.#review(tenant);
   }
 
   /** The grants up to this number have left the pod. */
   grantsSent(through: number, nowMs: number): void {
     const firstUnsent = this.#unsent.findIndex(({ number }) => number > through);
-    for (const { tenant } of this.#unsent.splice(0, firstUnsent < 0 ? Infinity : firstUnsent)) {
-      this.#useTokens(tenant, nowMs);
+    const sent = this.#unsent.splice(0, firstUnsent < 0 ? Infinity : firstUnsent);
+    for (const { tenant, cost } of sent) {
+      this.#reserve(tenant, -Math.ceil(cost));
+      this.#useTokens(tenant, cost, nowMs);
       this.#review(tenant);
       this.#freedAtMs = nowMs;
     }
   }
 
-  /** Gives back the tokens of a grant whose attempt has done no work. */
-  returnTokens(tenant: Tenant<Job>): void {
-    const { demand } = this.#rateLimit;
-    if (demand !== undefined) this.#demand.fullAtMs -= intervalMs(demand);
+  /** Replaces the charge of an open job's last grant by what that attempt has really cost. */
+  correct(job: Job, cost: number): void {
+    const { demandRate } = this;
+    const lane = laneOf(job);
+    const { tenant } = lane;
+    const more = demandRate.chargeOf(cost) - demandRate.chargeOf(job.cost);
+    this.#fairness.correct(lane, more);
+    demandRate.take(more, this.#nowMs);
     const rate = this.#rateOf(tenant);
     if (rate === undefined) return;
-    tenant.fullAtMs -= intervalMs(rate);
+    take(tenant, rate, cost - job.cost, this.#nowMs);
     this.#review(tenant);
   }
 
@@ -260,7 +294,7 @@ export class Limiter {
   }
 
   /** The limits that stop a grant of this tenant. */
-  reached(tenant: Tenant<Job>, nowMs: number): ReachedLimit[] {
+  reached(tenant: Tenant<Job>, nowMs: number, isCostless = false): ReachedLimit[] {
     const { pause, settings } = tenant;
     const paused: ReachedLimit[] =
       pause !== undefined && pause.untilMs > nowMs
@@ -271,7 +305,7 @@ export class Limiter {
       ...paused,
       ...this.#reachedMax(scopeOf(settings?.maxRunning), tenant, this.#maxRunningOf(tenant)),
       ...reachedRate(scopeOf(settings?.rateLimit), tokenAtMs(tenant, this.#rateOf(tenant)) - nowMs),
-      ...this.#reachedByDemand(nowMs),
+      ...this.#reachedByDemand(nowMs, isCostless),
     ];
   }
 
@@ -279,46 +313,55 @@ export class Limiter {
   limited(nowMs: number, counts?: ReadyCounts): DemandReport["limited"] {
     const names = new Set(this.#reachedByDemand(nowMs).map(limitNameOf));
     const stopsAll = names.size > 0;
+    const passes = this.#fairness.hasCostlessJob && !names.has("maxRunning.demand");
+    let passing = 0;
     let jobs = stopsAll ? this.#fairness.grantable : 0;
     for (const tenant of this.#tenants.all()) {
+      if (passes && !tenant.isBlocked) passing += waitingOf(tenant).costless;
       if (!tenant.isBlocked) continue;
       const own = Math.max(tenant.queuedJobs, counts?.byTenant?.get(tenant.name) ?? 0);
       const reached = own === 0 ? [] : this.reached(tenant, nowMs);
       if (reached.length > 0) jobs += own;
       for (const limit of reached) names.add(limitNameOf(limit));
     }
-    if (stopsAll) jobs = Math.max(jobs, counts?.all ?? 0);
+    if (stopsAll) jobs = Math.max(jobs, counts?.all ?? 0) - passing;
     return jobs === 0 ? undefined : { jobs, by: limitNames.filter((name) => names.has(name)) };
   }
 
   /**
    * How many jobs unlimited workers would get now, so a percentage stops none. Scans the tenants if
-   * they may have limits.
+   * they may have limits, or their jobs costs.
    */
   runnableJobs(nowMs: number): number {
-    const most = roomOf(this.#demand, this.#maxRunning.demand, this.#rateLimit.demand, nowMs);
+    const { demandRate } = this;
+    const { grantable, hasCosts } = this.#fairness;
+    const slots = slotsOf(this.#demand, this.#maxRunning.demand);
     const haveLimits = (this.#maxRunning.perTenant ?? this.#rateLimit.perTenant) !== undefined;
-    if (!haveLimits && this.#tenants.records.size === 0) {
-      return Math.min(this.#fairness.grantable, most);
+    if (!hasCosts && !haveLimits && this.#tenants.records.size === 0) {
+      return Math.min(grantable, slots, demandRate.startsOf(1, nowMs));
     }
-    const runnable = (tenant: Tenant<Job>): number => {
-      if (tenant.queuedJobs === 0 || this.#freeAtMs(tenant) > this.#nowMs) return 0;
-      const room = roomOf(tenant, this.#maxRunningOf(tenant), this.#rateOf(tenant), nowMs);
-      return Math.min(tenant.queuedJobs, room);
-    };
-    let sum = runnable(this.#tenants.unnamed);
-    for (const tenant of this.#tenants.named()) {
-      if (sum >= most) break;
-      sum += runnable(tenant);
+    const sum = { costless: 0, others: 0, cost: 0 };
+    for (const tenant of this.#tenants.all()) {
+      if (tenant.queuedJobs === 0 || this.#freeAtMs(tenant) > this.#nowMs) continue;
+      const { costless, meanCost } = waitingOf(tenant);
+      const room = slotsOf(tenant, this.#maxRunningOf(tenant));
+      const starts = startsOf(tenant, this.#rateOf(tenant), meanCost, nowMs);
+      const others = Math.max(0, Math.min(tenant.queuedJobs, room, costless + starts) - costless);
+      sum.costless += Math.min(costless, room);
+      sum.others += others;
+      sum.cost += others * meanCost;
     }
-    return Math.min(sum, most);
+    const starts = demandRate.startsOf(sum.cost / sum.others || 1, nowMs);
+    return Math.min(slots, sum.costless + Math.min(sum.others, starts));
   }
 
-  #reachedByDemand(nowMs: number): ReachedLimit[] {
-    return [
-      ...this.#reachedMax("demand", this.#demand, this.#maxRunning.demand),
-      ...reachedRate("demand", tokenAtMs(this.#demand, this.#rateLimit.demand) - nowMs),
-    ];
+  #reachedByDemand(nowMs: number, isCostless = false): ReachedLimit[] {
+    const reached = this.#reachedMax("demand", this.#demand, this.#maxRunning.demand);
+    if (isCostless) return reached;
+    const { reason = "", untilMs = nowMs } = this.demandRate.pause ?? {};
+    const remainingMs = untilMs - nowMs;
+    if (remainingMs > 0) return [...reached, { code: "PAUSED_BY_WORKER", reason, remainingMs }];
+    return [...reached, ...reachedRate("demand", this.demandRate.tokenAtMs - nowMs)];
   }
 
   #reachedMax(scope: Scope, usage: Usage, given: number | string | undefined): ReachedLimit[] {
@@ -335,7 +378,8 @@ export class Limiter {
     return settings?.rateLimit ?? this.#rateLimit.perTenant;
   }
 
-  #applyMaxPerTenant(): void {
+  #applyMaxRunning(): void {
+    this.#fairness.slots = Math.min(this.#slots, this.#maxRunning.demand ?? Infinity);
     const limit = jobsOf(this.#maxRunning.perTenant, this.#slots);
     if (limit === this.#maxPerTenant) return;
     this.#maxPerTenant = limit;
@@ -357,13 +401,15 @@ export class Limiter {
     this.#tenants.schedule(tenant, this.#freeAtMs(tenant), nowMs);
   }
 
-  #useTokens(tenant: Tenant<Job>, nowMs: number): void {
-    useToken(this.#demand, this.#rateLimit.demand, nowMs);
-    useToken(tenant, this.#rateOf(tenant), nowMs);
+  /** @param tokens is whole, so that the sums return to exactly 0. */
+  #reserve(tenant: Tenant<Job>, tokens: number): void {
+    this.#demand.unsent += tokens;
+    tenant.unsent += tokens;
   }
 
-  #emptyDemandBucket(): void {
-    this.#demand.fullAtMs = this.#nowMs + fillTimeMs(this.#rateLimit.demand);
+  #useTokens(tenant: Tenant<Job>, cost: number, nowMs: number): void {
+    this.demandRate.take(cost, nowMs);
+    take(tenant, this.#rateOf(tenant), cost, nowMs);
   }
 
   /** It leaves out the tenants that have a rate of their own. */
@@ -379,17 +425,20 @@ function reachedRate(scope: Scope, remainingMs: number): ReachedLimit[] {
   return remainingMs > 0 ? [{ code: "RATE_LIMITED", scope, remainingMs }] : [];
 }
 
-/** How many more grants a limit and a rate allow now. A percentage allows any number. */
-function roomOf(
-  usage: Usage,
-  limit: number | string | undefined,
-  rate: Rate | undefined,
-  nowMs: number,
-): number {
-  const slots = typeof limit === "number" ? limit - usage.running : Infinity;
-  if (rate === undefined) return Math.max(0, slots);
-  const refilled = 1 + Math.floor((nowMs - tokenAtMs(usage, rate)) / intervalMs(rate));
-  return Math.max(0, Math.min(slots, refilled, rate.burst - usage.unsent));
+/** How many more grants a limit allows. A percentage allows any number. */
+function slotsOf({ running }: Usage, limit: number | string | undefined): number {
+  return typeof limit === "number" ? Math.max(0, limit - running) : Infinity;
+}
+
+/** The costless jobs in a tenant's lanes, and an estimate for the others from the first of each. */
+function waitingOf({ lanes, queuedJobs }: Tenant<Job>): { costless: number; meanCost: number } {
+  let costless = 0;
+  let cost = 0;
+  for (const lane of lanes) {
+    if (lane.level.isCostless) costless += lane.size;
+    else cost += lane.size * (lane.first()?.cost ?? 0);
+  }
+  return { costless, meanCost: cost / (queuedJobs - costless) || 1 };
 }
 
 /** A limit of `maxRunning` as a number of jobs. */
@@ -400,6 +449,7 @@ function jobsOf(limit: number | string | undefined, slots: number): number {
 
 export function limitNameOf(limit: ReachedLimit): (typeof limitNames)[number] {
   if (limit.code === "TENANT_PAUSED") return "tenant.pause";
+  if (limit.code === "PAUSED_BY_WORKER") return "demand.pause";
   const field = limit.code === "MAX_RUNNING" ? "maxRunning" : "rateLimit";
   return limit.scope === "tenant" ? `tenant.${field}` : `${field}.${limit.scope}`;
 }

@@ -1,7 +1,7 @@
 /**
  * The token bucket of a rate limit, as the time at which it will be full (the generic cell rate
  * algorithm). `TokenBucket` cannot be used, because it neither starts empty nor reserves tokens.
- * Without a rate, a bucket always has a token.
+ * Without a rate, a bucket always has a token. A grant needs only one, so a cost may leave a debt.
  */
 import type { Rate } from "../../../../runtime/pure/token-bucket.ts";
 import type { Usage } from "../../core/fairness.ts";
@@ -21,14 +21,22 @@ export function fillTimeMs(rate: Rate | undefined): number {
 /** When the bucket has a token that no unsent grant has reserved. */
 export function tokenAtMs({ fullAtMs, unsent }: Bucket, rate: Rate | undefined): number {
   if (rate === undefined) return -Infinity;
-  if (unsent >= rate.burst) return Infinity;
+  if (unsent > rate.burst - 1) return Infinity;
   return fullAtMs - (rate.burst - 1 - unsent) * intervalMs(rate);
 }
 
-/** Uses a token that a grant has reserved. */
-export function useToken(bucket: Bucket, rate: Rate | undefined, nowMs: number): void {
-  bucket.unsent -= 1;
-  if (rate !== undefined) bucket.fullAtMs = Math.max(bucket.fullAtMs, nowMs) + intervalMs(rate);
+/** Takes tokens, or with a negative number gives them back. */
+export function take(bucket: Bucket, rate: Rate | undefined, tokens: number, nowMs: number): void {
+  if (rate === undefined) return;
+  bucket.fullAtMs = Math.max(bucket.fullAtMs, nowMs) + tokens * intervalMs(rate);
+}
+
+/** How many jobs of this cost the bucket would let start now. */
+export function startsOf(bucket: Bucket, rate: Rate | undefined, cost: number, nowMs: number) {
+  if (rate === undefined) return Infinity;
+  const refilled = (nowMs - tokenAtMs(bucket, rate)) / intervalMs(rate);
+  const spare = Math.min(refilled, rate.burst - 1 - bucket.unsent);
+  return spare < 0 ? 0 : 1 + Math.floor(spare / cost);
 }
 
 /** When a bucket will be full after a change of its rate. It keeps the tokens that it has. */

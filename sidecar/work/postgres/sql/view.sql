@@ -15,5 +15,7 @@ create or replace view spillway.loaded as select
     case state when 'delayed' then state_at when 'unmerged' then ready_at end - recorded_at) as due_in_ms,
   spillway.in_ms(deadline_at - recorded_at) as deadline_in_ms,
   date_part('epoch', run_at) * 1000 as run_at_ms,
-  sequence, contract_tag, idempotency_key, kind, batch, options, request, record, recorded_at
+  sequence, contract_tag, idempotency_key, kind, batch, options, request, record, recorded_at,
+  coalesce(level, 10) as top_level, -- as in the index `by_top_lane`
+  case when priority < 9 then priority else coalesce(level, 10) end as level
 from spillway.jobs;

@@ -102,7 +102,7 @@ export function explainJob(state: DemandState, job: KnownJob, nowMs: number): Ex
   const limits = isOpen ? limitReasons(state, job, nowMs) : [];
   // These describe the job and do not stop it, so they come last.
   const isNote = ({ code }: Reason): boolean =>
-    code === "LOWER_PRIORITY" || code === "TAKING_TURNS";
+    code === "URGENT_FIRST" || code === "LOWER_PRIORITY" || code === "TAKING_TURNS";
   const stopping = limits.filter((reason) => !isNote(reason));
   return { state: job.state, reasons: [...stopping, ...reasons, ...limits.filter(isNote)] };
 }

@@ -23,7 +23,14 @@ from django.utils.json import normalize_json
 from spillway import Attempt, Interrupted, RejectError, RetryableError, Worker, current_attempt
 from spillway._causes import stack_of
 from spillway._contract import encode_json
-from spillway._errors import _MAX_DETAILS_BYTES, cut, deciding_error, encode_error, stands_for
+from spillway._errors import (
+    _MAX_DETAILS_BYTES,
+    cut,
+    deciding_error,
+    encode_error,
+    pause_ms_of,
+    stands_for,
+)
 from spillway._stream import log
 from spillway.django._backend import Backend
 from spillway.django._records import Call, Run, is_call, result_of, task_of
@@ -108,7 +115,7 @@ def _is_final(error: BaseException, attempt: Attempt) -> bool:
     if attempt._stream.is_inherited() or attempt.cancelled.is_set():
         return False
     if stands_for(error, RetryableError):
-        return attempt.is_last_attempt and not getattr(error, "pause_tenant_ms", None)
+        return attempt.is_last_attempt and not pause_ms_of(error)
     return not isinstance(error, Interrupted | KeyboardInterrupt)
 
 

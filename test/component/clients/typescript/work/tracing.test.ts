@@ -66,7 +66,9 @@ test("one trace leads from the caller through the add and the attempt into the f
     await nextTick();
     return inSpan("query", async () => job);
   });
-  const ticket = await inSpan("request", async () => demand.addWorkItem({ value: "a" }));
+  const ticket = await inSpan("request", async () =>
+    demand.addWorkItem({ value: "a" }, { kind: "page" }),
+  );
   await ticket.outcome;
 
   const chain = ["request", "send texts", "process texts", "query"].flatMap(spans);
@@ -85,6 +87,7 @@ test("one trace leads from the caller through the add and the attempt into the f
       "messaging.operation.name": operation,
       "messaging.operation.type": operation,
       "messaging.message.id": await ticket.id,
+      "spillway.job.kind": "page",
     });
   }
 });

@@ -95,6 +95,8 @@ test("a Set is refused with its path in an add, a transaction, a result and a st
 test("a worker's pause beyond 366 days is refused", () => {
   const pauseTenantMs = 367 * 86_400_000;
   expect(() => new RetryableError("BUSY", "", { pauseTenantMs })).toThrow(/366 days/);
+  const pauseDemandMs = 8 * 86_400_000;
+  expect(() => new RetryableError("BUSY", "", { pauseDemandMs })).toThrow(/7 days/);
 });
 
 test("a job cannot erase its own tenant, but another, or its tenant in another Demand", async () => {

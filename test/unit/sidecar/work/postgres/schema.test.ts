@@ -9,7 +9,7 @@ import { dropSql, schemaSql, schemaVersion } from "../../../../../sidecar/work/p
 const versions = [
   { migration: "6e266b2bc872aad9", routines: "003344a2d198181a" },
   { migration: "a2e546595badde76", routines: "c6122a552af839b1" },
-  { migration: "53af1578cde59105", routines: "2992815af1ecf581" },
+  { migration: "b8cb718cea7bd024", routines: "fb0e47dda8b79c71" },
 ];
 
 const folder = join(import.meta.dirname, "../../../../../sidecar/work/postgres/sql");

@@ -145,7 +145,7 @@ describe("an idempotency key", () => {
 
 describe("an invalid add", () => {
   test.each([
-    [{ priority: 10 }, "priority is 10"],
+    [{ priority: 11 }, "priority is 11"],
     [{ priority: 1.5 }, "priority is 1.5"],
     [{ delayMs: -1 }, "delay in ms is -1"],
     [{ delayMs: 367 * 86_400_000 }, "delay is 8808h. It may be 8784h at most"],

@@ -228,3 +228,27 @@ test("a worker's pause beyond 366 days is refused, and its lease stays", async (
   await verb(fixture, lease, "fail", { pauseTenant: "8784h" });
   expect(fixture.node.settled).toMatchObject([{ pauseTenantMs: 366 * 86_400_000 }]);
 });
+
+test("a wrong cost or pause of the Demand is refused with its limit, and the lease stays", async () => {
+  const fixture = await apiFixture();
+  const lease = await leased(fixture);
+  const url = `/v1/leases/${lease}/complete`;
+  for (const cost of ["-1", "1000000001", "many", "Infinity"]) {
+    const headers = { "spillway-cost": cost };
+    const refused = await fixture.app.inject({ method: "POST", url, headers, payload: {} });
+    expect(refused.json()).toMatchObject({ status: 400, fieldPath: "headers.Spillway-Cost" });
+  }
+  const tooLong = await verb(fixture, lease, "fail", { pauseDemand: "169h" });
+  expect(tooLong.json().detail).toMatch(/pauseDemand is 608400000 ms.*7 days/);
+  const settle = [
+    { lease, cost: 5, heartbeat: {} },
+    { lease, cost: 2.5, fail: { pauseDemand: "168h" } },
+  ];
+  const bulk = await fixture.app.inject({
+    method: "POST",
+    url: "/v1/leases/settle",
+    payload: { settle },
+  });
+  expect(bulk.json().settled[0].problem.detail).toContain("A heartbeat takes no cost");
+  expect(fixture.node.settled).toMatchObject([{ cost: 2.5, pauseDemandMs: 7 * 86_400_000 }]);
+});

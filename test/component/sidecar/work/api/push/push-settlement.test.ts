@@ -14,13 +14,15 @@ interface Answered {
   readonly contentType?: string;
   readonly retryAfter?: string;
   readonly pauseTenant?: string;
+  readonly pauseDemand?: string;
+  readonly cost?: string;
   readonly body?: string | Uint8Array;
 }
 
-function verbOf({ status, contentType = "", retryAfter, pauseTenant, body = "" }: Answered) {
+function verbOf({ status, contentType = "", retryAfter, body = "", ...headers }: Answered) {
   const bytes = typeof body === "string" ? new TextEncoder().encode(body) : body;
   return settlementOfResponse(
-    { kind: "answered", status, contentType, retryAfter, pauseTenant, body: bytes },
+    { kind: "answered", status, contentType, retryAfter, ...headers, body: bytes },
     codec,
     nowEpochMs,
   );
@@ -182,4 +184,17 @@ test("a pause beyond 366 days fails the attempt with its limit, and pauses nobod
     kind: "fail",
     error: expect.objectContaining({ code: "INVALID_ARGUMENT", retryable: true }),
   });
+});
+
+test("a response can correct the cost, and pause the Demand", () => {
+  expect(verbOf({ status: 200, cost: "2750.5" })).toMatchObject({ kind: "complete", cost: 2750.5 });
+  expect(verbOf({ status: 429, pauseDemand: "30s" })).toMatchObject({ pauseDemandMs: 30_000 });
+  const tooLong = verbOf({ status: 429, pauseDemand: "169h" });
+  expect(tooLong).toMatchObject({ error: { message: expect.stringContaining("7 days") } });
+  expect(tooLong).not.toHaveProperty("pauseDemandMs");
+});
+
+test.for(["-1", "", "many", "1e10"])("the cost %j is refused with its limit", (cost) => {
+  const message = `Spillway-Cost is "${cost}". It must be a number from 0 to 1000000000.`;
+  expect(verbOf({ status: 200, cost })).toMatchObject({ kind: "reject", error: { message } });
 });

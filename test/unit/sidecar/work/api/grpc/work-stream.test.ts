@@ -26,9 +26,9 @@ async function rig() {
   };
   send({ case: "open", value: { capability: "echo" } });
   const take = () => eventAfter(() => send({ case: "credit", value: 1 }));
-  const attempt = async (kind: Json): Promise<Json> => {
+  const attempt = async (kind: Json, cost?: number): Promise<Json> => {
     const job = await take();
-    send({ case: "settle", value: { delivery: job.delivery, kind } });
+    send({ case: "settle", value: { delivery: job.delivery, kind, cost } });
     await timers.elapse(100);
     return job;
   };
@@ -93,4 +93,15 @@ test.each([
   await attempt(settlement);
   const { outcome } = await pods.value(pod.work.job(id));
   expect(outcome).toMatchObject({ error: { code: "INVALID_ARGUMENT" } });
+});
+
+test.each([
+  ["cost is NaN", sleep, Number.NaN],
+  ["7 days", { case: "fail", value: { error, pauseDemandMs: 8 * 86_400_000 } }, 1],
+])("a settle with a wrong cost or pause is refused with: %s", async (text, settlement, cost) => {
+  const { pods, pod, attempt } = await rig();
+  const id = await pods.add(pod);
+  await attempt(settlement, cost);
+  const { outcome } = await pods.value(pod.work.job(id));
+  expect(outcome).toMatchObject({ error: { message: expect.stringContaining(text) } });
 });
