@@ -22,16 +22,19 @@ export function formatLocalTime(atMs: number, nowMs: number): string {
 }
 
 /**
- * Replaces the UTC times in a sidecar's sentence. Users' text follows a colon or a quotation mark,
- * so all that follows one stays as it is.
+ * Replaces the UTC times in a sidecar's sentence. Users' text follows a colon, or is quoted as in
+ * JSON, and stays as it is.
  * @param timeZone By default, the person's.
  */
 export function withLocalTimes(text: string, nowMs: number, timeZone?: string): string {
-  return text.replaceAll(/(?:: |["“]).*|\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/gs, (found) => {
-    const atMs = /^\d/.test(found) ? Date.parse(found) : NaN;
-    if (Number.isNaN(atMs)) return found;
-    return timeZone === undefined ? formatLocalTime(atMs, nowMs) : formatInZone(atMs, timeZone);
-  });
+  return text.replaceAll(
+    /: .*|"(?:\\.|[^"\\])*"|\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/gs,
+    (found) => {
+      const atMs = /^\d/.test(found) ? Date.parse(found) : NaN;
+      if (Number.isNaN(atMs)) return found;
+      return timeZone === undefined ? formatLocalTime(atMs, nowMs) : formatInZone(atMs, timeZone);
+    },
+  );
 }
 
 /** The time of day in the person's time zone. */

@@ -16,3 +16,9 @@ test.each([": until 2027-01-04T09:00:00Z", ' "2027-01-04T09:00:00Z"'])(
     expect(text.endsWith(own)).toBe(true);
   },
 );
+
+test("a date behind a quoted name is replaced", () => {
+  const step = JSON.stringify('pay: "2027-01-04T09:00:00Z');
+  const text = withLocalTimes(`at ${step} until 2027-01-11T08:00:00Z`, 0, "Europe/Berlin");
+  expect(text.replace(step, "STEP")).toMatch(/^at STEP until Mon,? 11 Jan 2027, 09:00/);
+});
