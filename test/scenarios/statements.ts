@@ -371,10 +371,10 @@ rule(
     const retry = `record = 'ab', sequence = 2 ^ 41, contract_tag = -7, recorded_at = ${ago("1 s")}`;
     await bare.add("priority => 9, tenant => 'acme'", retry);
     const lanes = [
-      { priority: 9, key: "acme", fromUs: 0 },
+      { priority: 10, key: "acme", fromUs: 0 },
       { priority: 4, key: "", fromUs: 0 },
     ];
-    const named = `$1, '{9, 4}', '{acme, ""}', '{0, 0}', '{9, 9}', '{${known}}'`;
+    const named = `$1, '{10, 4}', '{acme, ""}', '{0, 0}', '{9, 9}', '{${known}}'`;
     const load = async (maxRowBytes: number) => {
       const text = `select ${columnNames}, spillway.load_packed(${named}, $2) as packed
       from spillway.load(${named}, 99)`;

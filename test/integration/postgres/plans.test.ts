@@ -50,6 +50,12 @@ const backlog = `insert into spillway.jobs
     (row_id, demand, state, priority, secret, tenant, ready_at, recorded_at)
   select 20000 + n, 1, 'ready', 0, '', '', now(), now() from generate_series(1, 10000) n`;
 
+/** A flood of urgent rows, and behind it a few of priority 9 that the same tenant has. */
+const urgent = `insert into spillway.jobs
+    (row_id, demand, state, priority, level, secret, tenant, ready_at, recorded_at)
+  select 15000 + n, 1, 'ready', 9, case when n <= 3000 then 11 end, '', 'u', now() + n * interval '1 ms', now()
+  from generate_series(1, 3010) n`;
+
 const empty =
   "delete from spillway.jobs; delete from spillway.batches; delete from spillway.records; " +
   "delete from spillway.tombstones";
@@ -63,7 +69,7 @@ const vacuum = `vacuum analyze ${tables}`;
 const ended = `insert into spillway.batches (demand, id, is_saved, moved_at)
     values (1, 'ended', true, now() - interval '1 min');
   update spillway.jobs set batch = 'ended', state_at = 'infinity' where row_id between 4101 and 4108`;
-const own = `${fill(1, 300)}; ${backlog}; ${ended}`;
+const own = `${fill(1, 300)}; ${backlog}; ${urgent}; ${ended}`;
 const neighbours = [2, 3, 4].map((it) => fill(it, 600));
 
 const others = JSON.stringify({
@@ -101,6 +107,9 @@ const calls = [
   "tenant_of_batch(1, 'b7', '{f1}')",
   "load(1, '{4, 4}', '{f1, f2}', '{0, 0}', '{20, 20}', '{6}', 1000)",
   "load_packed(1, '{4, 4}', '{f1, f2}', '{0, 0}', '{20, 20}', '{6}', 1000)",
+  `scan(1, '[{"priority": 10}, {"priority": 16}]', 500)`,
+  "load(1, '{10}', '{u}', '{0}', '{5}', '{6}', 1000)",
+  "load_packed(1, '{10}', '{u}', '{0}', '{5}', '{6}', 1000)",
   "block(1, 1, '{3, 5}', 2000)",
   "fetch(1, '{1, 8001}', '{4001}', '{10002}', 1000)",
   "key_rows(1, '{2, 4}', 10, 1000)",

@@ -116,7 +116,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "a full window",
     file: "sidecar/work/window/lanes.ts",
-    from: " && view.lanesOf(priority) > 0",
+    from: " && view.lanesOf(rank) > 0",
     to: "",
   },
   {

@@ -28,6 +28,7 @@ import type {
   Settlement,
   SettlementResult,
 } from "../../service/work-service.ts";
+import { validateCost } from "../../core/field-validation.ts";
 import { validateDemandPause } from "../../worker/long-waits.ts";
 import { applicationErrorSchema, costSchema, jobStateSchema } from "./job-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
@@ -273,6 +274,9 @@ export class Settler {
   }
 
   async #send(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
+    // The schema lets the header `Infinity` pass.
+    const refusal = "cost" in settlement ? validateCost("cost", settlement.cost) : undefined;
+    if (refusal !== undefined) return { ok: false, refusal };
     await afterOtherRequests();
     const settled = await this.#node.work.settle(lease, settlement);
     if (settlement.kind !== "heartbeat" && settled.ok) this.#presences.settled(lease);

@@ -14,6 +14,7 @@
  */
 import type { AddOptions } from "../../core/add-options.ts";
 import { keyWindowMs } from "../../core/add-options.ts";
+import { isJobId } from "../../core/job-id.ts";
 import { tombstoneLifetimeMs } from "../../core/tombstone.ts";
 import type { DemandComponents } from "../../core/ports.ts";
 import { evictionBatch, hasUnprotectedShare } from "../../core/retention-shares.ts";
@@ -91,7 +92,8 @@ export class RetainedKeys {
   find(keyed: Keyed, { maxAgeMs }: KeyLimits, nowMs: number) {
     const lifetimeMs = keyed.keyLifetime === "window" ? keyWindowMs : maxAgeMs;
     const entry = this.#setOf(keyed)?.find(this.#keyHash(keyed), nowMs - lifetimeMs);
-    if (entry === undefined) return undefined;
+    // The ids in another pod's block are checked only here, because few are ever read.
+    if (entry === undefined || !isJobId(entry.id)) return undefined;
     const hasDigest = (digest: string): boolean => entry.digestTag === digestTagOf(digest);
     return { id: entry.id, hasDigest };
   }

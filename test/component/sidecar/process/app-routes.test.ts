@@ -102,6 +102,7 @@ const headerNames = [
   "accept",
   "idempotency-key",
   "spillway-priority",
+  "spillway-cost",
   "spillway-delay",
   "spillway-deadline",
   "spillway-ordering-key",

@@ -5,6 +5,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
+import spillway
 
 
 @pytest.fixture
@@ -38,9 +39,10 @@ def calls(monkeypatch):
 
 def test_a_429_pauses_all_and_then_the_urgent_pages_go_first(ai, calls, spillway_environment):
     ai.upload("a", "bulk\fbulk", False)
-    spillway_environment.advance(1)
+    with pytest.raises(spillway.RetryableError):
+        spillway_environment.advance(0)
     ai.upload("b", "Urgent\fUrgent", True)
-    spillway_environment.advance(28)
+    spillway_environment.advance(29)
     assert calls == ["b"]
     spillway_environment.advance(2)
     assert "".join(calls) == "bUUbb"
@@ -49,5 +51,7 @@ def test_a_429_pauses_all_and_then_the_urgent_pages_go_first(ai, calls, spillway
 def test_a_trial_keeps_to_its_plan(ai, calls, spillway_environment):
     ai.start_trial("trial")
     ai.upload("trial", "\f".join(["t" * 10_000] * 20), False)
+    with pytest.raises(spillway.RetryableError):
+        spillway_environment.advance(0)
     spillway_environment.advance(60)
     assert len(calls) == 1 + 3

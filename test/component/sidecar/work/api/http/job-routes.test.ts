@@ -136,7 +136,7 @@ describe("POST jobs", () => {
   });
 
   test.each([
-    ["spillway-priority", "10", 9],
+    ["spillway-priority", "11", 10],
     ["spillway-priority", "-1", 0],
     ["spillway-priority", "high", "integer"],
     ["spillway-delay", "5", undefined],

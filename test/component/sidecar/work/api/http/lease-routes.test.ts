@@ -236,7 +236,7 @@ test("a wrong cost or pause of the Demand is refused with its limit, and the lea
   for (const cost of ["-1", "1000000001", "many", "Infinity"]) {
     const headers = { "spillway-cost": cost };
     const refused = await fixture.app.inject({ method: "POST", url, headers, payload: {} });
-    expect(refused.json()).toMatchObject({ status: 400, fieldPath: "headers.Spillway-Cost" });
+    expect(refused.json()).toMatchObject({ status: 400, detail: expect.stringMatching(/cost/i) });
   }
   const tooLong = await verb(fixture, lease, "fail", { pauseDemand: "169h" });
   expect(tooLong.json().detail).toMatch(/pauseDemand is 608400000 ms.*7 days/);
