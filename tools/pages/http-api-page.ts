@@ -276,7 +276,7 @@ const pushAnswers = [
   [
     "any status with a header such as `Spillway-Cost: 2750`",
     "The rates count that instead of the job's cost. If the value is no number from 0 to " +
-      "1,000,000,000, the job is dead",
+      "1,000,000,000, a failed attempt gets the error `INVALID_ARGUMENT`, and any other job is dead",
   ],
   [
     "any status with a header such as `Spillway-Sleep: 1h`",

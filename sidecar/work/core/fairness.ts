@@ -169,6 +169,9 @@ export class Tenant<T extends Queued> implements Usage {
   /** The cost of its jobs in each tier, on the clock of that tier. */
   spent = 0;
   urgentSpent = 0;
+  /** Refunds that came when the clock had passed them. They pay for its next grants. */
+  credit = 0;
+  wasCharged = false;
   /** How long its attempts have lately taken. Undefined until one has ended. */
   runMs: number | undefined;
   /** Rises when it begins to wait and with each grant, so that equal tenants take turns. */
@@ -374,7 +377,7 @@ export class Fairness<T extends Queued> {
   }
 
   get hasUrgentJob(): boolean {
-    return this.#urgent.levels.some(({ byTurn }) => byTurn.size > 0);
+    return hasGrantable(this.#urgent);
   }
 
   /** Whether a job or an attempt has ever named a cost. */
@@ -424,14 +427,25 @@ export class Fairness<T extends Queued> {
     const { tenant, level } = lane;
     const { tier } = level;
     tier.costClock = Math.max(tier.costClock, lane.spent);
-    lane.spent = tier.costClock + cost / tenant.weight;
+    const prepaid = Math.min(tenant.credit, cost);
+    tenant.credit -= prepaid;
+    lane.spent = tier.costClock + (cost - prepaid) / tenant.weight;
     // As in `leaseEnded`, new tenants must move the clock.
-    if (tenant.runMs === undefined) tier.costClock += cost / (this.#waitingTenants + 1);
+    if (!tenant.wasCharged) tier.costClock += cost / (this.#waitingTenants + 1);
+    tenant.wasCharged = true;
   }
 
   /** Adds to the charge of an attempt, or with a negative number lowers it. */
   correct(lane: Lane<T>, more: number): void {
-    if (this.#hasCosts) lane.spent += more / lane.tenant.weight;
+    if (!this.#hasCosts) return;
+    const { tenant, level } = lane;
+    const { maxCharge } = this.rate;
+    const ahead = Math.max(0, lane.spent - level.tier.costClock) * tenant.weight;
+    lane.spent += Math.max(more, -ahead) / tenant.weight;
+    tenant.credit = Math.min(maxCharge, tenant.credit + Math.max(0, -more - ahead));
+    if (!hasGrantable(this.#urgent) || !hasGrantable(this.#others)) return;
+    const lead = this.#urgentLead + (level.tier.isUrgent ? more : -maxPassedOver * more);
+    this.#urgentLead = Math.min(maxCharge, Math.max(-maxPassedOver * maxCharge, lead));
   }
 
   add(lane: Lane<T>, job: T): void {
@@ -628,6 +642,10 @@ function reorder<T extends Queued>({ lanes }: Tenant<T>): void {
 /** Whether the level has a tenant with as few running jobs as that of the best lane. */
 function isTied<T extends Queued>(level: Level<T>, best: Lane<T>): boolean {
   return level.byTurn.peek()?.tenant.runningShare === best.tenant.runningShare;
+}
+
+function hasGrantable<T extends Queued>({ levels }: Tier<T>): boolean {
+  return levels.some(({ byTurn }) => byTurn.size > 0);
 }
 
 function hasJob<T extends Queued>(lane: Lane<T>): boolean {

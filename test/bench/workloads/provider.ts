@@ -18,8 +18,8 @@ import type { Plan } from "./rounds.ts";
 export const provider: Part<Plan> = async (plan, figures) => {
   const ratios: BenchRatio[] = [];
   for (const store of ["Memory", "Postgres"] as const) {
-    await using stack = new AsyncDisposableStack();
     const measure = async (name: "costs" | "snoozes") => {
+      await using stack = new AsyncDisposableStack();
       const hasCosts = name === "costs";
       const spec = hasCosts
         ? { rateLimit: { demand: { perSecond: speed * perSecond, burst } } }

@@ -57,7 +57,10 @@ export class CostChecker {
   checkRate({ burst, perSecond }: Rate = { burst: Infinity, perSecond: 1 }): void {
     let tokens = burst;
     let last = { sentAtMs: 0, term: 0 };
-    for (const grant of this.#grants.toSorted((one, other) => one.sentAtMs - other.sentAtMs)) {
+    // The grants of one moment go to several workers, so their order is not known.
+    const byTime = (one: Grant, other: Grant) =>
+      one.sentAtMs - other.sentAtMs || one.cost - other.cost;
+    for (const grant of this.#grants.toSorted(byTime)) {
       const { sentAtMs, cost, term } = grant;
       if (cost === 0) continue;
       // A new primary forgets the debt.

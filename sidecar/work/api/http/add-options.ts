@@ -11,7 +11,7 @@ import type { Result, Refusal } from "../../../refusals/refusal.ts";
 import { urgentPriority } from "../../core/add-options.ts";
 import { maxAttemptsLimit } from "../../queue/job-validation.ts";
 import type { AddOptions } from "../../service/work-service.ts";
-import { costSchema } from "./job-schemas.ts";
+import { costInJson, costSchema } from "./job-schemas.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
 const duration = { type: "string", maxLength: 64 } as const;
@@ -144,7 +144,7 @@ export const addOptionsSchema = {
   properties: {
     idempotencyKey: idempotency,
     priority,
-    cost,
+    cost: { ...cost, ...costInJson },
     delay,
     runAt,
     deadline,

@@ -202,3 +202,6 @@ export const explanationSchema = {
 } as const;
 
 export const costSchema = { type: "number", minimum: 0, maximum: maxCost } as const;
+
+/** JSON writes NaN as null. The schema would turn that into 0, so it is left to `validateCost`. */
+export const costInJson = { nullable: true } as const;

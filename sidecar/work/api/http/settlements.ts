@@ -30,7 +30,7 @@ import type {
 } from "../../service/work-service.ts";
 import { validateCost } from "../../core/field-validation.ts";
 import { validateDemandPause } from "../../worker/long-waits.ts";
-import { applicationErrorSchema, costSchema, jobStateSchema } from "./job-schemas.ts";
+import { applicationErrorSchema, costInJson, costSchema, jobStateSchema } from "./job-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
 import { parseSleep, parseWaitField, unknownKind } from "./releases.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
@@ -140,7 +140,7 @@ const entryNames = ["complete", "fail", "reject", "release", "heartbeat"] as con
 const entrySchema = closedObject(
   {
     lease: leaseSchema,
-    cost: realCostSchema,
+    cost: { ...realCostSchema, ...costInJson },
     complete: { description: "The response message." },
     ...settlementSchemas,
   },
@@ -274,7 +274,7 @@ export class Settler {
   }
 
   async #send(lease: string, settlement: Settlement): Promise<Result<SettlementResult>> {
-    // The schema lets the header `Infinity` pass.
+    // The schemas let null and the header `Infinity` pass.
     const refusal = "cost" in settlement ? validateCost("cost", settlement.cost) : undefined;
     if (refusal !== undefined) return { ok: false, refusal };
     await afterOtherRequests();

@@ -83,7 +83,10 @@ function withCost(settlement: FinalSettlement, header: string | undefined): Fina
   if (validateCost("cost", cost) === undefined) return { ...settlement, cost };
   const sent = JSON.stringify(header.slice(0, 64));
   const message = `Spillway-Cost is ${sent}. It must be a number from 0 to ${maxCost}.`;
-  return { kind: "reject", error: errorOf("INVALID_ARGUMENT", message, false) };
+  // A failure keeps its retry and its pause.
+  const isFailure = settlement.kind === "fail";
+  const error = errorOf("INVALID_ARGUMENT", message, isFailure);
+  return isFailure ? { ...settlement, error } : { kind: "reject", error };
 }
 
 function settlementOfStatus(

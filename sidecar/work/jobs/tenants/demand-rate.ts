@@ -3,8 +3,7 @@
  * hold back every job whose cost is above 0.
  *
  * **Debt** is at most a minute of the rate, so that one absurd cost cannot hold everybody for hours.
- * An attempt is charged no more than could fit, or its correction would return tokens that it has
- * never taken.
+ * So an attempt may take less than its cost, and a correction returns no more than it has taken.
  *
  * **A pause** is a record, and so survives a failover. The bucket is empty at its end, or a whole
  * burst would meet a provider that has only just recovered.
@@ -13,7 +12,7 @@ import type { Rate } from "../../../../runtime/pure/token-bucket.ts";
 import type { SharedRate, Usage } from "../../core/fairness.ts";
 import { maxDurationMs } from "../../core/limits.ts";
 import type { QueueRecord, RecordOf, RestoredRecord, StateRecords } from "../state-records.ts";
-import { fillTimeMs, sameRate, startsOf, take, tokenAtMs } from "./rate-bucket.ts";
+import { fillTimeMs, intervalMs, sameRate, startsOf, take, tokenAtMs } from "./rate-bucket.ts";
 
 /** The `cause` in the record of the pause. */
 export const workerCause = "worker";
@@ -55,7 +54,7 @@ export class DemandRate implements SharedRate {
     return rate === undefined ? 1 : rate.burst + (rate.perSecond * maxDebtMs) / 1_000;
   }
 
-  /** What an attempt of this cost takes from the bucket. */
+  /** What an attempt of this cost counts for in the order of the tenants. */
   chargeOf(cost: number): number {
     return Math.min(cost, this.maxCharge);
   }
@@ -82,11 +81,15 @@ export class DemandRate implements SharedRate {
     if (this.#pause !== undefined && this.#pause.untilMs <= nowMs) this.resume();
   }
 
-  /** Takes tokens, or with a negative number gives them back. */
-  take(tokens: number, nowMs: number): void {
+  /** Takes tokens, or with a negative number gives them back. @returns how many it has taken. */
+  take(tokens: number, nowMs: number): number {
     const { usage } = this;
-    take(usage, this.#rate, tokens, nowMs);
-    usage.fullAtMs = Math.min(usage.fullAtMs, nowMs + fillTimeMs(this.#rate) + maxDebtMs);
+    const rate = this.#rate;
+    if (rate === undefined) return 0;
+    const roomMs = nowMs + fillTimeMs(rate) + maxDebtMs - Math.max(usage.fullAtMs, nowMs);
+    const taken = Math.min(tokens, Math.max(0, roomMs) / intervalMs(rate));
+    take(usage, rate, taken, nowMs);
+    return taken;
   }
 
   /** Begins a pause, unless there is one that lasts as long. */

@@ -31,7 +31,7 @@ import type {
   TenantSettings,
   Usage,
 } from "../../core/fairness.ts";
-import { type Job, laneOf } from "../../core/job.ts";
+import { type Job, type JobLease, laneOf } from "../../core/job.ts";
 import { DemandRate } from "./demand-rate.ts";
 import {
   convertedFullAtMs,
@@ -64,10 +64,11 @@ export type ReachedLimit =
   /** A worker has paused all jobs whose cost is above 0. */
   | { readonly code: "PAUSED_BY_WORKER"; readonly reason: string; readonly remainingMs: number };
 
-/** A grant whose tokens are reserved. */
-interface Unsent {
+/** A grant that takes tokens. */
+interface Grant {
   readonly number: number;
   readonly tenant: Tenant<Job>;
+  readonly lease: JobLease;
   readonly cost: number;
 }
 
@@ -98,8 +99,8 @@ export class Limiter {
   readonly #tenants: Tenants;
   readonly #fairness: Fairness<Job>;
   readonly #demand: Usage;
-  /** In the order of the grants. */
-  readonly #unsent: Unsent[] = [];
+  /** The grants that have reserved tokens, in order. */
+  readonly #unsent: Grant[] = [];
   #maxRunning: NonNullable<DemandOptions["maxRunning"]> = {};
   #rateLimit: NonNullable<DemandOptions["rateLimit"]> = {};
   /** The slots of the admitted workers. */
@@ -225,16 +226,17 @@ export class Limiter {
   }
 
   /** Reserves the tokens for the grant with this number. */
-  granted(job: Job, number: number): void {
+  granted(job: Job, lease: JobLease, number: number): void {
     const { cost } = job;
     const lane = laneOf(job);
     const { tenant } = lane;
     this.#fairness.charge(lane, this.demandRate.chargeOf(cost));
     if (cost === 0 || (this.#rateLimit.demand ?? this.#rateOf(tenant)) === undefined) return;
+    const grant = { number, tenant, lease, cost };
     if (this.holdsGrants) {
-      this.#unsent.push({ number, tenant, cost });
+      this.#unsent.push(grant);
       this.#reserve(tenant, Math.ceil(cost));
-    } else this.#useTokens(tenant, cost, this.#nowMs);
+    } else this.#useTokens(grant, this.#nowMs);
     this.#review(tenant);
   }
 
@@ -242,10 +244,10 @@ export class Limiter {
   grantsSent(through: number, nowMs: number): void {
     const firstUnsent = this.#unsent.findIndex(({ number }) => number > through);
     const sent = this.#unsent.splice(0, firstUnsent < 0 ? Infinity : firstUnsent);
-    for (const { tenant, cost } of sent) {
-      this.#reserve(tenant, -Math.ceil(cost));
-      this.#useTokens(tenant, cost, nowMs);
-      this.#review(tenant);
+    for (const grant of sent) {
+      this.#reserve(grant.tenant, -Math.ceil(grant.cost));
+      this.#useTokens(grant, nowMs);
+      this.#review(grant.tenant);
       this.#freedAtMs = nowMs;
     }
   }
@@ -255,12 +257,16 @@ export class Limiter {
     const { demandRate } = this;
     const lane = laneOf(job);
     const { tenant } = lane;
-    const more = demandRate.chargeOf(cost) - demandRate.chargeOf(job.cost);
-    this.#fairness.correct(lane, more);
-    demandRate.take(more, this.#nowMs);
+    const taken = job.lease?.takenTokens;
+    // Tokens that an earlier primary has taken are not in these buckets.
+    const more = taken === undefined ? Math.max(0, cost - job.cost) : cost - job.cost;
+    if (this.#rateLimit.demand !== undefined) {
+      this.#fairness.correct(lane, demandRate.chargeOf(cost) - demandRate.chargeOf(job.cost));
+      demandRate.take(more >= 0 ? more : Math.min(0, cost - (taken ?? 0)), this.#nowMs);
+    }
     const rate = this.#rateOf(tenant);
     if (rate === undefined) return;
-    take(tenant, rate, cost - job.cost, this.#nowMs);
+    take(tenant, rate, more, this.#nowMs);
     this.#review(tenant);
   }
 
@@ -407,8 +413,8 @@ export class Limiter {
     tenant.unsent += tokens;
   }
 
-  #useTokens(tenant: Tenant<Job>, cost: number, nowMs: number): void {
-    this.demandRate.take(cost, nowMs);
+  #useTokens({ tenant, lease, cost }: Grant, nowMs: number): void {
+    lease.takenTokens = this.demandRate.take(cost, nowMs);
     take(tenant, this.#rateOf(tenant), cost, nowMs);
   }
 

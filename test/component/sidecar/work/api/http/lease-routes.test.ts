@@ -242,6 +242,7 @@ test("a wrong cost or pause of the Demand is refused with its limit, and the lea
   expect(tooLong.json().detail).toMatch(/pauseDemand is 608400000 ms.*7 days/);
   const settle = [
     { lease, cost: 5, heartbeat: {} },
+    { lease, cost: null, release: {} },
     { lease, cost: 2.5, fail: { pauseDemand: "168h" } },
   ];
   const bulk = await fixture.app.inject({
@@ -250,5 +251,6 @@ test("a wrong cost or pause of the Demand is refused with its limit, and the lea
     payload: { settle },
   });
   expect(bulk.json().settled[0].problem.detail).toContain("A heartbeat takes no cost");
+  expect(bulk.json().settled[1].problem.detail).toContain("cost is null");
   expect(fixture.node.settled).toMatchObject([{ cost: 2.5, pauseDemandMs: 7 * 86_400_000 }]);
 });

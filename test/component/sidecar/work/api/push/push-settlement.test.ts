@@ -197,4 +197,6 @@ test("a response can correct the cost, and pause the Demand", () => {
 test.for(["-1", "", "many", "1e10"])("the cost %j is refused with its limit", (cost) => {
   const message = `Spillway-Cost is "${cost}". It must be a number from 0 to 1000000000.`;
   expect(verbOf({ status: 200, cost })).toMatchObject({ kind: "reject", error: { message } });
+  const refused = verbOf({ status: 429, cost, pauseDemand: "1s" });
+  expect(refused).toMatchObject({ kind: "fail", error: { message }, pauseDemandMs: 1_000 });
 });
