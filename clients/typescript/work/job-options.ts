@@ -43,8 +43,8 @@ export interface JobOptions {
   /** The IANA time zone of `cron`, such as `Europe/Berlin`. @default "UTC" */
   readonly timeZone?: string;
   /**
-   * 0 to 10, and a higher one goes first. 10 is urgent: it passes the jobs of other tenants too, and
-   * the children of its batches inherit it. @default 4
+   * 0 to 10, and a higher one goes first. 10 is urgent: it passes the jobs of other tenants too,
+   * and the children of its batches inherit it. @default 4
    */
   readonly priority?: number;
   /**

@@ -72,8 +72,8 @@ export class RetryableError extends Error {
   readonly pauseTenantMs: number | undefined;
   /**
    * Pauses all jobs of the Demand whose cost is above 0 for this long, in ms. The attempt is not
-   * counted, and the job keeps its place. Use it for a 429 of an API that all tenants share. It never
-   * shortens a pause, and `Demand.resume` ends it. At most 7 days. @default none
+   * counted, and the job keeps its place. Use it for a 429 of an API that all tenants share. It
+   * never shortens a pause, and `Demand.resume` ends it. At most 7 days. @default none
    */
   readonly pauseDemandMs: number | undefined;
 

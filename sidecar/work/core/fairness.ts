@@ -1,8 +1,8 @@
 /**
  * Decides whose job gets a free slot. The grantable jobs of one tenant and one priority form a
  * *lane*, and the lanes of one priority a *level*. A job of cost 0 is *costless*, and its priority
- * counts as half a step higher here (`rankOf`). Only those levels compete while the Demand's rate is
- * closed.
+ * counts as half a step higher here (`rankOf`). Only those levels compete while the Demand's rate
+ * is closed.
  *
  * **Between tenants** `compare` decides: the fewest running jobs, then the highest priority, then
  * the least worker time. The first sees a job while it runs, so it needs no estimate. The others
@@ -21,14 +21,16 @@
  * brought up to the clock. So nobody saves credit, and nobody owes time from before its last grant.
  *
  * **Costs** are charged at the grant, on a virtual clock of their own, and are corrected when the
- * attempt ends. While the Demand's rate is scarcer than the slots, the tenant with the least cost for
- * its weight goes next, if it runs fewer jobs than there are free slots. Without that condition, a
- * tenant whose functions hang would get every slot. A queue whose jobs name no cost skips all this.
+ * attempt ends. While the Demand's rate is scarcer than the slots, the tenant with the least cost
+ * for its weight goes next, if it runs fewer jobs than there are free slots. Without that
+ * condition, a tenant whose functions hang would get every slot. A queue whose jobs name no cost
+ * skips all this.
  *
  * **Urgent jobs** form one *tier*, and all others the second. The rules above hold within a tier,
  * and each has its own clock of costs. The urgent tier goes first, but while the other waits, that
- * one keeps a tenth of the slots and a tenth of the cost. A tenth of the grants would leave it almost
- * nothing beside large or slow urgent jobs. Without a rate for the Demand, no grant costs more than 1.
+ * one keeps a tenth of the slots and a tenth of the cost. A tenth of the grants would leave it
+ * almost nothing beside large or slow urgent jobs. Without a rate for the Demand, no grant costs
+ * more than 1.
  *
  * **Leasing ahead.** A job that waits in a worker takes the next free slot, whoever frees it. So a
  * slow tenant would get the slots of a quick one. While several tenants wait, the job of one that
@@ -226,7 +228,9 @@ export class Tenant<T extends Queued> implements Usage {
     return firsts.sort((one, other) => one.order - other.order)[0];
   }
 
-  /** @returns n if this level gets one of its n grants in the tier, or undefined if none is higher. */
+  /**
+   * @returns n if this level gets one of its n grants in the tier, or undefined if none is higher.
+   */
   shareOf({ priority, tier }: Level<T>): number | undefined {
     const [highest, ...lower] = this.lanes.filter((it) => it.level.tier === tier && hasJob(it));
     return (highest?.level.priority ?? 0) > priority ? maxPassedOver + lower.length : undefined;

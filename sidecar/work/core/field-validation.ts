@@ -1,11 +1,13 @@
 /** Validates single fields of adds and calls. Each function returns undefined for a valid one. */
 import { maxKeyLength, validateKey } from "../../../runtime/pure/job-key.ts";
 import { batchLimits, parseBatchId } from "./batch-id.ts";
-import { maxCost } from "./limits.ts";
 import type { WorkRefusal } from "./refusal.ts";
 
 /** The most job ids that a filter may name. */
 export const maxFilterIds = 1_000;
+
+/** The most tokens that one attempt may take from a rate. */
+export const maxCost = 1_000_000_000;
 
 export function validateNumber(
   field: string,

@@ -25,7 +25,10 @@ export const reasonCodes = [
   "URGENT_FIRST",
   /** The job's tenant has jobs of a higher priority. The job's priority gets only its share. */
   "LOWER_PRIORITY",
-  /** Other tenants have waiting jobs too. A free slot goes to the one that runs fewest, and a scarce rate to the one that has spent least. */
+  /**
+   * Other tenants have waiting jobs too. A free slot goes to the one that runs fewest, and a scarce
+   * rate to the one that has spent least.
+   */
   "TAKING_TURNS",
   /** The Demand was removed, or no longer selects the program. Its jobs are deleted later. */
   "DEMAND_REMOVED",

@@ -17,10 +17,16 @@ export const managed: Part<Plan> = async (plan, figures) => {
     await beside.ask("manage", { tenants: plan.share * 10_000 });
     const titles = [`${store}: bulk add`, `${store}: drain`] as const;
     const count = plan.share * 20_000;
-    await inRounds(plan, figures, [alone, beside], async (system, own) => {
-      await system.measureRate(own, titles[0], "fill", { count, sizeBytes: 128 });
-      await system.measureRate(own, titles[1], "drain", { count, slots: 64 });
-    });
+    // The median of five rounds differs by more than a tenth between two runs.
+    await inRounds(
+      { ...plan, rounds: 3 * plan.rounds },
+      figures,
+      [alone, beside],
+      async (system, own) => {
+        await system.measureRate(own, titles[0], "fill", { count, sizeBytes: 128 });
+        await system.measureRate(own, titles[1], "drain", { count, slots: 64 });
+      },
+    );
     for (const title of titles) {
       const share = figures.median(title, beside.name) / figures.median(title, alone.name);
       ratios.push(ratio(`${title} ${beside.name} ÷ alone`, share, ">= 0.9"));

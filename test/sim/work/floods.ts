@@ -44,8 +44,8 @@ export function drawFloods(random: SeededRandom): Flood[] {
 
 /**
  * A free slot goes to the tenant with the fewest running jobs, among the urgent jobs or among the
- * others. While an urgent job waits and none runs, no two others start in a row. Grants come last in
- * a turn, so a job that still waits after it has waited during all of them.
+ * others. While an urgent job waits and none runs, no two others start in a row. Grants come last
+ * in a turn, so a job that still waits after it has waited during all of them.
  */
 export class FewestRunning implements Watcher {
   readonly name = "fewest-running";

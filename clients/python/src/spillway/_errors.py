@@ -240,7 +240,7 @@ def check_option(name: str, value: object, is_valid: bool, wanted: str) -> None:
 
 
 def check_cost(cost: object) -> None:
-    """Raises `ValueError` unless a rate can count it. Source: sidecar/work/core/limits.ts."""
+    """Raises `ValueError` unless a rate can count it."""
     is_valid = isinstance(cost, int | float) and not isinstance(cost, bool) and 0 <= cost <= 1e9
     check_option("cost", cost, is_valid, "a number from 0 to 1000000000")
 

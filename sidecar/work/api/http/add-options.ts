@@ -11,7 +11,7 @@ import type { Result, Refusal } from "../../../refusals/refusal.ts";
 import { urgentPriority } from "../../core/add-options.ts";
 import { maxAttemptsLimit } from "../../queue/job-validation.ts";
 import type { AddOptions } from "../../service/work-service.ts";
-import { costInJson, costSchema } from "./job-schemas.ts";
+import { costInJson, costSchema } from "./cost-schemas.ts";
 
 const key = { type: "string", minLength: 1, maxLength: maxKeyLength } as const;
 const duration = { type: "string", maxLength: 64 } as const;
@@ -97,12 +97,6 @@ const priority = {
   description:
     "A higher one goes first. 10 is urgent: it passes the jobs of other tenants too. Default: 4.",
 } as const;
-const cost = {
-  ...costSchema,
-  description:
-    "The tokens that each attempt takes from the rates. With 0, the Demand's rate does not hold " +
-    "the job. Default: 1.",
-} as const;
 
 /** A schema would count the bytes of a header, so its length is checked when it is decoded. */
 function keyHeader({ description }: { readonly description: string }) {
@@ -117,7 +111,7 @@ export const addHeadersSchema = {
   properties: {
     "idempotency-key": keyHeader(idempotency),
     "spillway-priority": priority,
-    "spillway-cost": cost,
+    "spillway-cost": costSchema,
     "spillway-delay": delay,
     "spillway-deadline": deadline,
     "spillway-ordering-key": keyHeader(ordering),
@@ -144,7 +138,7 @@ export const addOptionsSchema = {
   properties: {
     idempotencyKey: idempotency,
     priority,
-    cost: { ...cost, ...costInJson },
+    cost: { ...costSchema, ...costInJson },
     delay,
     runAt,
     deadline,

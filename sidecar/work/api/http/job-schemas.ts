@@ -1,5 +1,4 @@
 /** The JSON schemas of jobs that several routes share. */
-import { maxCost } from "../../core/limits.ts";
 import { apiLimits } from "../../../http/limits.ts";
 import { jobStates } from "../../core/job.ts";
 import { reasonCodes } from "../../service/reason-code.ts";
@@ -200,8 +199,3 @@ export const explanationSchema = {
     },
   },
 } as const;
-
-export const costSchema = { type: "number", minimum: 0, maximum: maxCost } as const;
-
-/** JSON writes NaN as null. The schema would turn that into 0, so it is left to `validateCost`. */
-export const costInJson = { nullable: true } as const;

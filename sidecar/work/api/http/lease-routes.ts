@@ -17,10 +17,10 @@ import type { Result } from "../../../refusals/refusal.ts";
 import { closedObject } from "../../../http/bodies/schemas.ts";
 import { maxCheckpointBytes } from "../../core/limits.ts";
 import type { SettlementResult } from "../../service/work-service.ts";
+import { realCostSchema } from "./cost-schemas.ts";
 import {
   bodyWithSettle,
   leaseSchema,
-  realCostSchema,
   settledListSchema,
   settledSchema,
   type SettledLease,

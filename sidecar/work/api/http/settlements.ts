@@ -30,7 +30,8 @@ import type {
 } from "../../service/work-service.ts";
 import { validateCost } from "../../core/field-validation.ts";
 import { validateDemandPause } from "../../worker/long-waits.ts";
-import { applicationErrorSchema, costInJson, costSchema, jobStateSchema } from "./job-schemas.ts";
+import { costInJson, realCostSchema } from "./cost-schemas.ts";
+import { applicationErrorSchema, jobStateSchema } from "./job-schemas.ts";
 import type { PresenceRegistry } from "./presence-registry.ts";
 import { parseSleep, parseWaitField, unknownKind } from "./releases.ts";
 import { contractOf, type WorkContext } from "./work-context.ts";
@@ -121,11 +122,6 @@ export interface SettledLease {
   readonly lease: string;
   readonly cost?: number | undefined;
 }
-
-export const realCostSchema = {
-  ...costSchema,
-  description: "What the attempt has really cost. It replaces the job's cost in the rates.",
-} as const;
 
 /** An entry of `settle`. `complete` is the bytes of its JSON, as `parseSettleBody` leaves it. */
 export type SettleEntry = SettledLease & { readonly complete?: Uint8Array } & {

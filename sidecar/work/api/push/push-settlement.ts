@@ -16,8 +16,7 @@ import { formatExactJson, parseExactJson } from "../../../contract/exact-json.ts
 import { jsonMediaType, mediaTypeOf } from "../../../http/bodies/media-type.ts";
 import { payloadFromBytes, redactedDetail } from "../../../http/bodies/payload.ts";
 import type { ApplicationErrorInfo, FinalSettlement } from "../../service/work-service.ts";
-import { validateCost } from "../../core/field-validation.ts";
-import { maxCost } from "../../core/limits.ts";
+import { maxCost, validateCost } from "../../core/field-validation.ts";
 import { validateDemandPause, validateWait } from "../../worker/long-waits.ts";
 import { parseSleep, unknownKind } from "../http/releases.ts";
 import type { PushResponse } from "./push-exchange.ts";

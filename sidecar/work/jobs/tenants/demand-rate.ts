@@ -2,8 +2,9 @@
  * The rate of a whole queue, and the pause that a worker asks for when a provider refuses it. Both
  * hold back every job whose cost is above 0.
  *
- * **Debt** is at most a minute of the rate, so that one absurd cost cannot hold everybody for hours.
- * So an attempt may take less than its cost, and a correction returns no more than it has taken.
+ * **Debt** is at most a minute of the rate, so that one absurd cost cannot hold everybody for
+ * hours. So an attempt may take less than its cost, and a correction returns no more than it has
+ * taken.
  *
  * **A pause** is a record, and so survives a failover. The bucket is empty at its end, or a whole
  * burst would meet a provider that has only just recovered.

@@ -9,7 +9,8 @@
  * down, and is at least 1. When workers leave, a tenant may be above it until its jobs end.
  *
  * **Rates.** In t seconds the grants that leave the pod cost at most `burst` + t × `perSecond`,
- * besides the debt of the last one. demand-rate.ts limits that debt. Three rules uphold the promise:
+ * besides the debt of the last one. demand-rate.ts limits that debt. Three rules uphold the
+ * promise:
  * - Buckets (rate-bucket.ts) are not records. A queue begins with empty ones, since its predecessor
  *   may just have used a whole burst. The same holds after a change of the Demand's rate.
  * - A grant that waits for the backup reserves its tokens, and uses them only when it is sent.
@@ -301,6 +302,10 @@ export class Limiter {
 
   /** The limits that stop a grant of this tenant. */
   reached(tenant: Tenant<Job>, nowMs: number, isCostless = false): ReachedLimit[] {
+    return [...this.#reachedByTenant(tenant, nowMs), ...this.#reachedByDemand(nowMs, isCostless)];
+  }
+
+  #reachedByTenant(tenant: Tenant<Job>, nowMs: number): ReachedLimit[] {
     const { pause, settings } = tenant;
     const paused: ReachedLimit[] =
       pause !== undefined && pause.untilMs > nowMs
@@ -311,7 +316,6 @@ export class Limiter {
       ...paused,
       ...this.#reachedMax(scopeOf(settings?.maxRunning), tenant, this.#maxRunningOf(tenant)),
       ...reachedRate(scopeOf(settings?.rateLimit), tokenAtMs(tenant, this.#rateOf(tenant)) - nowMs),
-      ...this.#reachedByDemand(nowMs, isCostless),
     ];
   }
 
@@ -326,8 +330,8 @@ export class Limiter {
       if (passes && !tenant.isBlocked) passing += waitingOf(tenant).costless;
       if (!tenant.isBlocked) continue;
       const own = Math.max(tenant.queuedJobs, counts?.byTenant?.get(tenant.name) ?? 0);
-      const reached = own === 0 ? [] : this.reached(tenant, nowMs);
-      if (reached.length > 0) jobs += own;
+      const reached = own === 0 ? [] : this.#reachedByTenant(tenant, nowMs);
+      if (stopsAll || reached.length > 0) jobs += own;
       for (const limit of reached) names.add(limitNameOf(limit));
     }
     if (stopsAll) jobs = Math.max(jobs, counts?.all ?? 0) - passing;

@@ -7,14 +7,16 @@ import { after, beforeEach, test } from "node:test";
 import { useTestEnvironment } from "spillway/testing";
 
 const spillway = useTestEnvironment();
+const recipe = (name) => import(`./${name}.ts`);
 /** The first character of each page that has arrived. */
 let calls = "";
 let refusals = 0;
-const server = createServer(async (request, response) => {
-  const page = await text(request);
-  calls += page[0];
-  response.writeHead(refusals-- > 0 ? 429 : 200, { "retry-after": "30" });
-  response.end(JSON.stringify({ summary: "", tokens: page.length }));
+const server = createServer((request, response) => {
+  void text(request).then((page) => {
+    calls += page[0];
+    response.writeHead(refusals-- > 0 ? 429 : 200, { "retry-after": "30" });
+    response.end(JSON.stringify({ summary: "", tokens: page.length }));
+  });
 });
 await once(server.listen(0, "127.0.0.1"), "listening");
 process.env.PROVIDER_URL = `http://127.0.0.1:${server.address().port}`;
@@ -32,7 +34,7 @@ beforeEach(async () => {
 });
 
 test("tenants share the tokens that their pages really take", async () => {
-  const { upload } = await import("./ai.ts");
+  const { upload } = await recipe("ai");
   await upload("small", documentOf("s", 200, 2_000), false);
   await upload("large", documentOf("l", 40, 10_000), false);
   await spillway.advance(20_000);
@@ -41,7 +43,7 @@ test("tenants share the tokens that their pages really take", async () => {
 });
 
 test("an interactive document passes the imports", async () => {
-  const { upload } = await import("./ai.ts");
+  const { upload } = await recipe("ai");
   for (const tenant of "abc") await upload(tenant, documentOf("b", 30, 5_000), false);
   await spillway.advance(2_000);
   calls = "";
@@ -51,7 +53,7 @@ test("an interactive document passes the imports", async () => {
 });
 
 test("a 429 pauses all tenants, and a trial keeps to its plan", async () => {
-  const { startTrial, upload } = await import("./ai.ts");
+  const { startTrial, upload } = await recipe("ai");
   refusals = 1;
   await upload("paying", documentOf("p", 5, 5_000), false);
   await spillway.advance(1_000);
