@@ -189,9 +189,9 @@ export async function startSpillway(stack: AsyncDisposableStack, plan: SpillwayP
     checkout,
   });
   stack.defer(() => sidecars.close());
-  const [workers = "", ...producers] = sidecars.socketPaths;
+  const [workers = ""] = sidecars.socketPaths;
   const start = (address: string) => startProgram(stack, "spillway", { address, queues, checkout });
-  const producer = await start(await eventually(() => otherThanPrimary(producers)));
+  const producer = await start(await eventually(() => otherThanPrimary(sidecars.socketPaths)));
   const parts = { producer, worker: await start(workers), database, pids: sidecars.pids };
   return new QueueSystem(name, parts);
 }
@@ -218,7 +218,7 @@ async function otherThanPrimary(socketPaths: readonly string[]): Promise<string 
   for (const socketPath of socketPaths) {
     const { text } = await socketCall(socketPath, { path: "/v1/demands/queue-0" });
     const { role, isRedundant } = JSON.parse(text).replication ?? {};
-    if (role === "primary" && isRedundant) return socketPaths.find((it) => it !== socketPath);
+    if (role === "primary" && isRedundant) return socketPaths.findLast((it) => it !== socketPath);
   }
   return undefined;
 }
