@@ -7,7 +7,7 @@ import { check, schemas } from "../../resources/index.ts";
 import { blocksOf } from "../tidy/page-rules.ts";
 import { top } from "../tidy/tree.ts";
 
-test.for(["docs/jobs/queues.md", "docs/jobs/tenants.md", "docs/jobs/keys-and-limits.md"])(
+test.for(["queues", "tenants", "keys-and-limits", "providers"].map((it) => `docs/jobs/${it}.md`))(
   "each Demand in %s is valid",
   (path) => {
     const demands = blocksOf(readFileSync(join(top, path), "utf8"))

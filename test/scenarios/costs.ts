@@ -282,7 +282,7 @@ costs.scenario(
 
 costs.scenario(
   "a real cost out of range fails the attempt",
-  { needs: ["steps"] },
+  { needs: ["steps", "running jobs"] },
   async (queue) => {
     const id = await queue.add({ realCost: -1 }, { maxAttempts: 1 });
     const message = expect.stringMatching(/cost.*-1.*0 to 1000000000|0 to 1000000000.*-1/);
