@@ -442,7 +442,8 @@ class Queues:
             case "set_paused":
                 has_changed = (name in self.paused) != sent.set_paused
                 (self.paused.add if sent.set_paused else self.paused.discard)(name)
-                if not sent.set_paused and self.worker_pauses.pop(name, None):
+                if not sent.set_paused and name in self.worker_pauses:
+                    del self.worker_pauses[name]
                     has_changed = True
                 return pb.Called(has_changed=has_changed)
             case "read_tenants":
