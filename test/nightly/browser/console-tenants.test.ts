@@ -36,7 +36,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     const page = await open("/demands/archive");
     await expectText(rows(page, "Tenants").first(), /^acme\s+30\s.*demand\.pause/s);
     await link(rows(page, "Tenants"), "acme").click();
-    await expectText(page.locator("main"), /Weight\s+4\s.*0\.125\/s/s);
+    await expectText(page.locator("main"), /Weight\s+4\s.*0\.125 tokens\/s/s);
     await link(page, "All its jobs").click();
     await eventually(async () => expect(await rows(page, "Jobs").count()).toBe(30));
     await link(rows(page, "Jobs"), "acme").click();
