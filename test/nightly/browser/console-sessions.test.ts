@@ -58,7 +58,7 @@ skipUnless(chromiumPath() !== undefined, "needs Chromium (Debian: chromium)")("t
     const page = await shop.open();
     await link(page, "Workers").click();
     await expectText(rows(page, "Workers").first(), "BAD_FILE");
-    const id = await shop.add("order-mails", { to: "x", sendMs: 5_000 });
+    const id = await shop.add("order-mails", { to: "x", sendMs: 60_000 });
     const worker = await eventually(() => {
       const { programs } = shop.running.status();
       const { stdout } = runCli(["explain", shop.running.folder, id]);
