@@ -63,7 +63,7 @@ begin
   perform spillway.commit_durably();
   perform spillway.require_indexes('demands_pkey', 'demands_name_key', 'terms_pkey', 'records_pkey',
     'batches_pkey', 'by_move', 'jobs_pkey', 'by_lane', 'by_due_time', 'by_due_lane', 'by_state',
-    'by_unmerged_lane', 'by_order',
+    'by_unmerged_lane', 'by_top_lane', 'by_order',
     'by_ended_order', 'by_unique_key', 'by_deadline', 'by_kind', 'by_demand', 'by_open_batch',
     'by_ended_batch', 'by_key', 'by_receipt', 'by_tenant', 'by_parent_check', 'tombstones_pkey',
     'by_tombstone_check', 'uptime_pkey');
