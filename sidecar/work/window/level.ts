@@ -15,7 +15,7 @@ import { optionsOfLevel } from "./level-numbers.ts";
 import { type Cursor, type Lane, pageLanes, type ScannedLane } from "./statements.ts";
 
 /** A level that knows all turns a page after `idleMs`, or after `busyMs` and as many new rows. */
-const pagePause = { idleMs: 1_000, busyMs: 100, rows: 50 } as const;
+const pagePause = { idleMs: 1_000, busyMs: 250, rows: 50 } as const;
 
 /** How often it looks whether the tenants of held lanes are free. */
 const heldCheckMs = 100;
