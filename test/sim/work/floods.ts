@@ -72,12 +72,12 @@ export class FewestRunning implements Watcher {
     // A failing worker gets no retry, so it may pass a tenant that has only those.
     const waiting = list("ready").filter(({ failed }) => failed === 0);
     if (waiting.some(({ tenant }) => !served.has(tenant))) this.contested += 1;
-    const isFree = (sequence: number): boolean | undefined =>
-      demand.queue
-        .explain(sequence, nowMs)
-        ?.reasons.every((it) => !it.code.endsWith("KEY_BLOCKED"));
+    const isFree = (sequence: number, held = /KEY_BLOCKED/): boolean | undefined =>
+      demand.queue.explain(sequence, nowMs)?.reasons.every((it) => !held.test(it.code));
+    // An urgent job passes no limit, and another job of its tenant may have reached one.
     const isPassing =
-      !live.some(isUrgent) && waiting.some((it) => isUrgent(it) && isFree(it.sequence));
+      !live.some(isUrgent) &&
+      waiting.some((it) => isUrgent(it) && isFree(it.sequence, /KEY_BLOCKED|MAX_RUNNING/));
     const passes = isPassing ? (this.#passes.get(demand) ?? 0) + granted.length : 0;
     this.#passes.set(demand, passes);
     if (passes > 1)
