@@ -15,9 +15,11 @@ def test_a_unique_key_reaches_the_database_with_its_options(
     monkeypatch.setenv("SPILLWAY_SOCKET", "/nowhere")
     connection = MagicMock(["cursor"])
     mails = spillway.Demand("mails")
-    mails.add_in_transaction(connection, "a", unique_key="u", if_exists=given, delay_seconds=2)
+    mails.add_in_transaction(
+        connection, "a", unique_key="u", if_exists=given, cost=2.5, delay_seconds=2
+    )
     _, parameters = connection.cursor().__enter__().execute.call_args.args
-    assert parameters[-3:] == ["u", sent, 2_000]
+    assert parameters[-4:] == ["u", sent, 2.5, 2_000]
 
 
 def test_a_schedule_reaches_the_database_with_its_rule(monkeypatch: pytest.MonkeyPatch) -> None:
