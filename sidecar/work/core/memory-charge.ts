@@ -73,7 +73,7 @@ export interface Growth {
  * receipt. An open job that has options is also charged for their message,
  * twice. A test compares these with the heap.
  */
-export const recordBytes = { job: 2_048, options: 256, other: 1_024 } as const;
+export const recordBytes = { job: 2_048, options: 288, other: 1_024 } as const;
 
 /** A queue below these limits never lacks memory, so that one full queue does not stop others. */
 export const exemptLimits = { maxJobs: 100, maxBytes: 1_048_576 } as const;
