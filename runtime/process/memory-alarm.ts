@@ -59,6 +59,11 @@ export interface MemoryAlarm {
   readonly limits: MemoryLimits;
   /** Reports each sample. @returns a function that unsubscribes. */
   listen(listener: (sample: MemorySample) => void): () => void;
+  /**
+   * Collects garbage now, if so many more bytes would pass the critical share. Call it before a
+   * step that allocates much at once, because no sample can interrupt that.
+   */
+  makeRoom(bytes: number): void;
 }
 
 export interface MemoryMonitorComponents {
@@ -95,6 +100,11 @@ export class MemoryMonitor implements MemoryAlarm {
   listen(listener: (sample: MemorySample) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  makeRoom(bytes: number): void {
+    const { share, limitBytes } = this.#components.read();
+    if (share + bytes / limitBytes > thresholds.critical) this.#collect();
   }
 
   #sample(): void {

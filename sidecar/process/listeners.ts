@@ -147,9 +147,10 @@ export class Listeners {
 
   /** Call it when the node has started. The port opens when a configuration needs it. */
   addSqsPort(address: SqsAddress): SqsPort {
-    const { node, health, isInPod } = this.#components;
+    const { node, health, isInPod, memory } = this.#components;
     const isSameUserOnly = !isInPod && process.platform === "linux";
-    const sqs = new SqsPort(address, { ...this.#server, work: node.work, health, isSameUserOnly });
+    const own = { work: node.work, health, memory, isSameUserOnly };
+    const sqs = new SqsPort(address, { ...this.#server, ...own });
     this.#sqs = sqs;
     this.#onShutdown("SQS listener", () => sqs.close());
     return sqs;

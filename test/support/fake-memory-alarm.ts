@@ -13,6 +13,8 @@ export class FakeMemoryAlarm implements MemoryAlarm {
     return () => void this.#listeners.delete(listener);
   }
 
+  makeRoom(): void {}
+
   /** Reports one sample. */
   set(level: MemoryLevel, excessBytes = 0): void {
     this.level = level;

@@ -22,6 +22,7 @@ import type { Socket } from "node:net";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { LogThrottle } from "../../../../runtime/observe/log-throttle.ts";
 import { sameUserOnly } from "../../../../runtime/own-client.ts";
+import type { MemoryAlarm } from "../../../../runtime/process/memory-alarm.ts";
 import { mayBeWebPage } from "../../../../runtime/web-pages.ts";
 import { acceptBytes } from "../../../http/bodies/body-parsers.ts";
 import { apiLimits } from "../../../http/limits.ts";
@@ -43,6 +44,7 @@ import { errorOfRefusal, SqsError } from "./sqs-error.ts";
 
 export interface SqsComponents extends ServerComponents, BudgetContext {
   readonly work: WorkService;
+  readonly memory?: MemoryAlarm | undefined;
   /** Whether the connections of other users are closed. @default false */
   readonly isSameUserOnly?: boolean;
 }
@@ -50,6 +52,12 @@ export interface SqsComponents extends ServerComponents, BudgetContext {
 /** `status` shows a refusal for this long. */
 const refusalShownMs = 5 * 60_000;
 const maxRefusalsShown = 10;
+
+/**
+ * A message passes through several strings, which may have two bytes for each character. That takes
+ * `factor` times its size in one step. The memory alarm's samples cover those below `minBytes`.
+ */
+const conversion = { factor: 12, minBytes: 1_048_576 } as const;
 
 /** Responses in flight have this long when the listener closes. */
 const closeGraceMs = 750;
@@ -147,6 +155,7 @@ export class SqsListener {
   async #serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const { host = "", "x-amz-target": target } = request.headers;
     const { protocol, requestId } = beginResponse(reply);
+    if (Buffer.isBuffer(request.body)) this.#makeRoom(request.body.length);
     const input = takeInput(request, protocol);
     const name = target?.toString().replace(/^AmazonSQS\./, "") ?? input.string("Action");
     const action = actionOf(name);
@@ -167,8 +176,15 @@ export class SqsListener {
     if (signal.aborted) onUnread();
     onClientGone(reply, onUnread);
     reply.raw.once("finish", () => this.#unread.watch(request.socket, onUnread));
-    const render = () => protocol.encode(name, build(), requestId);
-    return sendWithinBudget(reply, this.#components, expectedBytes, render);
+    return sendWithinBudget(reply, this.#components, expectedBytes, () => {
+      this.#makeRoom(expectedBytes);
+      return protocol.encode(name, build(), requestId);
+    });
+  }
+
+  #makeRoom(messageBytes: number): void {
+    if (messageBytes < conversion.minBytes) return;
+    this.#components.memory?.makeRoom(conversion.factor * messageBytes);
   }
 
   #refuse(thrown: unknown, reply: FastifyReply): FastifyReply {

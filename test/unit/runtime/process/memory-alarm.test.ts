@@ -32,6 +32,15 @@ test("garbage is collected only near the limit, and does not raise the memory le
   expect(looks.filter(({ level }) => level !== "ok")).toEqual([]);
 });
 
+test("garbage is collected before a large step, if that might not fit", () => {
+  const { used, memory } = rig();
+  used.garbage = 0.4;
+  memory.makeRoom(0.2 * limitBytes);
+  expect(used.collections).toBe(0);
+  memory.makeRoom(0.3 * limitBytes);
+  expect(used.collections).toBe(1);
+});
+
 test("memory that fills at 1 GB/s is reported as high before it runs out", async () => {
   const { time, used, looks } = rig();
   while (looks.at(-1)?.level !== "high" && used.live < 1) {
