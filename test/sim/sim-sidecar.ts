@@ -219,6 +219,9 @@ export class SimSidecar {
     if (connection === undefined) return;
     const isEncoded = this.#components.isEncoded && sent !== undefined;
     const message = isEncoded ? validated(decodeToDemand(encodeToDemand(sent), slabs)) : sent;
+    if (message?.kind.case === "credit" && hasOlderRelease(this, connection.peer)) {
+      message.kind.value.spareLimit = undefined;
+    }
     connection.send(() => connection.peer.#receiveFromWorker(connection.back, channelId, message));
   }
 
@@ -230,6 +233,9 @@ export class SimSidecar {
     const message = isEncoded
       ? validated(decodeToWorker(contiguous(encodeToWorker(sent)), slabs))
       : sent;
+    if (message?.kind.case === "deliver" && hasOlderRelease(this, connection.peer)) {
+      for (const job of message.kind.value.jobs) job.isSparse = undefined;
+    }
     if (message !== undefined) this.onSentToWorker(message);
     const { nowMs } = this.world;
     connection.send(() => connection.peer.#receiveFromQueue(workerChannelId, message, nowMs));
@@ -280,6 +286,11 @@ export class SimSidecar {
     this.#accepted.delete(channelId);
     this.queues.get(demand)?.handle({ type: "channelLost", channelId, clean: false });
   }
+}
+
+/** Every third start of a node is of a release that knows no spare credit and no sparse tenants. */
+function hasOlderRelease(...ends: SimSidecar[]): boolean {
+  return ends.some(({ self }) => self.incarnation % 3 === 2);
 }
 
 /** A sidecar would close the connection for a message that exceeds a limit. */

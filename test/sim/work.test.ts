@@ -11,7 +11,16 @@ test.each([41, 42, 43, 44, 45, 46])(
 );
 
 test("queues and workers violate no invariant through the faults of 40 seeds", () => {
-  const facts = { kills: 0, breaks: 0, crashes: 0, shared: 0, late: 0, contested: 0 };
+  const facts = {
+    kills: 0,
+    breaks: 0,
+    crashes: 0,
+    shared: 0,
+    late: 0,
+    contested: 0,
+    spares: 0,
+    passes: 0,
+  };
   for (let seed = 1; seed <= 40; seed++) {
     const result = runWorkSimulation(seed);
     expect(result.violation, `seed ${String(seed)}`).toBeUndefined();
@@ -21,6 +30,8 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
     facts.shared += result.facts.shared;
     facts.late += result.facts.late;
     facts.contested += result.facts.contested;
+    facts.spares += result.facts.spares;
+    facts.passes += result.facts.passes;
   }
   expect(facts.kills).toBeGreaterThan(40);
   expect(facts.breaks).toBeGreaterThan(40);
@@ -29,6 +40,8 @@ test("queues and workers violate no invariant through the faults of 40 seeds", (
   expect(facts.shared).toBeGreaterThan(4_000);
   expect(facts.late).toBeGreaterThan(400);
   expect(facts.contested).toBeGreaterThan(400);
+  expect(facts.spares).toBeGreaterThan(20);
+  expect(facts.passes).toBeGreaterThan(20);
 });
 
 // Without the cap on a worker's credit, this seed stalls.

@@ -34,7 +34,9 @@
  *
  * **Leasing ahead.** A job that waits in a worker takes the next free slot, whoever frees it. So a
  * slow tenant would get the slots of a quick one. While several tenants wait, the job of one that
- * is much slower than the quickest is granted only for a slot that is free.
+ * is much slower than the quickest is granted only for a slot that is free. A tenant is
+ * *sparse* if it has no running job, and has had no grant since it began to wait. Its job need not
+ * wait behind those in a worker (../worker/lease-ahead.ts).
  *
  * Nothing is stored. A new primary counts the leases, and forgets the times, costs and turns.
  *
@@ -166,6 +168,8 @@ export class Tenant<T extends Queued> implements Usage {
   isBlocked = false;
   /** A job has paused the tenant, so its next grant goes to its oldest job of any priority. */
   owesTurn = false;
+  /** It has had no grant since it began to wait. */
+  isNew = false;
   /** Its worker time, on the virtual clock. */
   usedMs = 0;
   /** The cost of its jobs in each tier, on the clock of that tier. */
@@ -209,6 +213,10 @@ export class Tenant<T extends Queued> implements Usage {
 
   get pausedUntilMs(): number {
     return this.pause?.untilMs ?? -Infinity;
+  }
+
+  get isSparse(): boolean {
+    return this.isNew && this.running === 0;
   }
 
   /** Whether it has a job that could be granted now. */
@@ -403,6 +411,13 @@ export class Fairness<T extends Queued> {
     return tenant.runMs > Math.min(slowMs, maxAheadRunMs);
   }
 
+  /** Whether the next job may use a spare credit. */
+  get deservesSpare(): boolean {
+    const lane = this.#next();
+    if (lane === undefined) return false;
+    return lane.tenant.isSparse || (lane.level.tier.isUrgent && this.#urgent.running === 0);
+  }
+
   /** Finds or creates a lane. */
   lane(tenant: Tenant<T>, priority: number): Lane<T> {
     for (const lane of tenant.lanes) if (lane.level.priority === priority) return lane;
@@ -491,6 +506,7 @@ export class Fairness<T extends Queued> {
   leaseBegan({ tenant, level }: Lane<T>): void {
     level.tier.running += 1;
     tenant.running += 1;
+    tenant.isNew = false;
     this.#goToBack(tenant);
     this.#clockMs = tenant.usedMs;
     reorder(tenant);
@@ -614,6 +630,7 @@ export class Fairness<T extends Queued> {
   #countTenant(tenant: Tenant<T>, wasWaiting: boolean): void {
     if (tenant.isWaiting === wasWaiting) return;
     this.#waitingTenants += wasWaiting ? -1 : 1;
+    tenant.isNew = !wasWaiting;
     if (!wasWaiting) this.#goToBack(tenant);
   }
 

@@ -52,13 +52,14 @@ export function workersOf(counts: {
 }
 
 /** @param limit the cumulative number of deliveries allowed since Admit. */
-export function credit(limit: number, revision: number): ToDemand {
+export function credit(limit: number, revision: number, spareLimit?: number): ToDemand {
   return toDemand({
     case: "credit",
     value: {
       $typeName: "spillway.work.v1.Credit",
       limit: BigInt(limit),
       revision: BigInt(revision),
+      spareLimit: spareLimit === undefined ? undefined : BigInt(spareLimit),
     },
   });
 }

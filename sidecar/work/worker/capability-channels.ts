@@ -39,6 +39,8 @@ export function openChannel(state: CapabilityState, target: Target, nowMs: numbe
     received: 0,
     revision: 0,
     loweredFrom: undefined,
+    spare: "none",
+    sparesReceived: 0,
     backlog: 0,
     mayLeaseAhead: false,
     creditAtMs: nowMs,

@@ -14,7 +14,7 @@ import {
   SettlementCache,
 } from "./held-lease.ts";
 import { countLapse, type Lapses, staleRefusal, wasTooSlow } from "./lapsed-lease.ts";
-import { RunTimes } from "./lease-ahead.ts";
+import { nextSpare, RunTimes } from "./lease-ahead.ts";
 import { credit, maxLeasesPerMessage, toDemand } from "../core/messages.ts";
 import type { CapabilityComponents } from "../core/ports.ts";
 import { FreeSlots } from "./free-slots.ts";
@@ -43,7 +43,7 @@ export class CapabilityState {
   isLeasingAhead = false;
   /** Whether something has changed that requires `place` to run. */
   placementDirty = true;
-  /** Parked leases, oldest first. */
+  /** Parked leases, in the order in which they start. */
   parked: HeldLease[] = [];
   contract: WorkContract;
   options: CapabilityOptions;
@@ -65,6 +65,8 @@ export class CapabilityState {
   /** The nodes with a queue that hoarded credit, and until when their queues get credit last. */
   readonly creditHoarders = new Map<NodeId, number>();
   readonly #split = new CreditSplit(({ target }) => this.creditHoarders.has(target.nodeId));
+  /** The channels whose spare credit has changed since their last Credit. */
+  readonly #unsentSpares = new Set<PoolChannel>();
   #lastChannel = 0;
   /** For each channel, the lease list of its latest Started message in this tick. */
   readonly #started = new Map<PoolChannel, Lease[]>();
@@ -152,11 +154,28 @@ export class CapabilityState {
       if (channel.phase === "joined") joined.push(channel);
     if (joined.length === 0) return;
     const ahead = this.#jobsAhead(joined);
-    const allowed = this.#allowedCredit(ahead, nowMs);
-    this.isLeasingAhead = ahead > 0 || (this.isLeasingAhead && this.offered() > allowed);
-    this.#split.balance(joined, allowed, (channel, limit) => {
+    const room = this.#room(ahead, nowMs);
+    const allowed = Math.max(0, room ?? 0);
+    const offered = this.offered();
+    this.isLeasingAhead = ahead > 0 || (this.isLeasingAhead && offered > allowed);
+    let usedSpares = 0;
+    for (const channel of joined) {
+      if (channel.spare === "used") usedSpares += 1;
+      // Only the response to the latest Credit confirms a withdrawal.
+      if (channel.loweredFrom !== undefined) continue;
+      const spare = nextSpare(
+        channel,
+        ahead > 0 && room !== undefined ? room - offered : undefined,
+      );
+      if ((spare === "offered") !== (channel.spare === "offered")) this.#unsentSpares.add(channel);
+      channel.spare = spare;
+    }
+    // A job that came on a spare credit must not cause a withdrawal, which takes a round trip.
+    const kept = Math.min(offered, (room ?? 0) + usedSpares);
+    this.#split.balance(joined, Math.max(allowed, kept), (channel, limit) => {
       this.setLimit(channel, Math.max(limit, 0), nowMs);
     });
+    for (const channel of this.#unsentSpares) this.setLimit(channel, channel.limit, nowMs);
   }
 
   #jobsAhead(joined: readonly PoolChannel[]): number {
@@ -165,13 +184,16 @@ export class CapabilityState {
     return this.runTimes.jobsAhead(slots);
   }
 
-  /** The free slots that the application is pulling for, and the jobs to lease ahead. */
-  #allowedCredit(ahead: number, nowMs: number): number {
-    if (this.draining || this.quiesced) return 0;
-    if (this.leases.size - this.leases.occupied >= maxUnconfirmed) return 0;
+  /**
+   * The free slots that the application is pulling for, and the jobs to lease ahead, less the parked
+   * ones. It may be negative. Undefined if the worker must give no credit.
+   */
+  #room(ahead: number, nowMs: number): number | undefined {
+    if (this.draining || this.quiesced) return undefined;
+    if (this.leases.size - this.leases.occupied >= maxUnconfirmed) return undefined;
     const lingering = nowMs < this.lingerUntilMs ? this.lingerSlots : 0;
     const free = Math.min(this.options.concurrency - this.running, this.pulls.wanted + lingering);
-    return Math.max(0, Math.min(free + ahead - this.parked.length, maxChannelCredit));
+    return Math.min(free + ahead - this.parked.length, maxChannelCredit);
   }
 
   /** Sends a demand its new cumulative delivery limit. */
@@ -182,7 +204,9 @@ export class CapabilityState {
     if (isLowered) channel.loweredFrom = channel.limit;
     channel.limit = limit;
     channel.revision += 1;
-    this.send(channel, credit(limit, channel.revision));
+    this.#unsentSpares.delete(channel);
+    const spareLimit = channel.spare === "offered" ? channel.sparesReceived + 1 : undefined;
+    this.send(channel, credit(limit, channel.revision, spareLimit));
   }
 
   /**

@@ -34,6 +34,8 @@ export interface HeldLease {
   /** Cleared once the application has the job, because the request may be large. */
   job: PulledJob | undefined;
   readonly target: Target;
+  /** It is parked before the jobs of a lower rank. See lease-ahead.ts. */
+  readonly rank: number;
   phase: "parked" | "running" | "settling" | "ended";
   /** The process that pulled the job. Its presence stream keeps the lease alive. */
   presence: string | undefined;
@@ -83,6 +85,12 @@ export interface PoolChannel {
    * no withdrawal is pending.
    */
   loweredFrom: number | undefined;
+  /**
+   * The spare credit. A `withdrawn` one may still be used by a delivery that is in flight. A `used`
+   * one is offered again when the worker has room for it.
+   */
+  spare: "none" | "offered" | "withdrawn" | "used";
+  sparesReceived: number;
   /** The number of waiting jobs that the demand last reported. */
   backlog: number;
   /** As the last Admit said. */

@@ -88,6 +88,27 @@ export const workBreaks: readonly SourceBreak[] = [
     to: "  return Math.max(0, channel.limit + 1 - channel.delivered);",
   },
   {
+    name: "spare-used-twice",
+    checker: "credit",
+    file: "sidecar/work/queue/demand-channels.ts",
+    from: "limit > channel.sparesDelivered",
+    to: "limit >= channel.sparesDelivered",
+  },
+  {
+    name: "spare-for-a-flood",
+    checker: "spare-use",
+    file: "sidecar/work/queue/granting.ts",
+    from: "!fairness.deservesSpare || ",
+    to: "",
+  },
+  {
+    name: "parked-passes-its-equal",
+    checker: "parked-order",
+    file: "sidecar/work/worker/lease-ahead.ts",
+    from: "rank >= lease.rank",
+    to: "rank > lease.rank",
+  },
+  {
     name: "credit-not-awaited",
     checker: "slots",
     file: "sidecar/work/worker/capability-state.ts",

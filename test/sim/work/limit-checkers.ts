@@ -65,21 +65,24 @@ export class CreditBound implements Watcher {
     // The last limit of the turn holds: nothing is granted before its end.
     for (const input of turn.inputs) {
       if (input.type !== "message" || input.message.kind.case !== "credit") continue;
-      this.#link(demand, input.channelId).limit = Number(input.message.kind.value.limit);
+      const { limit, spareLimit = 0 } = input.message.kind.value;
+      this.#link(demand, input.channelId, false).limit = Number(limit);
+      this.#link(demand, input.channelId, true).limit = Number(spareLimit);
     }
     for (const effect of turn.effects) {
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
-      const link = this.#link(demand, effect.channelId);
-      link.delivered += effect.message.kind.value.jobs.length;
-      if (link.delivered > link.limit) {
+      for (const { isSpare = false } of effect.message.kind.value.jobs) {
+        const link = this.#link(demand, effect.channelId, isSpare);
+        link.delivered += 1;
+        if (link.delivered <= link.limit) continue;
         const count = `${String(link.delivered)} jobs with a limit of ${String(link.limit)}`;
         throw new Violation(this.name, `${demand.id} sent ${count}`);
       }
     }
   }
 
-  #link(demand: ObservedDemand, link: number): { limit: number; delivered: number } {
-    const key = `${demand.id}/${String(link)}`;
+  #link(demand: ObservedDemand, link: number, isSpare: boolean) {
+    const key = `${demand.id}/${String(link)}/${String(isSpare)}`;
     let known = this.#links.get(key);
     if (known === undefined) {
       known = { limit: 0, delivered: 0 };
@@ -160,7 +163,8 @@ export class SlotBound implements Watcher {
     const link = links.get(input.channelId);
     const { kind } = input.message;
     if (link === undefined) return;
-    if (kind.case === "deliver") link.received += kind.value.jobs.length;
+    if (kind.case === "deliver")
+      link.received += kind.value.jobs.filter((it) => !it.isSpare).length;
     if (kind.case === "creditTaken") link.limit = link.lastLimit;
     if (kind.case === "full" || kind.case === "draining") links.delete(input.channelId);
   }

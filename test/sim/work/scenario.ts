@@ -8,6 +8,7 @@ import { Bounds, CreditBound, WorkerBound, SlotBound, WorkBound } from "./limit-
 import { Cluster, type Place } from "./cluster.ts";
 import { drawFloods, FewestRunning } from "./floods.ts";
 import { OneLease, OneOutcome, RightAttempts, StaleLease } from "./job-checkers.ts";
+import { ParkedOrder, SpareUse } from "./lease-ahead-checkers.ts";
 import { LeaseLedger } from "./lease-ledger.ts";
 import { ClosedLast, OneAnswer, RecordedFirst, StartedFirst } from "./channel-checkers.ts";
 import { type CapabilityTurn, type DemandTurn, Violation, type Watcher } from "./observed.ts";
@@ -26,6 +27,9 @@ interface WorkFacts {
   readonly late: number;
   /** Turns in which a tenant got a job while another one waited. */
   readonly contested: number;
+  /** Deliveries on a spare credit, and parked jobs that others have passed. */
+  readonly spares: number;
+  readonly passes: number;
 }
 
 /** Faults come this long. */
@@ -69,6 +73,8 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
   const world = new World();
   const { watchers, ledger, outcomes, work } = workCheckers();
   const slots = new FewestRunning(ledger);
+  const spareUse = new SpareUse();
+  const parked = new ParkedOrder();
   const turns = new TurnCount();
   const schedules = new OwnSchedules(world);
   const maxDelayMs = random.pick([2, 10, 60]);
@@ -76,7 +82,7 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     world,
     random: random.fork(),
     turns: turnHabits(random),
-    watchers: [...watchers, slots, turns, schedules],
+    watchers: [...watchers, slots, spareUse, parked, turns, schedules],
     log: work,
     weather: { minDelayMs: 0.2, maxDelayMs, maxNoticeMs: 3_000 },
   });
@@ -113,7 +119,14 @@ export function runWorkSimulation(seed: number): SimResult<WorkFacts> {
     violation = violationOf(error, world);
   }
   const { shared, late } = turns;
-  const facts = { ...faults, shared, late, contested: slots.contested };
+  const facts = {
+    ...faults,
+    shared,
+    late,
+    contested: slots.contested,
+    spares: spareUse.spares,
+    passes: parked.passes,
+  };
   return { seed, events: world.eventCount, facts, violation };
 }
 

@@ -145,6 +145,8 @@ function newChannel(id: number): PoolChannel {
     loweredFrom: undefined,
     backlog: 0,
     mayLeaseAhead: false,
+    spare: "none",
+    sparesReceived: 0,
     creditAtMs: 0,
     renewAtMs: Infinity,
     acknowledgedMs: 0,
