@@ -185,8 +185,8 @@ export class CapabilityState {
   }
 
   /**
-   * The free slots that the application is pulling for, and the jobs to lease ahead, less the parked
-   * ones. It may be negative. Undefined if the worker must give no credit.
+   * The free slots that the application is pulling for, and the jobs to lease ahead, less the
+   * parked ones. It may be negative. Undefined if the worker must give no credit.
    */
   #room(ahead: number, nowMs: number): number | undefined {
     if (this.draining || this.quiesced) return undefined;

@@ -56,7 +56,7 @@ export function insertParked(parked: HeldLease[], lease: HeldLease, nowMs: numbe
 
 /**
  * The next state of a channel's spare credit.
- * @param room what the worker has left for parked jobs and credit. Undefined unless it leases ahead.
+ * @param room how much more credit the worker may give. Undefined unless it leases ahead.
  */
 export function nextSpare({ spare }: PoolChannel, room: number | undefined): PoolChannel["spare"] {
   if (room !== undefined) return room >= 0 ? "offered" : spare;
