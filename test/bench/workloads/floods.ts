@@ -11,6 +11,9 @@ export const tenantCount = 1_000;
 
 const quickMs = 10;
 
+/** Equal jobs would end in step, and free their slots all at once. */
+const varied = (meanMs: number): number => meanMs * (0.3 + 1.4 * Math.random());
+
 /** In a flood that is due at once, the jobs of the small tenants have this delay. */
 const smallDelayMs = 100;
 
@@ -29,7 +32,7 @@ interface Flood {
   readonly count: number;
   /** In `parents`, one job adds the others in a batch. @default the first */
   readonly queue?: keyof typeof floodQueues;
-  /** @default quickMs */
+  /** The mean. @default quickMs */
   readonly runMs?: number;
   /** @default 1 */
   readonly tenants?: number;
@@ -132,10 +135,10 @@ export function trialCommands(client: Client) {
   return {
     /** Starts a worker that stays. */
     async workInTrials({ slots }: { slots: number }): Promise<void> {
-      await client.work(slots, async ({ trial = 0, runMs, addedAtMs, dies }) => {
+      await client.work(slots, async ({ trial = 0, runMs = 0, addedAtMs, dies }) => {
         if (trial <= endedTrial) return;
         if (addedAtMs !== undefined) waitsMs.push(Math.min(nowMs() - addedAtMs, longestWaitMs));
-        await delay(runMs, undefined, { signal: ending.signal }).catch(() => undefined);
+        await delay(varied(runMs), undefined, { signal: ending.signal }).catch(() => undefined);
         if (dies) throw new Error("It dies.");
       });
     },

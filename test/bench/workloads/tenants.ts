@@ -1,6 +1,6 @@
 /**
  * The part `tenants` measures the pickup latency of small tenants, alone and beside each flood of
- * floods.ts. A worker has 8 slots. 1,000 small tenants take turns to add a job of 10 ms.
+ * floods.ts. A worker has 8 slots. 1,000 small tenants take turns to add a job of 3 to 17 ms.
  *
  * Spillway has its defaults, but `maxRunning.perTenant: 6` beside jobs that hang. The rivals have
  * no fair order, so their producer gives each job its place within its tenant as its priority.
@@ -19,8 +19,11 @@ import { inRounds, type Plan } from "./rounds.ts";
 const slots = 8;
 const smallJobs = { perSecond: 40, durationMs: 1_000 } as const;
 
-/** A round of all floods takes about two minutes. */
-const maxFloodRounds = 2;
+/** So a row has 320 small jobs, and each system gets as many before the first. */
+const floodRounds = 8;
+
+/** What a flood of quick jobs may add to the wait, as a part of what it adds with `BEFORE`. */
+const goals = { Memory: "<= 0.35", Postgres: "<= 0.6" } as const;
 
 const backlogs = [
   { title: "tenants: drain without a tenant", tenants: undefined },
@@ -37,25 +40,38 @@ export const tenants: Part<Plan> = async (plan, figures, progress) => {
     const system = await startSpillway(own, { name, store, queues: { "queue-0": {} } });
     ratios.push(await measureDrains(plan, figures, system));
   }
+  const checkout = process.env["BEFORE"];
   for (const store of ["Memory", "Postgres"] as const) {
-    const name = `spillway, ${store}`;
-    systems.push(await startSpillway(stack, { name, store, queues: floodQueues, slots }));
+    const common = { store, queues: floodQueues, slots };
+    systems.push(await startSpillway(stack, { ...common, name: `spillway, ${store}` }));
+    if (!checkout) continue;
+    systems.push(await startSpillway(stack, { ...common, name: `before, ${store}`, checkout }));
   }
   systems.push(await startRival(stack, "bullmq"), await startRival(stack, "pg-boss, groups"));
   let trials = 0;
   const measure = (system: QueueSystem, own: Figures, name: FloodName) =>
     measureTrial(plan, own, system, { trial: ++trials, name });
-  for (const system of systems) {
-    await system.ask("workInTrials", { slots });
-    await measure(system, new Figures(), "beside quick jobs");
-  }
-  const rounds = { ...plan, warmRounds: 0, rounds: Math.min(plan.rounds, maxFloodRounds) };
+  const rounds = { ...plan, warmRounds: 0, rounds: Math.ceil(plan.share * floodRounds) };
+  for (const system of systems) await system.ask("workInTrials", { slots });
+  await inRounds(rounds, new Figures(), systems, (system, own) =>
+    measure(system, own, "beside quick jobs"),
+  );
   for (const name of Object.keys(floods) as FloodName[]) {
     progress(name);
     await inRounds(rounds, figures, systems, (system, own) => measure(system, own, name));
   }
-  return ratios;
+  return [...ratios, ...(checkout ? addedWaits(figures) : [])];
 };
+
+function addedWaits(figures: Figures): BenchRatio[] {
+  const waitMs = (name: FloodName, system: string): number =>
+    figures.median(`tenants: pickup latency ${name}, p50`, system);
+  const addedMs = (system: string) => waitMs("beside quick jobs", system) - waitMs("alone", system);
+  return Object.entries(goals).map(([store, goal]) => {
+    const share = addedMs(`spillway, ${store}`) / addedMs(`before, ${store}`);
+    return ratio(`tenants: what quick jobs add to the wait ÷ before, ${store}`, share, goal);
+  });
+}
 
 async function measureDrains(plan: Plan, figures: Figures, system: QueueSystem) {
   const count = plan.share * 15_000;
