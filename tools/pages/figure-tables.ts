@@ -155,7 +155,7 @@ function smallTenant(names: readonly FloodName[]): string {
     "pg-boss": "pg-boss, groups",
   };
   const waitOf = (name: FloodName, system: string): string => {
-    const { median } = rowOf(`tenants: pickup latency ${name}, p50`, system, "workloads");
+    const { median } = rowOf(`tenants: pickup latency ${name}, p50`, system, "tenants");
     return median < longestWaitMs ? `${figure(median)} ms` : `over ${longestWaitMs / 1_000} s`;
   };
   return table(
