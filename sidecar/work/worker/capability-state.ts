@@ -171,7 +171,7 @@ export class CapabilityState {
       channel.spare = spare;
     }
     // A job that came on a spare credit must not cause a withdrawal, which takes a round trip.
-    const kept = Math.min(offered, (room ?? 0) + usedSpares);
+    const kept = room === undefined ? 0 : Math.min(offered, room + usedSpares);
     this.#split.balance(joined, Math.max(allowed, kept), (channel, limit) => {
       this.setLimit(channel, Math.max(limit, 0), nowMs);
     });

@@ -22,7 +22,7 @@ const smallJobs = { perSecond: 40, durationMs: 1_000 } as const;
 /** So a row has 320 small jobs, and each system gets as many before the first. */
 const floodRounds = 8;
 
-/** What a flood of quick jobs may add to the wait, as a part of what it adds with `BEFORE`. */
+/** The latency that a flood of quick jobs may add, as a fraction of that with `BEFORE`. */
 const goals = { Memory: "<= 0.35", Postgres: "<= 0.6" } as const;
 
 const backlogs = [

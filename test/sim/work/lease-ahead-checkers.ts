@@ -21,13 +21,13 @@ export class SpareUse implements Watcher {
     const granted = effects.flatMap((it) =>
       it.type === "send" && it.message.kind.case === "deliver" ? it.message.kind.value.jobs : [],
     );
-    const favoured = granted.filter((it) => it.isSparse || it.isSpare);
+    const favoured = granted.filter((it) => it.isSparse || it.usesSpare);
     if (favoured.length === 0) return;
     const earlier = demand.queue
       .list({ state: "running" }, { limit: Infinity, after: 0 }, nowMs)
       .jobs.filter((job) => granted.every((it) => Number(it.lease?.sequence) !== job.sequence));
-    for (const { isSpare, isSparse, isUrgent, tenant } of favoured) {
-      if (isSpare) this.spares += 1;
+    for (const { usesSpare, isSparse, isUrgent, tenant } of favoured) {
+      if (usesSpare) this.spares += 1;
       const isAlone = isSparse
         ? earlier.every((it) => it.tenant !== tenant)
         : isUrgent && earlier.every((it) => it.priority !== 10);

@@ -71,8 +71,8 @@ export class CreditBound implements Watcher {
     }
     for (const effect of turn.effects) {
       if (effect.type !== "send" || effect.message.kind.case !== "deliver") continue;
-      for (const { isSpare = false } of effect.message.kind.value.jobs) {
-        const link = this.#link(demand, effect.channelId, isSpare);
+      for (const { usesSpare = false } of effect.message.kind.value.jobs) {
+        const link = this.#link(demand, effect.channelId, usesSpare);
         link.delivered += 1;
         if (link.delivered <= link.limit) continue;
         const count = `${String(link.delivered)} jobs with a limit of ${String(link.limit)}`;
@@ -81,8 +81,8 @@ export class CreditBound implements Watcher {
     }
   }
 
-  #link(demand: ObservedDemand, link: number, isSpare: boolean) {
-    const key = `${demand.id}/${String(link)}/${String(isSpare)}`;
+  #link(demand: ObservedDemand, link: number, usesSpare: boolean) {
+    const key = `${demand.id}/${String(link)}/${String(usesSpare)}`;
     let known = this.#links.get(key);
     if (known === undefined) {
       known = { limit: 0, delivered: 0 };
@@ -164,7 +164,7 @@ export class SlotBound implements Watcher {
     const { kind } = input.message;
     if (link === undefined) return;
     if (kind.case === "deliver")
-      link.received += kind.value.jobs.filter((it) => !it.isSpare).length;
+      link.received += kind.value.jobs.filter((it) => !it.usesSpare).length;
     if (kind.case === "creditTaken") link.limit = link.lastLimit;
     if (kind.case === "full" || kind.case === "draining") links.delete(input.channelId);
   }

@@ -216,7 +216,7 @@ export class RigDemand {
 
   /** Delivers job 1 with other fields than usual. */
   deliverWith(
-    fields: Partial<Pick<Delivery, "traceparent" | "kind" | "batch" | "isSpare" | "isSparse">>,
+    fields: Partial<Pick<Delivery, "traceparent" | "kind" | "batch" | "usesSpare" | "isSparse">>,
   ): CapabilityEffect[] {
     return this.send({ case: "deliver", value: { jobs: [{ ...this.#delivery(1), ...fields }] } });
   }

@@ -28,7 +28,7 @@ function leasingAhead() {
 test("a spare delivery withdraws no other credit, and is replaced when there is room", () => {
   const { rig, demand, lastCredit, finishSecond } = leasingAhead();
   expect(lastCredit()).toMatchObject({ limit: 3n, spareLimit: 1n });
-  demand.deliverWith({ isSpare: true });
+  demand.deliverWith({ usesSpare: true });
   expect(lastCredit()).toMatchObject({ limit: 3n, spareLimit: 1n });
   rig.tick(() => {
     finishSecond();
@@ -41,7 +41,7 @@ test("a worker that takes no more jobs withdraws its spare, and returns one in f
   const { rig, demand, lastCredit, isClosed } = leasingAhead();
   rig.handle({ type: "quiesce", quiesced: true });
   expect(lastCredit()).toMatchObject({ limit: 2n, spareLimit: undefined });
-  demand.deliverWith({ isSpare: true });
+  demand.deliverWith({ usesSpare: true });
   expect(demand.received("release")).toHaveLength(1);
   expect(isClosed()).toBe(false);
 });
@@ -50,7 +50,7 @@ test("a spare delivery without a spare credit closes the channel", () => {
   const rig = new CapabilityRig();
   const demand = rig.join("web-0");
   rig.pull();
-  expect(demand.deliverWith({ isSpare: true })).toContainEqual(
+  expect(demand.deliverWith({ usesSpare: true })).toContainEqual(
     expect.objectContaining({ type: "closeChannel", reason: expect.stringMatching(/^MALFORMED/) }),
   );
 });
@@ -60,9 +60,16 @@ test("a job that has been parked for 25 ms is not passed", () => {
     const { rig, demand, finishSecond } = leasingAhead();
     demand.deliver(4);
     rig.elapse(parkedMs);
-    demand.deliverWith({ isSpare: true, isSparse: true });
+    demand.deliverWith({ usesSpare: true, isSparse: true });
     finishSecond();
     return rig.pulled(rig.pull())[0]?.request[0];
   });
   expect(starts).toEqual([1, 4]);
+});
+
+test("a worker that takes no more jobs withdraws all credit, also after a spare delivery", () => {
+  const { rig, demand, lastCredit } = leasingAhead();
+  demand.deliverWith({ usesSpare: true });
+  rig.handle({ type: "quiesce", quiesced: true });
+  expect(lastCredit()?.limit).toBe(2n);
 });
