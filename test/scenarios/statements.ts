@@ -279,7 +279,7 @@ rule(
     const urgent = await add("urgent", "priority => 9");
     const { addRowIds, hasMoreDue } = await bare.call("scan", "[]", 500);
     expect(addRowIds.slice(0, 4)).toEqual([urgent, expect.any(Number), due, idle]);
-    expect([addRowIds.length, hasMoreDue]).toEqual([500, true]);
+    expect([addRowIds.length, hasMoreDue]).toEqual([500, false]);
   },
 );
 
@@ -509,7 +509,7 @@ rule(
     for (const tenant of "bdef") await bare.add(`tenant => '${tenant}'`, since("delayed", "1 s"));
     await bare.add("tenant => 'c', delay => '1 h'");
     await bare.add("priority => 0", since("delayed", "1 s"));
-    const scan = (after?: object) => bare.call("scan", "[]", 1, [], 0, after ?? null);
+    const scan = (after?: object) => bare.call("scan", "[]", 8, [], 0, after ?? null);
     const states = async () => (await bare.column("jobs", "state")).slice(crowd.count).join(" ");
     const { lastWoken } = await scan();
     expect(await states()).toBe("ready ready delayed delayed delayed ready");

@@ -2,6 +2,7 @@
 import type { Paging } from "../queue/paging.ts";
 import { levelNumbers } from "./level-numbers.ts";
 import { type KnownLane, Level, type LevelView } from "./level.ts";
+import type { LeftLane } from "./loaded-rows.ts";
 import {
   type Lane,
   type LaneName,
@@ -75,9 +76,11 @@ export class Lanes {
     if (lanes.length >= maxFreedLanes) this.#doubt();
   }
 
-  /** A ready job has left the window. */
-  left({ priority, key }: LaneName): void {
-    this.#levels.get(priority)?.name(key);
+  /** A ready job has left the window. With its time, it need not wait for a scan. */
+  left({ priority, key, fromUs }: LeftLane): void {
+    const level = this.#levels.get(priority);
+    level?.name(key);
+    if (fromUs !== undefined) level?.found({ priority, key, fromUs });
   }
 
   /** Forgets where the lanes begin, because jobs before those times were dropped. */

@@ -23,7 +23,7 @@ export interface Pinned {
 
 interface Components {
   readonly rows: LoadedRows;
-  readonly merges: Pick<Merges, "jobRowIdOf">;
+  readonly merges: Pick<Merges, "jobRowIdOf" | "takeAdds">;
   readonly adds: () => Pick<ForwardedAdds, "lookedUp">;
   readonly emit: (pinned: Pinned) => void;
 }
@@ -37,7 +37,6 @@ export class Pins {
   /** The watched job ids whose rows have not been read, with their row ids. */
   readonly #watched = new Map<string, number>();
   #overdueRowIds: readonly number[] = [];
-  #addRowIds: readonly number[] = [];
   /** The pins and job ids of the running statement. */
   #fetching = { pins: new Array<number>(), ids: new Array<string>() };
 
@@ -68,16 +67,15 @@ export class Pins {
     return rowId !== undefined;
   }
 
-  /** A row that is past its deadline expires when it is loaded, and an add is merged. */
-  scanned({ overdueRowIds, addRowIds }: ResultOf<"scan">): void {
+  /** A row that is past its deadline expires when it is loaded. */
+  scanned({ overdueRowIds }: ResultOf<"scan">): void {
     this.#overdueRowIds = overdueRowIds;
-    this.#addRowIds = addRowIds;
   }
 
   /** @returns undefined if no row is needed. */
   plan(maxBytes: () => number, size: StatementSize): Statement<"fetch"> | undefined {
     const maxRows = size.of(maxFetchedRows);
-    const addRowIds = this.#addRowIds.slice(0, maxRows);
+    const addRowIds = this.#components.merges.takeAdds(size);
     const scanned = this.#overdueRowIds.length + addRowIds.length;
     if (this.#waiting.size + this.#watched.size + scanned === 0) return undefined;
     const pins: number[] = [];
@@ -93,7 +91,6 @@ export class Pins {
     }
     rowIds.push(...this.#overdueRowIds.slice(0, maxRows));
     this.#overdueRowIds = [];
-    this.#addRowIds = [];
     for (const [jobId, rowId] of this.#watched) {
       if (ids.length === maxRows) break;
       ids.push(jobId);

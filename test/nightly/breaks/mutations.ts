@@ -132,7 +132,7 @@ export const mutations: readonly Mutation[] = [
     checker: pgliteTest,
     tests: "has added its next run",
     file: `${sql}/unique-keys.sql`,
-    from: "r.running_row_id := last_job.row_id;",
+    from: "r.running_row_id := running[at];",
     to: "null;",
   },
   {

@@ -260,6 +260,56 @@ test("a primary scans at a hint of its own pod, until it has loaded a row", () =
   expect(running.has("scan")).toBe(false);
 });
 
+const rowIdsFrom = (first: number, length: number) => Array.from({ length }, (_, at) => first + at);
+
+/** Ends the fetch, as the database would if each of its adds had a unique key of its own. */
+function fetchAdds({ running, end }: Rig, nowMs: number): void {
+  const keyRows = (running.get("fetch") as Json).addRowIds.map((rowId: number) => {
+    const [jobId, uniqueKey] = [`id-${rowId}`, `key-${rowId}`];
+    const record = { ...blankRecord(jobId, "ready"), run: 1, options: { uniqueKey } };
+    const job = { record, ageMs: 0, sequence: 0 };
+    return { rowId, jobId, uniqueKey, job, state: "unmerged", priority: 4, key: "", fromUs: 7 };
+  });
+  end(nowMs, "fetch", { rows: keyRows, keyRows });
+}
+
+function foundAdds(rig: Rig, nowMs: number, addRowIds: number[]): void {
+  rig.end(nowMs, "scan", { lanes: [], overdueRowIds: [], addRowIds });
+}
+
+test("adds are merged in small pages, and a late scan does not bring a page back", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 500));
+  expect(rig.running.get("fetch")).toMatchObject({ addRowIds: rowIdsFrom(1, 100) });
+  expect(rig.running.has("scan")).toBe(false);
+  rig.tick(1_004, { type: "expect" });
+  fetchAdds(rig, 1_005);
+  foundAdds(rig, 1_006, [900, ...rowIdsFrom(1, 499)]);
+  rig.end(1_007, "write", { freed: [] });
+  rig.end(1_008, "load", started);
+  expect(rig.running.get("fetch")).toMatchObject({ addRowIds: [900, ...rowIdsFrom(101, 99)] });
+});
+
+test("the last page of a scan's adds lets the next scan begin", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 100));
+  fetchAdds(rig, 1_004);
+  expect(rig.running.has("scan")).toBe(true);
+});
+
+test("a merged job is loaded without a scan, and written before the next page of adds", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 500));
+  fetchAdds(rig, 1_004);
+  rig.end(1_005, "write", { freed: [] });
+  expect(rig.running.get("load")).toMatchObject({ lanes: [{ priority: 4, key: "", fromUs: 7 }] });
+  rig.tick(1_006, { type: "cancel", call: 1, sequence: 1 });
+  rig.end(1_007, "load", started);
+  expect([rig.running.has("write"), rig.running.has("fetch")]).toEqual([true, false]);
+  rig.end(1_008, "write", { freed: [] });
+  expect(rig.running.has("fetch")).toBe(true);
+});
+
 const mebibyte = 1_048_576;
 let lastId = 0;
 
