@@ -17,6 +17,7 @@ import { before } from "./before.ts";
 import { crowds } from "./crowds.ts";
 import { endurance } from "./endurance.ts";
 import { express, listener } from "./express.ts";
+import { features } from "./features/index.ts";
 import { sizes, slots } from "./jobs.ts";
 import { managed } from "./managed.ts";
 import { demands, postgres } from "./postgres.ts";
@@ -50,6 +51,7 @@ if (import.meta.main) {
       tenants,
       managed,
       crowds,
+      features,
       provider,
       before,
       saving,

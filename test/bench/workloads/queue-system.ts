@@ -42,6 +42,8 @@ interface Parts {
   /** Those of its sidecars, or of its Redis. */
   readonly pids: readonly number[];
   readonly database: PostgresServer | undefined;
+  /** Where the two programs connect to. */
+  readonly addresses: { readonly producer: string; readonly worker: string };
 }
 
 export class QueueSystem {
@@ -63,6 +65,10 @@ export class QueueSystem {
 
   get pids(): readonly number[] {
     return this.#parts.pids;
+  }
+
+  get addresses(): Parts["addresses"] {
+    return this.#parts.addresses;
   }
 
   /** It is empty for a system without PostgreSQL. */
@@ -134,7 +140,8 @@ export async function startRival(stack: AsyncDisposableStack, name: ClientName, 
   const start = () => startProgram(stack, name, { address, queues: queueNames(queueCount) });
   const producer = await start();
   const worker = await start();
-  return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [] });
+  const addresses = { producer: address, worker: address };
+  return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [], addresses });
 }
 
 /** Starts this checkout, and that of `BEFORE`. */
@@ -191,9 +198,10 @@ export async function startSpillway(stack: AsyncDisposableStack, plan: SpillwayP
   stack.defer(() => sidecars.close());
   const [workers = ""] = sidecars.socketPaths;
   const start = (address: string) => startProgram(stack, "spillway", { address, queues, checkout });
-  const producer = await start(await eventually(() => otherThanPrimary(sidecars.socketPaths)));
-  const parts = { producer, worker: await start(workers), database, pids: sidecars.pids };
-  return new QueueSystem(name, parts);
+  const producers = await eventually(() => otherThanPrimary(sidecars.socketPaths));
+  const programs = { producer: await start(producers), worker: await start(workers) };
+  const addresses = { producer: producers, worker: workers };
+  return new QueueSystem(name, { ...programs, database, pids: sidecars.pids, addresses });
 }
 
 function queueNames(length: number): string[] {
