@@ -17,6 +17,12 @@ tombstones.scenario("its adds are refused until it is resumed, and no other's", 
   await queue.addEnded({}, { tenant });
 });
 
+tombstones.scenario("after a resume, the first job that a queue ever gets runs", async (queue) => {
+  await queue.tenant(tenant).erase();
+  await queue.tenant(tenant).resume();
+  expect(await queue.result(await queue.add({ result: 1 }, { tenant }))).toEqual({ result: 1 });
+});
+
 tombstones.scenario("the jobs without a tenant get none", async (queue) => {
   await queue.tenant("").erase({ all: true });
   expect(await queue.result(await queue.add({ result: 1 }))).toEqual({ result: 1 });

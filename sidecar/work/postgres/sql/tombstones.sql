@@ -50,7 +50,7 @@ begin
   elsif was_set then
     -- The jobs that an unfinished erasure has left go on.
     delete from spillway.tombstones where demand = demand_id and digest = own and not is_final;
-    update spillway.tombstones set last_row_id = (select last_value from spillway.row_ids)
+    update spillway.tombstones set last_row_id = (select last_value - (not is_called)::int from spillway.row_ids)
     where demand = demand_id and digest = own;
   end if;
   return was_set;
