@@ -168,7 +168,7 @@ async function sliceOfRows(host: StoreHost, store: Rows, bulk: Bulk): Promise<Re
 }
 
 /**
- * The jobs end in one write and are deleted in the next, so that their batches count them as
+ * Open children end in one write and are deleted in the next, so that their batches count them as
  * cancelled. The rows that are no jobs go last, because the sweep may make more of them meanwhile.
  */
 async function eraseRows(
@@ -183,7 +183,10 @@ async function eraseRows(
     const sealed = await store.find(async (search) => {
       for (const it of batches) await search.cancelBatch(it);
     });
-    const cancelled = sealed.ok ? await host.bulk({ action: "cancel", ...own }) : sealed;
+    if (!sealed.ok) return sealed;
+    const cancelled = needsOwnEnd(host, sequences)
+      ? await host.bulk({ action: "cancel", ...own })
+      : ({ ok: true, value: { counts: noJobs() } } as const);
     const deleted = cancelled.ok ? await host.bulk({ action: "erase", ...own }) : cancelled;
     if (!cancelled.ok || !deleted.ok) return deleted;
     for (const state of jobStates) {
@@ -201,6 +204,15 @@ async function eraseRows(
     if (slice.next === undefined) await search.finishTombstone(tenant);
   });
   return rest.ok ? { ok: true, value: slice } : rest;
+}
+
+/** Whether a job has a batch or a unique key, which only the write of its end updates. */
+function needsOwnEnd(host: StoreHost, sequences: NonNullable<Pinned["sequences"]>): boolean {
+  const { paging } = host.queue();
+  return sequences.some((sequence = 0) => {
+    const job = paging.get(sequence);
+    return (job?.batch ?? job?.uniqueKey) !== undefined;
+  });
 }
 
 /** The ids of the batches that a tenant's open jobs add to their own Demand. */
