@@ -75,6 +75,22 @@ filters.scenario("a list comes in pages, the oldest job first", async (queue) =>
   expect([...pages, second.next]).toEqual([ids.slice(0, 2), ids.slice(2), undefined]);
 });
 
+filters.scenario("the pages of a tenant have each of its jobs, also after a gap", async (queue) => {
+  const own: string[] = [];
+  for (const tenant of "aaaaaabaabbbbbbbaaaa") {
+    const id = await queue.add({}, { tenant, delayMs: hourMs });
+    if (tenant === "a") own.push(id);
+  }
+  const listed: string[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await queue.list({ tenant: "a" }, { limit: 2, cursor });
+    listed.push(...page.jobs.map(({ id }) => id));
+    cursor = page.next;
+  } while (cursor !== undefined);
+  expect(listed).toEqual(own);
+});
+
 filters.scenario(
   "an age counts from the end, or else from the last failure, or else from the add",
   { needs: ["clock"] },

@@ -67,6 +67,19 @@ begin
   return case when cardinality(row_ids) < 10000 then row_ids end;
 end $$;
 
+-- The ids of the next `max_rows` rows in these states and of this tenant, if they lie close together. Each
+-- page of a long list would otherwise read 10,000 rows, only to learn that they are many.
+create or replace function spillway.dense_rows(demand_id int, states spillway.state[], name text,
+  after_row_id bigint, through_row_id bigint, max_rows int) returns bigint[] language plpgsql as $$
+declare
+  row_ids bigint[] := array(select row_id from (select row_id, state, tenant from spillway.jobs
+      where demand + 0 = demand_id and row_id + 0 > after_row_id and row_id + 0 <= through_row_id
+      order by row_id + 0 limit 2 * max_rows) next
+    where state = any (states) and tenant = coalesce(name, tenant) limit max_rows);
+begin
+  return case when cardinality(row_ids) = max_rows then row_ids end;
+end $$;
+
 -- Tests the rows after `after_row_id` and up to `through_row_id`, until `max_rows` have matched. It reads
 -- only `named_row_ids`, if they are given. Without `through_row_id`, it covers the rows that exist now.
 -- Returns `rowIds` and `counts`, and `last` if more may follow. If it returns `addRowIds` instead, these
@@ -89,6 +102,7 @@ declare
     where demand + 0 = given.demand_id
       and row_id + 0 > given.after_row_id and row_id + 0 <= given.through_row_id';
   adds bigint[];
+  last_dense_id bigint;
   result jsonb;
 begin
   through_row_id := coalesce(through_row_id, (select last_value from spillway.row_ids));
@@ -104,9 +118,19 @@ begin
       and spillway.job_id((select name from spillway.demands where id = demand_id), row_id, secret)
         = any (array(select jsonb_array_elements_text(filter -> 'ids'))));
   end if;
-  named_row_ids := coalesce(named_row_ids, spillway.keyed_rows(demand_id, states, filter),
-    spillway.tenant_rows(demand_id, states, filter ->> 'tenant'),
-    spillway.rare_rows(demand_id, states, filter ->> 'kind'));
+  if after_row_id > 0 and filter - '{tenant, isRead, skipsUnmerged}'::text[] = '{}' then
+    named_row_ids := spillway.dense_rows(demand_id, states, filter ->> 'tenant', after_row_id, through_row_id,
+      max_rows);
+    last_dense_id := named_row_ids[max_rows];
+  end if;
+  -- A list of all children needs only the order of their index.
+  if filter - '{isRead, skipsUnmerged}'::text[] <> jsonb_build_object('batch', filter -> 'batch')
+    or not states @> '{done, ready}'
+  then
+    named_row_ids := coalesce(named_row_ids, spillway.keyed_rows(demand_id, states, filter),
+      spillway.tenant_rows(demand_id, states, filter ->> 'tenant'),
+      spillway.rare_rows(demand_id, states, filter ->> 'kind'));
+  end if;
   if named_row_ids is not null then
     source := of_named;
   elsif jsonb_exists(filter, 'batch') then
@@ -146,5 +170,6 @@ begin
     source, direction, case direction when 'asc' then 'max' else 'min' end)
   into result using demand_id, filter, states, named_row_ids, after_row_id, through_row_id, max_rows,
     now() - spillway.ms(nullif((filter ->> 'olderThanMs')::float8, 0));
-  return result;
+  -- More may follow those rows, also if some of them have changed since and no longer match.
+  return result || jsonb_strip_nulls(jsonb_build_object('last', last_dense_id));
 end $$;
