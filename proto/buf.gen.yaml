@@ -16,6 +16,7 @@ plugins:
       - spillway.app.v1.WorkRequest
       - spillway.app.v1.WorkResponse
       - spillway.queues.v1.Job
+      - spillway.queues.v1.PageFromQueue
       - spillway.queues.v1.PodMessage
       - spillway.queues.v1.Record
       - spillway.queues.v1.ToQueue

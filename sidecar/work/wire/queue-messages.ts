@@ -6,7 +6,7 @@ import {
   type MessageInitShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { toQueueCodec } from "../../../proto/gen/codecs/queues-queues.ts";
+import { pageFromQueueCodec, toQueueCodec } from "../../../proto/gen/codecs/queues-queues.ts";
 import { CalledSchema, CallSchema } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import {
   type Explained,
@@ -51,6 +51,7 @@ function embedded(schema: DescMessage, kind: { readonly case: string }) {
 
 /** @returns bytes that the caller owns. */
 export function encodeResponse(call: bigint, kind: QueueResponse): Uint8Array {
+  if (kind.case === "page") return pageFromQueueCodec.encode({ call, page: kind.value });
   return toBinary(FromQueueSchema, create(FromQueueSchema, { call, kind }));
 }
 
@@ -64,7 +65,12 @@ export function decodeRequest(bytes: Uint8Array): ToQueue | undefined {
 
 /** @returns undefined if the response is malformed or has values out of range. */
 export function decodeResponse(bytes: Uint8Array): FromQueue | undefined {
-  const message = tryDecode(FromQueueSchema, bytes.slice());
+  const own = bytes.slice();
+  const { call, page } = pageFromQueueCodec.tryDecode(own) ?? {};
+  const message =
+    page === undefined
+      ? tryDecode(FromQueueSchema, own)
+      : create(FromQueueSchema, { call, kind: { case: "page", value: page } });
   const { kind } = message ?? {};
   const isValid =
     (kind?.case !== "job" || isValidInfo(kind.value)) &&

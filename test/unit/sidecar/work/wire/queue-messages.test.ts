@@ -1,9 +1,10 @@
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import type {
-  JobInfoSchema,
-  JobSchema,
-  RecordSchema,
+import {
+  FromQueueSchema,
+  type JobInfoSchema,
+  type JobSchema,
+  type RecordSchema,
 } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { PodMessageSchema } from "../../../../../proto/gen/spillway/queues/v1/replication_pb.ts";
 import { contiguous } from "../../../../../runtime/pure/collections/gathered-bytes.ts";
@@ -14,6 +15,7 @@ import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/
 import {
   decodeResponse,
   encodeResponse,
+  type QueueResponse,
   responseOf,
   resultOf,
 } from "../../../../../sidecar/work/wire/queue-messages.ts";
@@ -90,6 +92,8 @@ test.each<MessageInitShape<typeof JobInfoSchema>>([
   { outcome: { kind: { case: "error", value: { details: "x".repeat(36_865) } } } },
 ])("a response of another pod with %o is refused", (wrong) => {
   expect(shown(wrong)).toBeUndefined();
+  const page = { case: "page", value: { jobs: [{ id, ...wrong }] } } as const;
+  expect(decodeResponse(encodeResponse(1n, page as QueueResponse))).toBeUndefined();
   expect(shown({ createdMsAgo: 5.5, details: { errors: [{}] } })).toBeDefined();
 });
 
@@ -143,4 +147,12 @@ test("another pod learns that an outcome may have been dropped early", () => {
   const { kind = { case: undefined } } =
     decodeResponse(encodeResponse(1n, responseOf(refused, 0))) ?? {};
   expect(resultOf(kind, { demand: "echo", nodeId: "web-0" }, 0)).toEqual(refused);
+});
+
+test("a page has the bytes of any other response, which the last release reads and writes", () => {
+  const jobs = [{ id, state: "dead", sequence: 7, request: Uint8Array.of(1), failure: {} }];
+  const kind = { case: "page", value: { jobs, more: true } } as const;
+  const message = create(FromQueueSchema, { call: 5n, kind });
+  expect(fromBinary(FromQueueSchema, encodeResponse(5n, kind))).toEqual(message);
+  expect(decodeResponse(toBinary(FromQueueSchema, message))).toEqual(message);
 });
