@@ -114,6 +114,9 @@ export class QueueResponder implements ChannelHandler {
     const isServing = (): boolean => host.isServing && host.queue === queue;
     if (!isServing()) return notHere;
     const response = await this.#execute(host, call);
+    // This response is only the queue's reply, which has waited for its commit.
+    const isReply = call.case === "changeTenant" && call.value.kind.case !== "resume";
+    if (isReply && response.case === "app") return response;
     return isServing() && (await host.commit()) && host.queue === queue ? response : notHere;
   }
 

@@ -1,4 +1,6 @@
+import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
+import { ChangeTenantSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { createMetrics } from "../../../../../runtime/index.ts";
 import { collectNodeMetrics, nodeMetrics } from "../../../../../sidecar/work/metrics.ts";
 import { introducePeers } from "../../../../support/node-cluster.ts";
@@ -291,6 +293,20 @@ describe("the next primary", () => {
     const counts = pods.all.map(({ work }) => work.demands()[0]?.counts);
     expect(counts.map((it) => `${it?.done} ${it?.ready}`).sort()).toEqual(["0 0", "1 1"]);
   });
+});
+
+test("a change of a tenant gets no response before the backup has it", async () => {
+  const pods = await ReplicatedPods.start();
+  const pod = pods.role("forwarder");
+  const pause = { case: "pause", value: { reason: "unpaid" } } as const;
+  const value = create(ChangeTenantSchema, { name: "acme", kind: pause });
+  pods.cutOff(pods.role("backup"));
+  let hasResponse = false;
+  const changed = pod.work.call({ demand: "echo", case: "changeTenant", value });
+  void changed.then(() => (hasResponse = true));
+  await pods.cluster.time.elapse(100);
+  expect(hasResponse).toBe(false);
+  expect(await pods.code(changed)).toBe("ok");
 });
 
 test("the jobs of a schedule have its kind", async () => {
