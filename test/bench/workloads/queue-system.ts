@@ -82,8 +82,13 @@ export class QueueSystem {
   }
 
   /** The plans of the rivals depend on statistics. */
-  async analyze(): Promise<void> {
-    await this.#parts.database?.poolOf().query("vacuum analyze");
+  analyze(): Promise<void> {
+    return this.query("vacuum analyze");
+  }
+
+  /** It does nothing in a system without PostgreSQL. */
+  async query(statement: string): Promise<void> {
+    await this.#parts.database?.poolOf().query(statement);
   }
 
   async measureRate<Name extends "fill" | "drain">(
@@ -176,6 +181,8 @@ interface SpillwayPlan {
   readonly slots?: number;
   /** @default this one */
   readonly checkout?: string;
+  /** Its sidecars have the memory limit of a pod. @default true */
+  readonly hasDefaultLimit?: boolean;
 }
 
 /**
@@ -192,7 +199,7 @@ export async function startSpillway(stack: AsyncDisposableStack, plan: SpillwayP
     programs: ["worker", "web-a", "web-b"],
     manifests: queues.flatMap((it) => manifestsOf(it, plan)),
     postgresUri: database?.uriOf(),
-    hasDefaultLimit: true,
+    hasDefaultLimit: plan.hasDefaultLimit ?? true,
     checkout,
   });
   stack.defer(() => sidecars.close());

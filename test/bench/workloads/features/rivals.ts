@@ -39,7 +39,6 @@ export async function bullmq(url: string): Promise<Driver> {
     addUnique: adding(() => ({ deduplication: { id: randomUUID() } })),
     addSchedules: (count) =>
       singly(count, () => jobs.upsertJobScheduler(randomUUID(), { pattern: cron }, job)),
-    addSingly: (count) => singly(count, () => jobs.add(queue, request)),
     addAndDrain: (count) => drain(count, () => 1),
     addDead: (count) =>
       drain(count, () => {
@@ -100,7 +99,6 @@ export async function boss(connectionString: string): Promise<Driver> {
     addUnique: adding(unique, () => ({ singletonKey: randomUUID() })),
     addSchedules: (count) =>
       singly(count, (it) => client.schedule(queue, cron, request, { key: `key-${it}` })),
-    addSingly: (count) => singly(count, () => client.send(queue, request)),
     async addAndDrain(count) {
       const { promise, tick } = countdown(count);
       await client.work(queue, options, async (jobs) => jobs.forEach(tick));
