@@ -15,7 +15,6 @@ import { decodePodMessage, encodePodMessage } from "../../../../../sidecar/work/
 import {
   decodeResponse,
   encodeResponse,
-  type QueueResponse,
   responseOf,
   resultOf,
 } from "../../../../../sidecar/work/wire/queue-messages.ts";
@@ -92,8 +91,8 @@ test.each<MessageInitShape<typeof JobInfoSchema>>([
   { outcome: { kind: { case: "error", value: { details: "x".repeat(36_865) } } } },
 ])("a response of another pod with %o is refused", (wrong) => {
   expect(shown(wrong)).toBeUndefined();
-  const page = { case: "page", value: { jobs: [{ id, ...wrong }] } } as const;
-  expect(decodeResponse(encodeResponse(1n, page as QueueResponse))).toBeUndefined();
+  const value = { jobs: [{ id, ...wrong }] };
+  expect(decodeResponse(encodeResponse(1n, { case: "page", value }))).toBeUndefined();
   expect(shown({ createdMsAgo: 5.5, details: { errors: [{}] } })).toBeDefined();
 });
 
