@@ -19,6 +19,8 @@ const questions: Readonly<Record<string, string>> = {
     "Adds and drains of plain jobs beside 10,000 tenants that have settings, or a pause and a job. The goal is 0.9 of each rate.",
   crowds:
     "How long one tenant's jobs wait beside 10,000 other tenants that are paused, at their rate, or whose schedules are all due in the same minute.",
+  features:
+    "Keys, schedules, tenants, batches and calls on many jobs, beside plain adds and drains. Each case ends with its number of items.",
   provider:
     "Thirty importers and interactive documents share a mock LLM provider with a sliding window, on 64 slots. **costs** follows [the guide](../jobs/providers.md). With **snoozes**, workers share a bucket and snooze while it is empty, and each document has a tenant of weight 100. The provider and its users run 15 times as fast as in life, for 20 minutes of life.",
   listener:
@@ -47,6 +49,7 @@ const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
     /^replicated, (64 in flight(, CPU)?|1 in flight, p\d+|50 a second, CPU)$/,
     /^replicated, (bulk add|one add, p50|drain, \d+ slots?(, jobs of 10 ms)?)$/,
   ],
+  features: [/(?<!list|redrive|erase), (5|10),000$/, /, 100,000$/],
   work: [/^longest add/],
   postgres: [/^(a short backlog|the first of .* rows|.* under a snapshot|work resumes .*)$/],
   sessions: [
@@ -63,6 +66,7 @@ const commands: Readonly<Record<string, string>> = {
   tenants: "workloads tenants",
   managed: "workloads managed",
   crowds: "workloads crowds",
+  features: "workloads features",
   provider: "workloads provider",
   listener: "workloads listener",
   saving: "workloads saving",
