@@ -13,7 +13,7 @@ import { pythonPath } from "../../../support/python.ts";
 import { askChild, nextMessage } from "../../children.ts";
 import { idleCpuTimeUs } from "../../cpu-time.ts";
 import { type BenchRatio, ratio } from "../../report.ts";
-import { Figures, type Part } from "../../sessions/part.ts";
+import type { Figures, Part } from "../../sessions/part.ts";
 import { type QueueSystem, startRival, startSpillway } from "../queue-system.ts";
 import { inRounds, type Plan } from "../rounds.ts";
 import type { Command } from "./calls.ts";
