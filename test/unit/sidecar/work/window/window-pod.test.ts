@@ -262,15 +262,19 @@ test("a primary scans at a hint of its own pod, until it has loaded a row", () =
 
 const rowIdsFrom = (first: number, length: number) => Array.from({ length }, (_, at) => first + at);
 
+function unmergedRow(rowId: number, uniqueKey = `key-${rowId}`, delayMs = 0) {
+  const jobId = `id-${rowId}`;
+  const blank = blankRecord(jobId, delayMs > 0 ? "delayed" : "ready");
+  const record = { ...blank, run: 1, readyInMs: delayMs, options: { uniqueKey } };
+  const job = { record, ageMs: 0, sequence: 0 };
+  return { rowId, jobId, uniqueKey, job, state: "unmerged", priority: 4, key: "", fromUs: 7 };
+}
+
 /** Ends the fetch, as the database would if each of its adds had a unique key of its own. */
-function fetchAdds({ running, end }: Rig, nowMs: number): void {
-  const keyRows = (running.get("fetch") as Json).addRowIds.map((rowId: number) => {
-    const [jobId, uniqueKey] = [`id-${rowId}`, `key-${rowId}`];
-    const record = { ...blankRecord(jobId, "ready"), run: 1, options: { uniqueKey } };
-    const job = { record, ageMs: 0, sequence: 0 };
-    return { rowId, jobId, uniqueKey, job, state: "unmerged", priority: 4, key: "", fromUs: 7 };
-  });
-  end(nowMs, "fetch", { rows: keyRows, keyRows });
+function fetchAdds({ running, end }: Rig, nowMs: number, { fitting = 100, delayMs = 0 } = {}) {
+  const { addRowIds } = running.get("fetch") as Statement<"fetch">;
+  const rows = addRowIds.map((rowId) => unmergedRow(rowId, undefined, delayMs));
+  end(nowMs, "fetch", { rows, keyRows: rows.slice(0, fitting) });
 }
 
 function foundAdds(rig: Rig, nowMs: number, addRowIds: number[]): void {
@@ -295,6 +299,48 @@ test("the last page of a scan's adds lets the next scan begin", () => {
   foundAdds(rig, 1_003, rowIdsFrom(1, 100));
   fetchAdds(rig, 1_004);
   expect(rig.running.has("scan")).toBe(true);
+});
+
+const hourMs = 3_600_000;
+
+test("a last page of one add lets the next scan begin too", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 101));
+  fetchAdds(rig, 1_004, { delayMs: hourMs });
+  rig.end(1_005, "write", { freed: [] });
+  expect(rig.running.has("scan")).toBe(false);
+  fetchAdds(rig, 1_006, { delayMs: hourMs });
+  expect(rig.running.has("scan")).toBe(true);
+});
+
+test("the adds of one key are merged without a wait for the poll", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 500));
+  // A fetch reads further adds of its keys.
+  const keyRows = rowIdsFrom(1, 500).map((rowId) => unmergedRow(rowId, "hot", hourMs));
+  rig.end(1_004, "fetch", { rows: keyRows.slice(0, 100), keyRows });
+  rig.end(1_005, "write", { freed: [] });
+  expect(rig.running.has("scan")).toBe(true);
+});
+
+test("a scan that has found only the adds of the last fetch is repeated", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 100));
+  fetchAdds(rig, 1_004, { delayMs: hourMs });
+  foundAdds(rig, 1_005, rowIdsFrom(1, 100));
+  rig.end(1_006, "write", { freed: [] });
+  expect(rig.running.has("scan")).toBe(true);
+  foundAdds(rig, 1_007, []);
+  expect(rig.running.has("scan")).toBe(false);
+});
+
+test("adds for which a fetch had no room are not passed by the next page", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 500));
+  fetchAdds(rig, 1_004, { fitting: 16, delayMs: hourMs });
+  rig.end(1_005, "write", { freed: [] });
+  if (rig.running.has("scan")) foundAdds(rig, 1_006, rowIdsFrom(17, 500));
+  expect(rig.running.get("fetch")).toMatchObject({ addRowIds: rowIdsFrom(17, 100) });
 });
 
 test("a merged job is loaded without a scan, and written before the next page of adds", () => {
