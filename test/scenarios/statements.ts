@@ -277,11 +277,48 @@ rule(
     const idle = await add("idle", "priority => 0, delay => '2 days'");
     const due = await add("due", "priority => 4");
     const urgent = await add("urgent", "priority => 9");
-    const { addRowIds, hasMoreDue } = await bare.call("scan", "[]", 500);
+    const { addRowIds } = await bare.call("scan", "[]", 500);
     expect(addRowIds.slice(0, 4)).toEqual([urgent, expect.any(Number), due, idle]);
-    expect([addRowIds.length, hasMoreDue]).toEqual([500, false]);
+    expect(addRowIds).toHaveLength(500);
   },
 );
+
+rule("a full page of adds asks only a sidecar of version 2 to scan again", async (bare, queue) => {
+  const adds =
+    "select spillway.add($1, '{}', unique_key => n::text) from generate_series(1, 500) n";
+  await queue.sql(adds, bare.name);
+  const old = await bare.call("scan", "[]", 500);
+  const present = await bare.call("scan", "[]", 500, [], 0, null, null, null, 100);
+  expect([old.hasMoreDue, present.hasMoreDue]).toEqual([true, false]);
+});
+
+rule("an add is marked with a running job only of its own unique key", async (bare) => {
+  const running = await bare.add("unique_key => 'busy'", "state = 'running'");
+  const adds = [await bare.add("unique_key => 'busy'"), await bare.add("unique_key => 'idle'")];
+  const rows = await bare.rows("key_rows", adds, 10, 1_000);
+  expect(rows.map(({ running_row_id }) => running_row_id)).toEqual([null, running, null]);
+});
+
+rule("the rows of unique keys end with the key that has filled the bytes", async (bare) => {
+  const adds: number[] = [];
+  for (const key of "abc") adds.push(await bare.add(`unique_key => '${key}'`));
+  expect(idsOf(await bare.rows("key_rows", adds, 10, 3))).toEqual(adds.slice(0, 2));
+});
+
+rule("an erasure deletes the kept key of a job without a tenant", async (bare, queue) => {
+  const id = await bare.add("idempotency_key => 'kept'", "state = 'dropped'");
+  await queue.sql("select spillway.erase_keys($1)", [id]);
+  expect(await bare.column("jobs", "idempotency_key")).toEqual([]);
+});
+
+rule("a later page of named jobs has no other job", async (bare, queue) => {
+  const [first, , named] = [await bare.add(), await bare.add(), await bare.add()];
+  const text =
+    "select spillway.job_id($1, row_id, secret) as id from spillway.jobs where row_id = $2";
+  const [{ id }] = await queue.sql(text, bare.name, named);
+  const found = await bare.call("find", { ids: [id] }, ["ready"], [named], first, null, 1);
+  expect(found.rowIds).toEqual([named]);
+});
 
 rule(
   "an audit counts the open jobs of a Demand that has had no primary for 15 s",

@@ -9,7 +9,7 @@ import { dropSql, schemaSql, schemaVersion } from "../../../../../sidecar/work/p
 const versions = [
   { migration: "6e266b2bc872aad9", routines: "003344a2d198181a" },
   { migration: "a2e546595badde76", routines: "c6122a552af839b1" },
-  { migration: "b8cb718cea7bd024", routines: "45225c2711a8ce12" },
+  { migration: "b8cb718cea7bd024", routines: "354c72ec460ca7af" },
 ];
 
 const folder = join(import.meta.dirname, "../../../../../sidecar/work/postgres/sql");
