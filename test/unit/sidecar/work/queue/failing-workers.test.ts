@@ -32,6 +32,17 @@ test("a retry that a new request replaces is a first attempt, also for a failing
   expect(sequencesOf(broken)).toHaveLength(2);
 });
 
+test("a failing worker does not get a retry on its spare credit", () => {
+  const rig = new DemandRig({ lease: { durationMs: 3_600_000 } });
+  rig.worker("good", 1);
+  rig.add();
+  const broken = rig.worker("broken", 1);
+  rig.add({ tenant: "small" });
+  broken.fail(undefined, atOnce);
+  broken.send({ case: "credit", value: { limit: 1n, revision: 2n, spareLimit: 1n } });
+  expect(sequencesOf(broken)).toHaveLength(1);
+});
+
 interface Worker {
   readonly runMs: number;
   /** Whether its n-th attempt fails. */

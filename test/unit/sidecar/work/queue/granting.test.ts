@@ -202,3 +202,14 @@ test("only the attempt whose failure makes the job dead is marked as the last", 
   rig.redrive(sequence);
   expect(isLast()).toBe(false);
 });
+
+test("a worker with 4 MiB of jobs that have not started gets none on its spare credit", () => {
+  const rig = new DemandRig();
+  const worker = rig.worker("worker", 1);
+  rig.add({ tenant: "large" }, new Uint8Array(4 * 1_048_576));
+  worker.send({ case: "credit", value: { limit: 1n, revision: 2n, spareLimit: 1n } });
+  rig.add({ tenant: "small" });
+  expect(worker.deliveries()).toHaveLength(1);
+  worker.started();
+  expect(worker.deliveries()).toHaveLength(2);
+});
