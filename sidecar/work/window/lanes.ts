@@ -80,7 +80,9 @@ export class Lanes {
   left({ priority, key, fromUs }: LeftLane): void {
     const level = this.#levels.get(priority);
     level?.name(key);
-    if (fromUs !== undefined) level?.found({ priority, key, fromUs });
+    // A lane that the scans may have missed could have earlier rows, which this one would pass.
+    const isKnown = level?.isComplete === true || level?.lanes.has(key) === true;
+    if (fromUs !== undefined && isKnown) level.found({ priority, key, fromUs });
   }
 
   /** Forgets where the lanes begin, because jobs before those times were dropped. */
@@ -88,6 +90,7 @@ export class Lanes {
     for (const level of this.#levels.values()) {
       for (const key of level.lanes.keys()) level.name(key);
       level.lanes.clear();
+      level.isComplete = false;
     }
   }
 

@@ -40,6 +40,8 @@ export class Level {
   lanes = new Map<string, KnownLane>();
   /** The last key of the last page. Undefined if that page had all lanes. */
   cursor: string | undefined;
+  /** It has every lane that had a ready row at the last scan. */
+  isComplete = false;
   /** No load has been planned since its last page came. */
   isNew = false;
   /** Its last page has brought rows, or had no free lane, so the next need not wait for a poll. */
@@ -142,6 +144,7 @@ export class Level {
     const earlier = this.lanes;
     this.lanes = new Map();
     this.cursor = page.length < maxLanes ? undefined : page.at(-1)?.key;
+    this.isComplete = this.cursor === undefined;
     this.#maxLanes = maxLanes;
     this.isNew = true;
     if (this.cursor === undefined) this.#held.clear();

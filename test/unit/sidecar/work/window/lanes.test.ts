@@ -57,6 +57,17 @@ test.each([
   expect(counts()).toEqual({ a: count });
 });
 
+test("a merged job begins a lane only if that cannot have earlier rows", () => {
+  const [few, shed, many] = [scanned(["a"]), scanned(["a"]), scanned(page("t"))];
+  shed.lanes.clear();
+  many.lanes.loaded(many.plan(), []);
+  const planned = [few, shed, many].map(({ lanes, plan }) => {
+    lanes.left(lane("z", 99));
+    return plan().some(({ key }) => key === "z");
+  });
+  expect(planned).toEqual([true, false, false]);
+});
+
 test("a full window loads nothing for a priority that has a job to grant", () => {
   const { queue, counts } = scanned(["a"]);
   queue.lanes = 1;
