@@ -40,6 +40,8 @@ export interface ReadySummary {
   readonly consoleUrl?: string;
   /** The address of the database that `up` has started. */
   readonly databaseUrl?: string;
+  /** The file that lists where the sidecars serve their metrics. */
+  readonly metricTargets: string;
   /** The persistent folder, and whether a `name` in apps.yaml makes it independent of the path. */
   readonly state?: { readonly path: string; readonly isNamed: boolean };
   readonly notes: readonly string[];
@@ -144,6 +146,7 @@ function formatReady(summary: ReadySummary, strong: (text: string) => string): s
     ...(databaseUrl === undefined
       ? []
       : [`  database: ${assignment("DATABASE_URL", databaseUrl)}`]),
+    `  metrics: at /metrics of each address in ${summary.metricTargets}`,
     ...(state === undefined ? [] : [`  state: ${state.path}${hint}`]),
     ...summary.notes.map((note) => `  note: ${note}`),
     "",

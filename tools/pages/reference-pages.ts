@@ -265,6 +265,9 @@ Sidecars and the operator have metrics for Prometheus at \`/metrics\`, on port 1
 Prometheus Operator. Times are in seconds, sizes in bytes. The process metrics of \`prom-client\` are there too. A counter with a label such as \`code\` may have no series
 until it first counts, and \`increase()\` misses that first step.
 
+Under \`spillway up\`, the sidecars serve them on loopback. It prints the path of a file that lists their addresses. Name that file in
+\`file_sd_configs\` of a Prometheus that runs as your user, and try [the alerts and the dashboard](../operations/install.md#monitoring).
+
 The headings say which part of the program has the metrics. The operator has those under \`operator/\`, and the usual metrics of
 Kubernetes controllers, which \`operator/kubernetes/README.md\` lists. Sidecars have the others.
 

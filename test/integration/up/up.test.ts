@@ -7,7 +7,7 @@ import { nameFolder } from "../../../cli/up/folder-name.ts";
 import { memoryFolderOf } from "../../../cli/up/state/state-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { twoApps } from "../../support/example-folder.ts";
-import { demandManifest, tierManifest } from "../../support/manifests.ts";
+import { demandManifest, type Json, tierManifest } from "../../support/manifests.ts";
 import { reservePort } from "../../support/ports.ts";
 import {
   factsOf,
@@ -56,6 +56,19 @@ describe("spillway up", () => {
     expect(Number(factsOf(up.folder, "web-1").env["PORT"])).toBeGreaterThan(port);
     expect(up.stdout).toContain(`try:\n  open http://127.0.0.1:${port} in a browser\n`);
     expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe("web-0");
+  });
+
+  test("prints where Prometheus finds each sidecar, with the labels of a pod", () => {
+    const [, file = ""] = /metrics: .* in (\S+)/.exec(up.stdout) ?? [];
+    const { programs } = JSON.parse(
+      spillway(["status", up.folder, "--json"], up.runtimeFolder).stdout,
+    );
+    expect(JSON.parse(readFileSync(file, "utf8"))).toEqual(
+      programs.map(({ name, replica, sidecar }: Json) => ({
+        targets: [new URL(sidecar.adminUrl).host],
+        labels: { namespace: nameFolder(up.folder).namespace, pod: `${name}-${replica}` },
+      })),
+    );
   });
 
   test("stores its state where other users cannot read it", async () => {

@@ -86,6 +86,7 @@ test("the ready message lists addresses, sockets and the next command", () => {
         waitsFor: "does not listen on port 9000 yet",
       },
     ],
+    metricTargets: "/run/metrics.json",
     notes: ["x.yaml:1: spillway up ignores a Deployment"],
     commands: ["spillway status shop"],
   });
@@ -94,6 +95,7 @@ test("the ready message lists addresses, sockets and the next command", () => {
     ready
       web-0     http://127.0.0.1:8080  /run/web-0.sock
       worker-0  http://127.0.0.1:9000  /run/worker-0.sock  (does not listen on port 9000 yet)
+      metrics: at /metrics of each address in /run/metrics.json
       note: x.yaml:1: spillway up ignores a Deployment
 
     try:
