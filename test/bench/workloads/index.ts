@@ -9,7 +9,7 @@
  * its queues take turns with the others, so that a change can be judged.
  * Not measured: lost packets, limited bandwidth, and several workers.
  */
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { nextMessage } from "../children.ts";
 import { benchOf } from "../parts.ts";
 import type { BenchRun, BenchSize } from "../report.ts";
@@ -26,7 +26,19 @@ import { saving } from "./saving.ts";
 import { tenants } from "./tenants.ts";
 import { transactions } from "./transactions.ts";
 
+/** Each command fails if the benchmark lacks what it needs. */
+const needs = {
+  "root, for a network namespace": "unshare --net true",
+  "the package iproute2": "ip -V",
+  "the package iptables": "unshare --net iptables -L",
+  "the package gcc": "gcc --version",
+};
+
 export const runBench: BenchRun = (size, _progress, parts) => {
+  for (const [what, command] of Object.entries(needs)) {
+    if (spawnSync("sh", ["-c", command]).status === 0) continue;
+    throw new Error(`This benchmark needs ${what}. The command \`${command}\` has failed.`);
+  }
   const args = ["--net", process.execPath, import.meta.filename, size, ...parts];
   const child = spawn("unshare", args, {
     stdio: ["ignore", "inherit", "inherit", "ipc"],

@@ -24,12 +24,14 @@ export async function addRoundTrip(
   const program = join(stack.use(mkdtempDisposableSync(join(tmpdir(), "sw-bench-"))).path, "delay");
   execFileSync("gcc", ["-O2", "-o", program, join(import.meta.dirname, "delay.c")]);
   const child = spawn(program, [String((1_000 * roundTripMs) / 2)]);
+  const exited = once(child, "exit");
   stack.defer(async () => {
-    iptables("-F");
     child.stdin.end();
-    await once(child, "exit");
+    await exited;
   });
-  await once(child.stdout, "data");
+  stack.defer(() => iptables("-F"));
+  await Promise.race([once(child.stdout, "data"), exited]);
+  if (child.exitCode !== null) throw new Error("a delay needs the kernel module nfnetlink_queue");
   for (const port of exemptPorts) {
     for (const end of ["sport", "dport"]) iptables(`-A OUTPUT -p tcp --${end} ${port} -j ACCEPT`);
   }
