@@ -167,12 +167,14 @@ export function nameOf(page: string, { line }: { readonly line: number }): strin
 }
 
 function isInstallStep({ text }: Block): boolean {
-  return text.includes("$RELEASE/");
+  return /\$RELEASE\/|\$REPOSITORY\b/.test(text);
 }
 
-/** @returns the commands of a page that install Spillway from the folder `$RELEASE`. */
-export function installStep(path: string): string {
-  const steps = blocksOf(readFileSync(join(top, path), "utf8")).filter(isInstallStep);
+/** @returns the commands of a page that install Spillway from a folder of packages, or from Git. */
+export function installStep(path: string, from: "$RELEASE" | "$REPOSITORY" = "$RELEASE"): string {
+  const steps = blocksOf(readFileSync(join(top, path), "utf8")).filter(
+    (block) => isInstallStep(block) && block.text.includes(from),
+  );
   expect(steps, `${path} installs in one block`).toHaveLength(1);
   return steps[0]?.text ?? "";
 }

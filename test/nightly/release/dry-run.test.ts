@@ -11,7 +11,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import { nodeVersion } from "../../../runtime/process/node-version.ts";
 import { checkNpmArchives, releaseFiles } from "../../../tools/release/files.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
-import { followPage, installStep, runIn, type Terminal } from "../../support/page-reader.ts";
+import { followPage, installStep, nameOf, runIn, type Terminal } from "../../support/page-reader.ts";
 import { eventually } from "../../support/eventually.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { removeNodeFolder, StandaloneNodes } from "../../support/standalone-nodes.ts";
@@ -53,12 +53,16 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
   const machine = mkdtempSync(join(tmpdir(), "sw-release-"));
   const release = join(machine, "release");
   const home = join(machine, "home");
-  const terminal = (): Terminal => usersTerminal(home, { RELEASE: release });
+  const clone = join(machine, "spillway.git");
+  const terminal = (): Terminal =>
+    usersTerminal(home, { RELEASE: release, REPOSITORY: `file://${clone}` });
 
   beforeAll(() => {
     chmodSync(machine, 0o755);
     execFileSync("npm", ["run", "release", "--", "--dry-run", "--out", release], { cwd: top });
     makeUsersHome(home);
+    execFileSync("git", ["clone", "--quiet", "--bare", "--depth=1", `file://${top}`, clone]);
+    execFileSync("chown", ["-R", "nobody", clone]);
   }, timeout);
 
   afterAll(() => rmSync(machine, { recursive: true }));
@@ -99,6 +103,33 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     await runIn(user, installStep(path));
     await followPage(path, user);
   });
+
+  test.for(["$REPOSITORY", "$RELEASE"] as const)(
+    "run the README's program after an install from %s, which has no sources and no tests",
+    { timeout },
+    async (from) => {
+      const user = terminal();
+      await runIn(user, installStep("docs/start/tutorial-typescript.md", from));
+      const others = "\\( -name '*.ts' ! -name '*.d.ts' -o -name '*.map' -o -name test \\) -print";
+      const skipped = "\\( -name examples -o -path '*/spillway*/node_modules' \\) -prune";
+      expect(await runIn(user, `find node_modules/spillway* ${skipped} -o ${others}`)).toBe("");
+
+      const page = readFileSync(join(top, "README.md"), "utf8");
+      const blocks = blocksOf(page);
+      for (const block of blocks.filter(({ language }) => language !== "sh")) {
+        writeFileSync(join(user.folder, nameOf(page, block) ?? ""), block.text);
+      }
+      const up = user.start(blocks.findLast(({ language }) => language === "sh")?.text ?? "");
+      onTestFinished(() => void process.kill(-Number(up.pid), "SIGINT"));
+      let output = "";
+      for (const stream of [up.stdout, up.stderr]) stream.on("data", (data) => (output += data));
+      await eventually(() => expect(output).toContain("sent to ann@small.example") ?? true);
+      await runIn(user, "npx --no -- spillway init shop && test -f shop/worker.ts");
+      await runIn(user, "npm install typescript@5 @types/node@26");
+      const strictly = "--noEmit --strict --skipLibCheck --module nodenext --target esnext";
+      await runIn(user, `npx --no -- tsc ${strictly} producer.ts worker.ts`);
+    },
+  );
 
   test("let the user follow docs/jobs/postgres.md", { timeout }, async () => {
     const user = terminal();
