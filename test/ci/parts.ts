@@ -18,13 +18,14 @@ const simulate = (name: string, seeds: number) =>
 /** Each of `soakBreaks` must cause at least one of these. */
 const soakFindings = [
   "heapKiB of sidecar worker-0",
-  "an acknowledged job was lost",
   ...["replicated", "postgres"].flatMap((store) => [
+    `${store}: an acknowledged job was lost`,
+    `${store}: a repeated key made a second job`,
+    `${store}: an erased job came back`,
     `${store}: a time of a schedule was doubled`,
     `${store}: a job was granted while its tenant was paused`,
     `${store}: the settings of a tenant were lost`,
   ]),
-  "an erased job came back",
   "heapKiB of sidecar .*producer-0",
   "gone tenants: records has",
 ].map((it) => `grep -q '^wrong: .*${it}' <<<"$out"`);

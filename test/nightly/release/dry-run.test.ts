@@ -11,7 +11,13 @@ import manifest from "../../../package.json" with { type: "json" };
 import { nodeVersion } from "../../../runtime/process/node-version.ts";
 import { checkNpmArchives, releaseFiles } from "../../../tools/release/files.ts";
 import { blocksUnder } from "../../chart/helm/page-commands.ts";
-import { followPage, installStep, nameOf, runIn, type Terminal } from "../../support/page-reader.ts";
+import {
+  followPage,
+  installStep,
+  nameOf,
+  runIn,
+  type Terminal,
+} from "../../support/page-reader.ts";
 import { eventually } from "../../support/eventually.ts";
 import { isRoot, skipUnless } from "../../support/skip-unless.ts";
 import { removeNodeFolder, StandaloneNodes } from "../../support/standalone-nodes.ts";

@@ -23,7 +23,8 @@ export interface Sample extends Usage {
 
 /** What a program has seen. A job is `found` if it still waits just before its program ends it. */
 export type Entry =
-  | { readonly type: "acknowledged" | "ran" | "found"; readonly id: string }
+  | { readonly type: "acknowledged"; readonly store: string; readonly id: string }
+  | { readonly type: "ran" | "found"; readonly id: string }
   | TenantEntry
   | {
       readonly type: "activity";
@@ -82,11 +83,13 @@ function medianStep(floors: readonly number[]): number {
 }
 
 /** @returns the ids of the acknowledged jobs that have neither run to their end nor been found. */
-export function missingJobs(entries: readonly Entry[]): string[] {
+export function missingJobs(entries: readonly Entry[], store: string): string[] {
   const seen = new Set(
     entries.flatMap((it) => (it.type === "ran" || it.type === "found" ? it.id : [])),
   );
-  return entries.flatMap((it) => (it.type === "acknowledged" && !seen.has(it.id) ? it.id : []));
+  return entries.flatMap((it) =>
+    it.type === "acknowledged" && it.store === store && !seen.has(it.id) ? it.id : [],
+  );
 }
 
 /**

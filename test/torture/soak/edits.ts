@@ -1,5 +1,6 @@
 /** The changes in the soak's own build. One that no longer applies fails the build. */
 import type { SourceEdit } from "../../sim/breaks/install-break.ts";
+import { limits, tombstoneMs } from "./workload.ts";
 
 /** Even a counter that grows once a second passes 2^32 early in a run. */
 export const firstCount = 2 ** 32 - 20;
@@ -57,7 +58,13 @@ const loweredLimits = [
   {
     file: "sidecar/work/core/tombstone.ts",
     from: "tombstoneLifetimeMs = 24 * 3_600_000",
-    to: "tombstoneLifetimeMs = 20_000",
+    to: `tombstoneLifetimeMs = ${tombstoneMs}`,
+  },
+  {
+    file: "sidecar/work/queue/key-room.ts",
+    from: "function roomOf({ memories }: DemandState): number {",
+    to: `function roomOf({ memories, name }: DemandState): number {
+      if (name.endsWith("-limits")) return ${limits.keys};`,
   },
   lowered("sidecar/work/jobs/receipts.ts", "lifetimeMs: 600_000", 120_000),
   lowered("sidecar/work/worker/held-lease.ts", "generationSize = 1_024", 32),
@@ -85,6 +92,31 @@ export const soakBreaks: readonly SourceEdit[] = [
     file: "sidecar/work/queue/job-changes.ts",
     from: "const filter = effectiveFilter(bulk);",
     to: "const filter = { ...effectiveFilter(bulk), uniqueKey: undefined };",
+  },
+  // The same in the database's search.
+  {
+    file: "sidecar/work/postgres/search.ts",
+    from: "{ ...fields, skipsUnmerged }",
+    to: "{ ...fields, skipsUnmerged, ...(filter.isRead || { uniqueKey: undefined }) }",
+  },
+  // A queue in memory does not look up the keys of tenants.
+  {
+    file: "sidecar/work/queue/demand-calls.ts",
+    from: "    const key = options.idempotencyKey;",
+    to: 'const key = options.tenant?.startsWith("tenant-") ? undefined : options.idempotencyKey;',
+  },
+  // The rows of tenants lose their keys.
+  {
+    file: "sidecar/work/postgres/add-statement.ts",
+    from: "const { $typeName: _, ...options } = message;",
+    to: `const { $typeName: _, ...options } = message;
+      if (options.tenant?.startsWith("tenant-")) delete options.idempotencyKey;`,
+  },
+  // The database gets no tombstones, so it takes the late adds of an erased tenant.
+  {
+    file: "sidecar/work/host/postgres-store.ts",
+    from: "upkeep.setTombstone(tenant, isSet)",
+    to: "upkeep.setTombstone(tenant, false)",
   },
   // A schedule moves on only after it has added a second run for its time.
   {

@@ -4,7 +4,7 @@ import { stateFoldersIn } from "../../../cli/up/state/state-folder.ts";
 import { eventually } from "../../support/eventually.ts";
 import { get } from "../streams-folder.ts";
 import type { SampledBuild } from "./sampled-build.ts";
-import { stores } from "./workload.ts";
+import { demandsOf, stores } from "./workload.ts";
 
 const patiently = { intervalMs: 1_000, timeoutMs: 180_000 };
 
@@ -41,7 +41,7 @@ export function recoveredPrimaries(build: SampledBuild): Promise<Map<string, str
   const look = async () => {
     const primaries = new Map<string, string>();
     for (const [name, store] of Object.entries(stores)) {
-      for (const demand of [name, `${name}-children`, `${name}-pushed`, `${name}-tenants`]) {
+      for (const demand of demandsOf(name)) {
         const pods = await replicationOf(build, demand);
         const [primary, ...others] = pods.filter((it) => it.role === "primary");
         const hasBackup = pods.some((it) => it.role === "backup" && it.term === primary?.term);

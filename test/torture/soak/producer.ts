@@ -5,7 +5,6 @@ import { request, type RequestOptions } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { Demand, SessionCacheManager } from "spillway";
 import { RespClient } from "../../support/resp-client.ts";
-import { serveTenants } from "./tenant-lives.ts";
 import { stores, files, fresh, newTask, record, recordActivity, type Task } from "./workload.ts";
 
 type Tasks = Demand<Task, string>;
@@ -38,7 +37,7 @@ function newKeys() {
 /** Adds a job that must run. */
 async function add(demand: Tasks, task: Task, options: Parameters<Tasks["add"]>[1] = newKeys()) {
   const job = await demand.add(task, options);
-  record({ type: "acknowledged", id: task.id });
+  record({ type: "acknowledged", store: demand.name.replace(/-.*/, ""), id: task.id });
   return job;
 }
 
@@ -68,7 +67,7 @@ function abandonRequest(options: RequestOptions, status = 200): Promise<void> {
 function addJobs(store: string): void {
   const demand: Tasks = new Demand(store);
   every(2_000, `${store} results`, () => times(3, () => addAndAwait(demand)));
-  for (const act of ["fail", "reject", "hold", "steps", "batch"] as const) {
+  for (const act of ["fail", "reject", "hold", "stop", "steps", "batch"] as const) {
     every(4_000, `${store} ${act}`, () => add(demand, newTask(act)));
   }
   every(4_000, `${store} deadline`, () => demand.add(newTask("hang"), { deadlineMs: 1_000 }));
@@ -161,10 +160,7 @@ async function useRedis(): Promise<void> {
   if (reply !== "+OK\r\n") throw new Error(reply);
 }
 
-const [, , program, minutes] = process.argv;
 for (const store of Object.keys(stores)) {
-  // A program that is killed would leave its tenants behind.
-  if (program === "producer") serveTenants(store, Number(minutes));
   addJobs(store);
   addPushedJobs(store);
   abandonWaits(store);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { reservePort } from "../../support/ports.ts";
 import type { SampledBuild } from "./sampled-build.ts";
-import { stores, longPushes } from "./workload.ts";
+import { keyAgeMs, limits, longPushes, stores } from "./workload.ts";
 
 /**
  * Under a light load, V8 goes on warming up rare functions for the whole run, and what it stores
@@ -17,11 +17,7 @@ export const earlyWarmUp = [
 ];
 
 /** Writes it into the build's folder of results. */
-export async function writeProject(
-  build: SampledBuild,
-  postgresUri: string,
-  minutes: number,
-): Promise<void> {
+export async function writeProject(build: SampledBuild, postgresUri: string): Promise<void> {
   const port = await reservePort();
   const app = (name: string, role: string) => ({
     name,
@@ -32,7 +28,6 @@ export async function writeProject(
       build.probeOption,
       build.copyOf(`${role}.ts`),
       name,
-      String(minutes),
     ],
   });
   const apps = [
@@ -47,7 +42,13 @@ export async function writeProject(
     demand(`${name}-pushed`, "producer", store),
     // Without a schedule of its own, it has no job once its tenants have gone.
     demand(`${name}-tenants`, "producer", store, { schedules: [] }),
+    demand(`${name}-limits`, "producer", store, {
+      schedules: [],
+      deadLetter: { maxAge: "1h" },
+      ...(store === "Memory" && { queue: { maxJobs: limits.dead } }),
+    }),
     capability(name),
+    capability(`${name}-limits`),
     capability(`${name}-tenants`),
     capability(`${name}-children`),
     capability(`${name}-pushed`, {
@@ -62,9 +63,19 @@ export async function writeProject(
     redis: { port: 0 },
     ttl: { idle: "10s", absolute: "30s" },
   });
+  writeFolder(build, postgresUri, apps, [...queues, tier]);
+}
+
+/** The same for the last release. Its program only gives the Demand `postgres` a sidecar. */
+export function writeEarlierProject(build: SampledBuild, postgresUri: string): void {
+  const app = { name: "producer", labels: { role: "producer" }, command: ["sleep", "3600"] };
+  writeFolder(build, postgresUri, [app], [demand("postgres", "producer", "Postgres")]);
+}
+
+function writeFolder(build: SampledBuild, postgresUri: string, apps: object[], all: string[]) {
   const write = (name: string, text: string) =>
     writeFileSync(join(build.results, name), text, { mode: 0o600 });
-  write("manifests.yaml", [...queues, tier].join("---\n"));
+  write("manifests.yaml", all.join("---\n"));
   write("db.uri", postgresUri);
   write("apps.yaml", stringify({ postgres: { uriFile: "db.uri" }, apps }));
 }
@@ -78,7 +89,7 @@ function demand(name: string, role: string, store: string, spec: object = {}): s
     lease: { maxRuntime: "24h" },
     retry: { maxAttempts: 100, backoff: { max: "1s" } },
     deadLetter: { maxAge: "30s" },
-    retention: { maxAge: "20s", keys: { maxAge: "30s" } },
+    retention: { maxAge: "20s", keys: { maxAge: `${keyAgeMs}ms` } },
     maxRunning: { perTenant: 1_000 },
     rateLimit: { perTenant: { perSecond: 100, burst: 100 } },
     schedules: [{ name: "each-minute", cron: "* * * * *" }],

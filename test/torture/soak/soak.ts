@@ -2,29 +2,38 @@
  * Looks for faults that come with time. Two producers, two workers and three relief processes run
  * under `spillway up`, on a build whose counters begin just below 2^32 (edits.ts). One producer,
  * one worker and that worker's sidecar are restarted again and again. Early in the run, primaries
- * and PostgreSQL are killed too. Nothing else may end, and what is not restarted in the second half
- * is sampled. checker.ts and tenant-checker.ts check the samples, the journal and the tables.
+ * and PostgreSQL are killed too, and all of `up` stops and starts once. Nothing else may end, and
+ * what is not restarted in the second half is sampled. The database is that of the last release.
+ * checker.ts and tenant-checker.ts check the samples, the journal and the tables.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { openSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { PostgresServer } from "../../support/postgres-server.ts";
+import { baseRevision, buildRevision } from "../../support/releases.ts";
 import { socketCall } from "../../support/socket-client.ts";
+import { Application } from "./application.ts";
 import { firstCount, soakBreaks } from "./edits.ts";
 import { pidsOf, recordOf, recoveredPrimaries, restart } from "./processes.ts";
-import { earlyWarmUp, writeProject } from "./project.ts";
+import { writeEarlierProject, writeProject } from "./project.ts";
 import { SampledBuild } from "./sampled-build.ts";
 import { grownTables, checkTenants, stayingTenants, summary } from "./tenant-checker.ts";
 import { type Entry, checkActivities, checkGrowth, loggedErrors, missingJobs } from "./checker.ts";
-import { stores, files, longPushes, newTask, tenantsAtOnce } from "./workload.ts";
+import { stores, files, longPushes, newTask, type Task, tenantsAtOnce } from "./workload.ts";
 
 export interface SoakOptions {
   readonly minutes: number;
   readonly hasBreaks: boolean;
   readonly print: (line: string) => void;
+}
+
+interface Run {
+  readonly build: SampledBuild;
+  readonly application: Application;
+  readonly server: PostgresServer;
 }
 
 /** Each happens once in every tenth of a long run, so that what it leaks looks like growth. */
@@ -64,11 +73,19 @@ export async function soak(options: SoakOptions): Promise<string[]> {
   await using stack = new AsyncDisposableStack();
   const build = stack.use(new SampledBuild(hasBreaks ? soakBreaks : []));
   print(`The samples and logs are in ${build.results}`);
-  const server = await startDatabase(stack);
-  await writeProject(build, server.uriOf(database), minutes);
-  await startUp(build, stack);
-  await addLongPushes(build);
-  const linesWithCrashes = await sampleAndKill(build, server, options);
+  const server = stack.adopt(await PostgresServer.start(), (it) => it.remove());
+  await server.poolOf().query(`create database ${database}`);
+  const application = stack.use(new Application(build));
+  const run = { build, application, server };
+  if (!hasBreaks) await addInLastRelease(run);
+  await migrate(server);
+  await writeProject(build, server.uriOf(database));
+  await startLoad(run);
+  for (const store of Object.keys(stores)) {
+    const addLong = () => addOverHttp(application, `${store}-pushed`, newTask("hang"));
+    await Promise.all(Array.from({ length: longPushes }, addLong));
+  }
+  const linesWithCrashes = await sampleAndKill(run, options);
   const lateMs = Date.now() - (minutes * 60_000) / 3;
   writeFileSync(join(build.results, files.stop), "");
   const leftovers = await leftoversAfterBacklog(build, server);
@@ -83,71 +100,72 @@ export async function soak(options: SoakOptions): Promise<string[]> {
     ...checkTenants(ofTenants, expected, print),
     ...checkGrowth(build.samples, planOf(minutes).allowed, print),
     ...checkActivities(entries, lateMs),
-    ...loggedErrors(linesOf(build, "up.log"), linesWithCrashes),
+    ...loggedErrors(application.log, linesWithCrashes),
   ];
 }
 
-async function startDatabase(stack: AsyncDisposableStack): Promise<PostgresServer> {
-  const server = stack.adopt(await PostgresServer.start(), (it) => it.remove());
-  const pool = server.poolOf(await server.createDatabase(database));
+/** The last release adds jobs that nobody takes before the upgrade. It saves none in memory. */
+async function addInLastRelease({ build, application, server }: Run): Promise<void> {
+  using folder = mkdtempDisposableSync(join(tmpdir(), "sw-base-"));
+  writeEarlierProject(build, server.uriOf(database));
+  await application.start(buildRevision(baseRevision, folder.path));
+  for (let count = 0; count < 20; count += 1) {
+    for (const act of ["plain", "fail", "steps", "batch"] as const) {
+      const id = await addOverHttp(application, "postgres", newTask(act));
+      const entry: Entry = { type: "acknowledged", store: "postgres", id };
+      appendFileSync(join(build.results, files.journal), `${JSON.stringify(entry)}\n`);
+    }
+  }
+  await application.stop();
+}
+
+async function migrate(server: PostgresServer): Promise<void> {
+  const pool = server.poolOf(database);
+  await pool.query(schemaSql());
   await pool.query("select setval('spillway.row_ids', $1)", [firstCount]);
   // Receipts would keep their rows for ten minutes after the last tenant has gone.
   await pool.query(`create or replace function spillway.receipt_until(i spillway.jobs)
     returns timestamptz language sql stable
     return case when i.receipt is not null then i.added_at + interval '40 seconds' end`);
-  return server;
 }
 
-async function startUp(build: SampledBuild, stack: AsyncDisposableStack): Promise<void> {
-  const output = openSync(join(build.results, "up.log"), "a");
-  const args = [join(build.folder, "dist/cli/main.js"), "up", "--relief=3", build.results];
-  const up = spawn(process.execPath, [...earlyWarmUp, build.probeOption, ...args], {
-    env: { ...process.env, XDG_RUNTIME_DIR: build.folder, XDG_STATE_HOME: build.folder },
-    stdio: ["ignore", output, output],
-  });
-  const ended = once(up, "exit");
-  stack.defer(async () => {
-    up.kill("SIGTERM");
-    await ended;
-  });
-  const isReady = () => linesOf(build, "up.log").some((it) => it.includes("Ctrl-C stops"));
-  // A program that has written to the journal has loaded the probe.
+/** A program that has written to the journal has loaded the probe. */
+async function startLoad({ build, application }: Run): Promise<void> {
+  await application.start();
+  const readyAtMs = Date.now();
   const isWorking = (app: string) =>
-    journalOf(build).some((it) => it.type === "activity" && it.name.startsWith(app));
-  const hasStarted = () => isReady() && isWorking("producer") && isWorking("worker");
+    journalOf(build).some(
+      (it) => it.type === "activity" && it.name.startsWith(app) && it.atMs >= readyAtMs,
+    );
   const options = { what: "the start of the load", intervalMs: 500, timeoutMs: 180_000 };
-  await eventually(() => up.exitCode !== null || hasStarted(), options);
-  if (up.exitCode !== null) throw new Error(linesOf(build, "up.log").join("\n"));
+  await eventually(() => isWorking("producer") && isWorking("worker"), options);
 }
 
-async function addLongPushes(build: SampledBuild): Promise<void> {
-  const producer = recordOf(build).programs.find(({ name }) => name === "producer");
-  const add = async (store: string): Promise<void> => {
-    const task = newTask("hang");
-    const call = {
-      method: "POST",
-      path: `/v1/demands/${store}-pushed/jobs`,
-      headers: { "content-type": "application/json", "idempotency-key": task.id },
-      body: JSON.stringify(task),
-    };
-    const isAdded = async () =>
-      (await socketCall(producer?.sidecar.socketPath ?? "", call)).status < 300;
-    await eventually(isAdded, { what: "the add of a long job", intervalMs: 1_000 });
+/** @returns the id of the task. */
+async function addOverHttp(application: Application, demand: string, task: Task): Promise<string> {
+  const call = {
+    method: "POST",
+    path: `/v1/demands/${demand}/jobs`,
+    headers: { "content-type": "application/json", "idempotency-key": task.id },
+    body: JSON.stringify(task),
   };
-  for (const store of Object.keys(stores)) {
-    await Promise.all(Array.from({ length: longPushes }, () => add(store)));
-  }
+  const isAdded = async () => (await socketCall(application.producerSocket, call)).status < 300;
+  await eventually(isAdded, { what: `an add to ${demand}`, intervalMs: 1_000 });
+  return task.id;
 }
 
 /** @returns the length of the log when the queues had recovered from the last of `faults`. */
-async function sampleAndKill(
-  build: SampledBuild,
-  server: PostgresServer,
-  { minutes, print }: SoakOptions,
-): Promise<number> {
+async function sampleAndKill(run: Run, { minutes, print }: SoakOptions): Promise<number> {
+  const { build, application, server } = run;
   const plan = planOf(minutes);
-  const sampled = pidsOf(build);
-  for (const [name] of restarts) sampled.delete(name);
+  const tenantsPid = application.startTenants(minutes);
+  await eventually(() => journalOf(build).some(({ type }) => type === "tenant"));
+  const sampledNow = () => {
+    const pids = pidsOf(build).set("program tenants", tenantsPid);
+    for (const [name] of restarts) pids.delete(name);
+    return pids;
+  };
+  let sampled = sampledNow();
   let linesWithCrashes = 0;
   let faultCount = 0;
   for (let round = 0; round < plan.rounds; round += 1) {
@@ -155,6 +173,12 @@ async function sampleAndKill(
     await scrapeMetrics(build);
     // One process at a time pauses for its collection.
     for (const [name, pid] of sampled) await build.sample(name, pid);
+    if (round === plan.rounds / 5) {
+      await application.stop();
+      await startLoad(run);
+      sampled = sampledNow();
+      print("up has stopped and started");
+    }
     while (faultCount < Math.min(round + 1, plan.faults.rounds) * plan.faults.perRound) {
       const startMs = Date.now();
       const fault = faults[faultCount++ % faults.length] ?? faults[0];
@@ -162,7 +186,7 @@ async function sampleAndKill(
       await recoveredPrimaries(build);
       print(`${fault}: ${victim} was killed, and all recovered in ${Date.now() - startMs} ms`);
       if (sampled.has(victim)) sampled.set(victim, pidsOf(build).get(victim));
-      linesWithCrashes = linesOf(build, "up.log").length;
+      linesWithCrashes = application.log.length;
     }
     if (round % plan.roundsPerRestart === 0) {
       const turn = (round / plan.roundsPerRestart) % restarts.length;
@@ -215,7 +239,9 @@ async function leftoversAfterBacklog(build: SampledBuild, server: PostgresServer
     const entries = journalOf(build);
     const staying = stayingTenants(entries.filter((it) => it.type === "tenant"));
     const found = [
-      ...summary("an acknowledged job was lost", missingJobs(entries)),
+      ...Object.keys(stores).flatMap((store) =>
+        summary(`${store}: an acknowledged job was lost`, missingJobs(entries, store)),
+      ),
       ...summary("a tenant could not leave", staying),
       ...grownTables(await rowsOf(server, "postgres-tenants")),
     ];
@@ -243,9 +269,6 @@ async function rowsOf(server: PostgresServer, demand: string): Promise<Map<strin
 }
 
 function journalOf(build: SampledBuild): Entry[] {
-  return linesOf(build, files.journal).map((line) => JSON.parse(line) as Entry);
-}
-
-function linesOf(build: SampledBuild, file: string): string[] {
-  return readFileSync(join(build.results, file), "utf8").split("\n").slice(0, -1);
+  const lines = readFileSync(join(build.results, files.journal), "utf8").split("\n").slice(0, -1);
+  return lines.map((line) => JSON.parse(line) as Entry);
 }

@@ -2,14 +2,18 @@
  * The soak's checkers for tenants. They use the order of the journal, and never a duration.
  *
  * A job that was granted just before a pause or an erasure may start at any later time, so most
- * starts prove nothing. A *held* job is one that cannot have been granted before its tenant was
- * paused: it was added after the pause was acknowledged, or was found still delayed by then.
+ * starts prove nothing. A *held* job is one that cannot have been granted before its tenant or
+ * its Demand was paused: it was added after the pause was acknowledged, or was found still delayed
+ * by then.
  */
 import { isDeepStrictEqual } from "node:util";
 
 /** `resuming` is written before its call, and all events of other calls after the response. */
 export type TenantEvent =
-  | { readonly event: "arrived" | "flooded" | "resuming" | "gone" }
+  | { readonly event: "arrived" | "resuming" | "gone" }
+  | { readonly event: "flooded"; readonly isUrgent: boolean }
+  | { readonly event: "filled"; readonly what: "dead" | "keys" }
+  | { readonly event: "repeated"; readonly first: string; readonly second: string }
   | { readonly event: "held"; readonly job: string }
   | { readonly event: "started"; readonly job: string; readonly scheduledAtMs?: number }
   | { readonly event: "erased"; readonly atMs: number }
@@ -43,6 +47,8 @@ const violations: Readonly<Record<string, (life: Life) => string[]>> = {
       ...runsOf(life).flatMap((it) => (it.scheduledAtMs > erasedAtMs ? it.job : [])),
     ];
   },
+  "a repeated key made a second job": (life) =>
+    life.flatMap((it) => (it.event === "repeated" && it.first !== it.second ? it.second : [])),
   "the settings of a tenant were lost": (life) =>
     life.flatMap((it) =>
       it.event === "settings" && !isDeepStrictEqual(it.given, it.found) ? JSON.stringify(it) : [],
@@ -51,7 +57,13 @@ const violations: Readonly<Record<string, (life: Life) => string[]>> = {
 
 /** Without each of these on each store, a checker would pass without having judged anything. */
 const cases: Readonly<Record<string, (life: Life) => boolean>> = {
-  flooded: (life) => has(life, "flooded"),
+  flooded: (life) => life.some((it) => it.event === "flooded" && !it.isUrgent),
+  "flooded urgently": (life) => life.some((it) => it.event === "flooded" && it.isUrgent),
+  "filled the room for dead jobs": (life) =>
+    life.some((it) => it.event === "filled" && it.what === "dead"),
+  "filled the room for keys": (life) =>
+    life.some((it) => it.event === "filled" && it.what === "keys"),
+  "repeated a key": (life) => has(life, "repeated"),
   "read its settings": (life) => has(life, "settings"),
   "had a run of its schedule": (life) => runsOf(life).length > 0,
   "had a job held until it was resumed": (life) =>

@@ -7,82 +7,34 @@ import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { Demand } from "spillway";
-import type { TenantEvent } from "./tenant-checker.ts";
+import { Customer, type Tasks } from "./customer.ts";
 import {
   files,
   fresh,
   newTask,
   record,
   recordActivity,
-  type Task,
   tenantsAtOnce,
+  tombstoneMs,
 } from "./workload.ts";
 
-type Tasks = Demand<Task, string>;
-
-class Customer {
-  readonly name = `tenant-${fresh()}`;
-  readonly store: string;
-  readonly demand: Tasks;
-  readonly willBeErased: boolean;
-
-  constructor(store: string, demand: Tasks, willBeErased: boolean) {
-    this.store = store;
-    this.demand = demand;
-    this.willBeErased = willBeErased;
-  }
-
-  get tenant() {
-    return this.demand.tenant(this.name);
-  }
-
-  record(event: TenantEvent): void {
-    record({ type: "tenant", store: this.store, tenant: this.name, ...event });
-  }
-
-  /** Repeats a call that a fault has made fail. */
-  async call<T>(act: () => Promise<T>): Promise<T> {
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        return await act();
-      } catch (error) {
-        if (attempt === 100) throw error;
-        recordActivity(`${this.store} tenants`, String(error));
-        await delay(3_000);
-      }
-    }
-  }
-
-  /** Adds a job that must run, unless the tenant will be erased. @returns its id. */
-  async add(task = newTask(), delayMs = 0): Promise<string> {
-    const options = { tenant: this.name, idempotencyKey: task.id, delayMs };
-    const { id } = await this.call(() => this.demand.add(task, options));
-    if (!this.willBeErased) record({ type: "acknowledged", id: task.id });
-    return id;
-  }
-
-  async isStillDelayed(id: string): Promise<boolean> {
-    const status = await this.call(() => this.demand.lookup(id));
-    return status?.state === "delayed" && status.attempts === 0;
-  }
-
-  async recordJobs(): Promise<void> {
-    const { jobs } = await this.call(() => this.demand.list({ tenant: this.name }));
-    this.record({ event: "listed", jobs: jobs.map((it) => it.id) });
-  }
-}
+const dayMs = 86_400_000;
 
 /** What a tenant does around its stay. A tenant that will be erased undoes nothing. */
 type Story = (customer: Customer, stay: () => Promise<void>) => Promise<void>;
 
-const flooding: Story = async (customer, stay) => {
-  await stay();
-  await Promise.all(Array.from({ length: 200 }, () => customer.add()));
-  customer.record({ event: "flooded" });
-};
+const flooding =
+  (isUrgent: boolean): Story =>
+  async (customer, stay) => {
+    await stay();
+    const add = (index: number) =>
+      customer.add(newTask(), { cost: (index % 4) / 2, ...(isUrgent && { priority: 10 }) });
+    await Promise.all(Array.from({ length: 200 }, (_, index) => add(index)));
+    customer.record({ event: "flooded", isUrgent });
+  };
 
 const working: Story = async (customer, stay) => {
-  await customer.add();
+  await customer.addTwice(() => delay(2_000));
   await stay();
   // The erasure then meets a job that runs, or the departure leaves a dead one.
   await customer.add(newTask(customer.willBeErased ? "hang" : "reject"));
@@ -96,14 +48,14 @@ const configuring: Story = async (customer, stay) => {
   await stay();
   const { settings: found } = await customer.call(() => tenant.status());
   customer.record({ event: "settings", given, found });
-  await Promise.all([customer.add(), customer.add()]);
+  await Promise.all([customer.add(newTask(), { cost: 3 }), customer.add()]);
   if (customer.willBeErased) return;
   await customer.call(() => tenant.pause({ durationMs: 1_000 }));
   await customer.call(() => tenant.configure({}));
 };
 
 const pausing: Story = async (customer, stay) => {
-  const earlier = await customer.add(newTask(), 2_000);
+  const earlier = await customer.add(newTask(), { delayMs: 2_000 });
   await customer.call(() => customer.tenant.pause({ reason: fresh() }));
   if (await customer.isStillDelayed(earlier)) customer.record({ event: "held", job: earlier });
   customer.record({ event: "held", job: await customer.add() });
@@ -119,27 +71,39 @@ const scheduling: Story = async (customer, stay) => {
   const schedule = () => demand.add(newTask(), { ...key, cron: "* * * * *" });
   const id = `schedule of ${customer.name}`;
   await customer.call(schedule);
-  record({ type: "acknowledged", id });
+  customer.acknowledged(id);
   await stay();
   const { jobs } = await customer.call(() => demand.list({ ...key, isSchedule: true }));
   if (jobs.length === 1) record({ type: "found", id });
   await customer.call(schedule);
-  await customer.add(newTask(), 2_000);
+  await customer.add(newTask(), { delayMs: 2_000 });
   if (!customer.willBeErased) await customer.call(() => demand.cancelMany(key));
 };
 
 const stories = [working, configuring, pausing, working, configuring, pausing, scheduling];
 
+/** One add races with the erasure, and one follows it. Neither may leave a job. */
+async function eraseBesideAdds(customer: Customer): Promise<void> {
+  const erase = () => customer.call(() => customer.tenant.erase());
+  const options = { tenant: customer.name, delayMs: dayMs };
+  const addLate = () => customer.demand.add(newTask(), options).catch(() => undefined);
+  const endsAtMs = Date.now() + tombstoneMs;
+  await Promise.all([erase(), addLate()]);
+  await addLate();
+  // A fault may have held up an add until the tombstone had ended.
+  if (Date.now() >= endsAtMs) await erase();
+}
+
 async function live(customer: Customer, story: Story, stay: () => Promise<void>): Promise<void> {
   customer.record({ event: "arrived" });
   // This job keeps the tenant in the queue, and must outlast every fault of its stay.
   const task = newTask();
-  const standing = await customer.add(task, 86_400_000);
-  if (customer.willBeErased) record({ type: "acknowledged", id: task.id });
+  const standing = await customer.add(task, { delayMs: dayMs });
+  if (customer.willBeErased) customer.acknowledged(task.id);
   await story(customer, stay);
   if (await customer.isStillDelayed(standing)) record({ type: "found", id: task.id });
   if (customer.willBeErased) {
-    await customer.call(() => customer.tenant.erase());
+    await eraseBesideAdds(customer);
     customer.record({ event: "erased", atMs: Date.now() });
     await customer.recordJobs();
     // A worker that ran one of the jobs tries to store its result meanwhile.
@@ -171,7 +135,7 @@ export function serveTenants(store: string, minutes: number): void {
     );
   const keepReplacing = async (index: number): Promise<void> => {
     // With an odd number, floods that are erased and floods that run take turns.
-    const story = index % 101 === 0 ? flooding : (stories[index % stories.length] ?? working);
+    const story = index % 101 === 0 ? flooding(index % 2 === 0) : stories[index % stories.length];
     // Departures have evenly spread times. Otherwise those that a fault has held up would come as
     // one wave for the rest of the run.
     const firstDepartureMs = (index / count) * stayMs;
@@ -179,7 +143,7 @@ export function serveTenants(store: string, minutes: number): void {
     let erased: Customer | undefined;
     for (let number = 0; !signal.aborted; number += 1) {
       const customer = new Customer(store, demand, (index + number) % 2 === 1);
-      await live(customer, story, () => waitUntil(firstDepartureMs + number * stayMs));
+      await live(customer, story ?? working, () => waitUntil(firstDepartureMs + number * stayMs));
       // A failover may have brought back the jobs of the tenant before.
       await erased?.recordJobs();
       erased = customer.willBeErased ? customer : undefined;

@@ -10,6 +10,9 @@ async function run({ id, act }: Task, job: WorkContext, children: Demand<Task, s
   if (act === "hold" && job.pauses === 0) {
     throw new RetryableError("BUSY", fresh(), { pauseTenantMs: 1_000 });
   }
+  if (act === "stop" && job.pauses === 0) {
+    throw new RetryableError("DOWN", fresh(), { pauseDemandMs: 300 });
+  }
   if (act === "hang" && !job.signal.aborted) await once(job.signal, "abort");
   if (act === "steps") {
     await job.step(`before-${id}`, fresh);
@@ -20,7 +23,8 @@ async function run({ id, act }: Task, job: WorkContext, children: Demand<Task, s
     const acts = ["plain", "fail", "reject"] as const;
     const tasks = acts.map((it): Task => ({ id: `${id}/${it}`, act: it }));
     await job.batch(id, children, tasks, () => ({ tenant: fresh() }));
-    for (const child of tasks) record({ type: "acknowledged", id: child.id });
+    const store = children.name.replace(/-.*/, "");
+    for (const child of tasks) record({ type: "acknowledged", store, id: child.id });
   }
   record({ type: "ran", id });
   if (act === "reject") throw new RejectError(fresh().toUpperCase(), fresh());
@@ -44,12 +48,14 @@ for (const store of Object.keys(stores)) {
       return run(task, job, children);
     });
   }
-  void new Capability<Task, string>(`${store}-tenants`, (task, job) => {
-    const { id, tenant = "", scheduledAt } = job;
-    const scheduledAtMs = scheduledAt?.getTime();
-    record({ type: "tenant", store, tenant, event: "started", job: id, scheduledAtMs });
-    return run(task, job, children);
-  });
+  for (const name of [`${store}-tenants`, `${store}-limits`]) {
+    void new Capability<Task, string>(name, (task, job) => {
+      const { id, tenant = "", scheduledAt } = job;
+      const scheduledAtMs = scheduledAt?.getTime();
+      record({ type: "tenant", store, tenant, event: "started", job: id, scheduledAtMs });
+      return run(task, job, children);
+    });
+  }
 }
 
 const port = process.env["PORT"];

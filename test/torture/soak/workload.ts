@@ -3,8 +3,18 @@ import { randomUUID } from "node:crypto";
 import { appendFileSync } from "node:fs";
 import type { Entry } from "./checker.ts";
 
-/** Each store has the Demands `STORE`, `STORE-children`, `STORE-pushed` and `STORE-tenants`. */
 export const stores = { replicated: "Memory", postgres: "Postgres" } as const;
+
+export function demandsOf(store: string): string[] {
+  return [store, ...["children", "pushed", "tenants", "limits"].map((it) => `${store}-${it}`)];
+}
+
+/** In memory, `STORE-limits` has room for so many dead jobs and idempotency keys. */
+export const limits = { dead: 20, keys: 50 } as const;
+
+export const keyAgeMs = 30_000;
+
+export const tombstoneMs = 20_000;
 
 /** So many pushed jobs of each store run until the end. Short ones pass through two more slots. */
 export const longPushes = 200;
@@ -19,7 +29,7 @@ export const files = { journal: "journal.jsonl", stop: "stop" } as const;
 
 export interface Task {
   readonly id: string;
-  readonly act: "plain" | "fail" | "reject" | "hold" | "steps" | "batch" | "hang";
+  readonly act: "plain" | "fail" | "reject" | "hold" | "stop" | "steps" | "batch" | "hang";
 }
 
 /** A new word. It has no digits, because error messages are grouped without their numbers. */

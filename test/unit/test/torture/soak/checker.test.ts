@@ -52,11 +52,11 @@ test("the operator's soak measures a steady leak in full, and discounts a heap t
 test("the soak finds an acknowledged job that has not run", () => {
   const entries: Entry[] = [
     { type: "ran", id: "fast" },
-    { type: "acknowledged", id: "fast" },
-    { type: "acknowledged", id: "lost" },
+    { type: "acknowledged", store: "postgres", id: "fast" },
+    { type: "acknowledged", store: "postgres", id: "lost" },
     { type: "ran", id: "unacknowledged" },
   ];
-  expect(missingJobs(entries)).toEqual(["lost"]);
+  expect(missingJobs(entries, "postgres")).toEqual(["lost"]);
 });
 
 test("the soak finds activities that hang or are refused late in the run", () => {
@@ -87,11 +87,11 @@ test("the soak finds errors and crashes in the logs, but not the faults that it 
 
 test("a job that was found still waiting is not lost", () => {
   const entries: Entry[] = [
-    { type: "acknowledged", id: "found" },
-    { type: "acknowledged", id: "lost" },
+    { type: "acknowledged", store: "postgres", id: "found" },
+    { type: "acknowledged", store: "postgres", id: "lost" },
     { type: "found", id: "found" },
   ];
-  expect(missingJobs(entries)).toEqual(["lost"]);
+  expect(missingJobs(entries, "postgres")).toEqual(["lost"]);
 });
 
 test("an unusable database is an error only after its last crash", () => {

@@ -19,7 +19,11 @@ const runOf = (job: string, scheduledAtMs: number): TenantEvent => ({
 
 /** These tenants are one of each case that a run must have. */
 const goodLives: Readonly<Record<string, TenantEvent[]>> = {
-  flooding: [{ event: "flooded" }],
+  flooding: [{ event: "flooded", isUrgent: false }],
+  urgent: [{ event: "flooded", isUrgent: true }],
+  dying: [{ event: "filled", what: "dead" }],
+  keyed: [{ event: "filled", what: "keys" }],
+  repeating: [{ event: "repeated", first: "a", second: "a" }],
   configured: [{ event: "settings", given: { weight: 2 }, found: { weight: 2 } }],
   scheduled: [runOf("z", 60_000)],
   resumed: [held, resuming, started],
@@ -44,6 +48,7 @@ test.each<[string, TenantEvent[], string]>([
   ["a held job that starts after the erasure", [held, erased, started], "came back"],
   ["a job that is listed after the erasure", [erased, { event: "listed", jobs: ["a"] }], "back"],
   ["a run for a time after the erasure", [erased, runOf("a", 120_000)], "came back"],
+  ["two jobs for one key", [{ event: "repeated", first: "a", second: "b" }], "second job"],
   ["settings that differ", [{ event: "settings", given: { weight: 2 }, found: {} }], "lost"],
 ])("the soak fails for %s", (_name, life, finding) => {
   expect(check({ ...goodLives, life })).toEqual([expect.stringContaining(finding)]);
@@ -63,8 +68,8 @@ test.each(Object.keys(goodLives))("a run fails without the case: %s", (name) => 
 });
 
 test("each store needs every case, and enough tenants", () => {
-  expect(check(goodLives, ["memory", "postgres"])).toHaveLength(6);
-  expect(check(goodLives, ["memory"], 6)).toHaveLength(1);
+  expect(check(goodLives, ["memory", "postgres"])).toHaveLength(10);
+  expect(check(goodLives, ["memory"], 10)).toHaveLength(1);
 });
 
 test("a tenant that has arrived must go", () => {
