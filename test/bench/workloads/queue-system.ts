@@ -42,6 +42,8 @@ interface Parts {
   /** Those of its sidecars, or of its Redis. */
   readonly pids: readonly number[];
   readonly database: PostgresServer | undefined;
+  /** Where the two programs connect to. */
+  readonly addresses: { readonly producer: string; readonly worker: string };
 }
 
 export class QueueSystem {
@@ -65,6 +67,10 @@ export class QueueSystem {
     return this.#parts.pids;
   }
 
+  get addresses(): Parts["addresses"] {
+    return this.#parts.addresses;
+  }
+
   /** It is empty for a system without PostgreSQL. */
   get databaseUri(): string {
     return this.#parts.database?.uriOf() ?? "";
@@ -76,8 +82,13 @@ export class QueueSystem {
   }
 
   /** The plans of the rivals depend on statistics. */
-  async analyze(): Promise<void> {
-    await this.#parts.database?.poolOf().query("vacuum analyze");
+  analyze(): Promise<void> {
+    return this.query("vacuum analyze");
+  }
+
+  /** It does nothing in a system without PostgreSQL. */
+  async query(statement: string): Promise<void> {
+    await this.#parts.database?.poolOf().query(statement);
   }
 
   async measureRate<Name extends "fill" | "drain">(
@@ -134,7 +145,8 @@ export async function startRival(stack: AsyncDisposableStack, name: ClientName, 
   const start = () => startProgram(stack, name, { address, queues: queueNames(queueCount) });
   const producer = await start();
   const worker = await start();
-  return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [] });
+  const addresses = { producer: address, worker: address };
+  return new QueueSystem(name, { producer, worker, database, pids: redis?.pids ?? [], addresses });
 }
 
 /** Starts this checkout, and that of `BEFORE`. */
@@ -169,6 +181,8 @@ interface SpillwayPlan {
   readonly slots?: number;
   /** @default this one */
   readonly checkout?: string;
+  /** Its sidecars have the memory limit of a pod. @default true */
+  readonly hasDefaultLimit?: boolean;
 }
 
 /**
@@ -185,15 +199,16 @@ export async function startSpillway(stack: AsyncDisposableStack, plan: SpillwayP
     programs: ["worker", "web-a", "web-b"],
     manifests: queues.flatMap((it) => manifestsOf(it, plan)),
     postgresUri: database?.uriOf(),
-    hasDefaultLimit: true,
+    hasDefaultLimit: plan.hasDefaultLimit ?? true,
     checkout,
   });
   stack.defer(() => sidecars.close());
   const [workers = ""] = sidecars.socketPaths;
   const start = (address: string) => startProgram(stack, "spillway", { address, queues, checkout });
-  const producer = await start(await eventually(() => otherThanPrimary(sidecars.socketPaths)));
-  const parts = { producer, worker: await start(workers), database, pids: sidecars.pids };
-  return new QueueSystem(name, parts);
+  const producers = await eventually(() => otherThanPrimary(sidecars.socketPaths));
+  const programs = { producer: await start(producers), worker: await start(workers) };
+  const addresses = { producer: producers, worker: workers };
+  return new QueueSystem(name, { ...programs, database, pids: sidecars.pids, addresses });
 }
 
 function queueNames(length: number): string[] {
