@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { type BenchRow, figure } from "../../test/bench/report.ts";
 import { type FloodName, floods, longestWaitMs } from "../../test/bench/workloads/floods.ts";
 import { top } from "../../test/tidy/tree.ts";
+import { headlineTable } from "./headline-table.ts";
 import { table } from "./page-table.ts";
 import { savedReport } from "./performance-page.ts";
 
 const sdk = "spillway, SDK";
 const replicated = "spillway, SDK, replicated, at a forwarder";
-const express = "+0.5 ms: Express, highest rate";
 
 /** @throws {Error} when the saved report has no such row. */
 function rowOf(benchCase: string, system: string, bench: string): BenchRow {
@@ -27,22 +27,6 @@ function rowOf(benchCase: string, system: string, bench: string): BenchRow {
 function cell(benchCase: string, system: string, bench = "sessions"): string {
   const { median, unit } = rowOf(benchCase, system, bench);
   return `${figure(median)} ${unit}`;
-}
-
-function besideRedis(): string {
-  const calls = Object.entries({
-    "writes, 64 in flight": "writes, 64 in flight",
-    "their CPU time, in all processes": "writes, 64 in flight, CPU",
-  }).map(([title, name]) => [title, ...[sdk, "redis-server"].map((system) => cell(name, system))]);
-  const apps = Object.entries({
-    "Express in eight pods, 1 request in 20 writes": express,
-    "its CPU time, in all processes": `${express}, CPU`,
-    "the same, but users stay at one pod": `${express} if users stay at one replica`,
-  }).map(([title, name]) => [
-    title,
-    ...["spillway", "connect-redis"].map((system) => cell(name, system, "workloads")),
-  ]);
-  return table(["", "Spillway, SDK", "Redis"], [...calls, ...apps]);
 }
 
 function cpuOfSessions(): string {
@@ -85,69 +69,8 @@ function costBesideRedis(): string {
   );
 }
 
-function workBesideRivals(): string {
-  const rivals = ["bullmq", "nats jetstream, 3 replicas, at a follower"];
-  const rows = ["64 in flight", "1 in flight"].map((load) => {
-    const rateOf = (system: string): number => rowOf(`replicated, ${load}`, system, "queue").median;
-    return [load, ...rivals.map((it) => figure(rateOf(replicated) / rateOf(it)))];
-  });
-  return table(
-    ["rate of jobs of 128 bytes with their results", "÷ BullMQ", "÷ NATS JetStream"],
-    rows,
-  );
-}
-
-/**
- * @param systems by their titles, in the benchmark `workloads`.
- * @param cases by their titles.
- */
-function workloads(title: string, systems: Record<string, string>, cases: Record<string, string>) {
-  const cellsOf = (name: string) => Object.values(systems).map((it) => cell(name, it, "workloads"));
-  return table(
-    [title, ...Object.keys(systems)],
-    Object.entries(cases).map(([label, name]) => [label, ...cellsOf(name)]),
-  );
-}
-
-function pickupCases(prefix: string, perSecond: number): Record<string, string> {
-  const name = `${prefix}, ${perSecond} a second: pickup latency`;
-  return {
-    [`pickup latency at ${perSecond} jobs/s, median`]: `${name}, p50`,
-    "pickup latency, p99": `${name}, p99`,
-    "CPU per job at that rate": `${name}, CPU`,
-  };
-}
-
-function jobWorkloads(): string {
-  const inMemory = workloads(
-    "jobs of 128 bytes",
-    { "`Memory`": "spillway", BullMQ: "bullmq" },
-    {
-      "throughput of bulk adds": "bulk add of 128 bytes",
-      "throughput, 16 jobs at once": "drain of 128 bytes",
-      "the same with jobs of 50 KB": "drain of 50 KB",
-      ...pickupCases("+1 ms", 150),
-    },
-  );
-  const inPostgres = workloads(
-    "jobs of 128 bytes",
-    {
-      "`Postgres`": "spillway",
-      "pg-boss": "pg-boss",
-      "pg-boss, tuned": "pg-boss, batches",
-      "graphile-worker": "graphile-worker",
-      "graphile-worker, tuned": "graphile-worker, batches",
-    },
-    {
-      "throughput of bulk adds": "PostgreSQL: bulk add",
-      "throughput, 64 jobs at once": "PostgreSQL: drain",
-      ...pickupCases("PostgreSQL, +1 ms", 25),
-    },
-  );
-  return `${inMemory}\n\n${inPostgres}`;
-}
-
-function smallTenant(names: readonly FloodName[]): string {
+function smallTenant(): string {
+  const names = Object.keys(floods) as FloodName[];
   const systems = {
     "`Memory`": "spillway, Memory",
     BullMQ: "bullmq",
@@ -164,27 +87,13 @@ function smallTenant(names: readonly FloodName[]): string {
   );
 }
 
-function expressWorkloads(): string {
-  const systems = { Spillway: "spillway", "connect-redis": "connect-redis" };
-  return workloads("Express in eight pods, 200 requests/s", systems, {
-    "latency if 1 request in 20 writes, median": "+0.5 ms: Express, 1 request in 20 writes, p50",
-    "latency, p99": "+0.5 ms: Express, 1 request in 20 writes, p99",
-    "CPU per request": "+0.5 ms: Express, 1 request in 20 writes, CPU",
-    "latency if every request writes, median": "+0.5 ms: Express, every request writes, p50",
-  });
-}
-
 const tables: Readonly<Record<string, () => string>> = {
-  "workloads of jobs": jobWorkloads,
-  "a small tenant": () => smallTenant(["alone", "beside quick jobs"]),
-  "a small tenant beside each flood": () => smallTenant(Object.keys(floods) as FloodName[]),
-  "workloads of Express": expressWorkloads,
-  "sessions beside Redis": besideRedis,
+  headlines: headlineTable,
+  "a small tenant beside each flood": smallTenant,
   "CPU of shared sessions": cpuOfSessions,
   "idle processes": idleProcesses,
   "CPU of a job": cpuOfJob,
   "cost beside Redis": costBesideRedis,
-  "work beside rivals": workBesideRivals,
 };
 
 /** @returns the page with current tables. @throws {Error} for a table that does not exist. */

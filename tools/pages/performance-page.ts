@@ -1,11 +1,12 @@
 /**
  * docs/background/performance.md, made from saved reports: `npm run bench -- NAME --json
  * docs/figures/NAME.json`, then `npm run generate:docs`. Nobody writes a figure by hand. The page
- * has only the figures by which a user decides. The reports have all others, and the goals.
+ * has only the figures by which a user decides, and the goals that their benchmarks miss. The
+ * reports have all others.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type BenchReport, figure } from "../../test/bench/report.ts";
+import { type BenchReport, type BenchRow, figure } from "../../test/bench/report.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { table } from "./page-table.ts";
 
@@ -28,8 +29,7 @@ const questions: Readonly<Record<string, string>> = {
   work: "How long an add waits during a failover of a queue in memory.",
   saving:
     "How long `spillway up` takes to stop and to start, with two sidecars and a queue in memory that it saves and restores.",
-  before:
-    "Adds and drains beside those of the last release. The goal is 0.9 of each rate. Bulk adds for 1,000 tenants in memory miss it.",
+  before: "Adds and drains beside those of the last release. The goal is 0.9 of each rate.",
   postgres:
     "What ten million rows and a failover change for a queue in PostgreSQL. [Workloads](#workloads) compares it with others.",
   sessions: "Shared sessions beside Redis, and how long calls wait after a fault.",
@@ -89,18 +89,38 @@ export function savedReport(name: string): BenchReport | undefined {
   return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as BenchReport) : undefined;
 }
 
+/** @returns the rows of a report that the page shows. */
+export function shownRows({ rows }: BenchReport, name: string): BenchRow[] {
+  return rows.filter((row) => shownCases[name]?.some((it) => it.test(row.case)) ?? true);
+}
+
+/** @returns the heading of a benchmark's section. */
+export function titleOf(name: string): string {
+  return titles[name] ?? `${name[0]?.toUpperCase() ?? ""}${name.slice(1)}`;
+}
+
+function missedGoals({ ratios }: BenchReport): string {
+  const rows = ratios
+    .filter(({ met }) => !met)
+    .map(({ name, value, goal }) => [name, figure(value), `\`${goal}\``]);
+  return rows.length === 0 ? "" : `\n${table(["missed goal", "measured", "goal"], rows)}\n`;
+}
+
 function section(name: string, question: string, report: BenchReport): string {
   const { machine } = report;
-  const rows = report.rows
-    .filter((row) => shownCases[name]?.some((it) => it.test(row.case)) ?? true)
-    .map((row) => [row.case, row.system, figure(row.median), row.unit]);
-  return `## ${titles[name] ?? `${name[0]?.toUpperCase() ?? ""}${name.slice(1)}`}
+  const rows = shownRows(report, name).map((it) => [
+    it.case,
+    it.system,
+    figure(it.median),
+    it.unit,
+  ]);
+  return `## ${titleOf(name)}
 
 ${question} \`npm run bench -- ${commands[name] ?? name}\`, size ${report.size}; ${machine.cpu}, ${machine.cores} cores, Node
 ${machine.node}, Linux ${machine.kernel}.
 
 ${table(["case", "system", "median", "unit"], rows)}
-`;
+${missedGoals(report)}`;
 }
 
 /**
@@ -118,7 +138,7 @@ export function performancePage(made: string, reportOf: FindReport = savedReport
 
 This page compares Spillway's throughput and latency with those of other job queues, and of Redis for sessions. Each section is one run on the
 machine that it names, so ratios within a section say more than absolute numbers. You can repeat each run on your own machine.
-[The saved reports](../figures) have more cases.
+[The saved reports](../figures) have more cases and goals. [Where the time goes](../decisions/performance.md) says why some are missed.
 
 The rows **SDK** and **HTTP** are what a program in a pod gets: it calls a real sidecar through its socket. **CPU** is the time of all
 processes of a system together: programs, and sidecars or servers.

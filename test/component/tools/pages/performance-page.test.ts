@@ -21,6 +21,14 @@ describe("the performance page", () => {
     },
   );
 
+  test("lists the goals that a benchmark misses, and no others", () => {
+    const ratios = [ratio("adds", 7, ">= 6"), ratio("drain", 0.5, ">= 0.8")];
+    const page = performancePage("made", (name) => ({ ...report(name), ratios }));
+    expect(page).toContain("| drain | 0.500 | `>= 0.8` |");
+    expect(page).not.toContain("| adds |");
+    expect(performancePage("made", report)).not.toContain("missed goal");
+  });
+
   test("leaves out the cases and benchmarks that are only for contributors", () => {
     const page = performancePage("made", report);
     expect(page).toContain("| warm-up | workloads |");
