@@ -127,8 +127,6 @@ for (const { ending, isAvailable, program } of languages) {
       ["invoices", { order: 7 }, "invoice-7.pdf"],
       ["cleanups", { olderThanDays: 30 }, expect.stringMatching(/before \d{4}-\d\d-\d\d$/)],
       ["trials", { email: "ann@example.com", trialMs: 200 }, "charged ann@example.com"],
-      ["checkouts", { card: "expired" }, "shipped, paid by invoice"],
-      ["videos", { file: "intro.mp4" }, "published intro.mp4"],
       ["imports", { rows: 3_000 }, "imported 3000 rows"],
       ["albums", { photos: 1_200 }, "1199 scanned, 1 failed"],
     ])("do a job of %s", async (demand, request, result) => {

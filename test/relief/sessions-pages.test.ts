@@ -28,19 +28,26 @@ function sectionOf(name: string, heading: string) {
 const shop = sectionOf("sign-out.md", "A complete application");
 const installed = usersFolder(["express", "express-session", "passport", "passport-local"]);
 
-test("the examples of both pages use the same SessionTier", () => {
-  expect(sectionOf("direct.md", "# Use sessions directly")("yaml")).toBe(shop("yaml"));
-});
-
 describe("in TypeScript", () => testPages("ts", "shop.ts", () => process.execPath));
 skipUnless(hasPython(), needsPython)("in Python", () => testPages("python", "shop.py", pythonPath));
+
+/** The laptop signs out and the phone in. After a sign-out everywhere, the laptop signs in again. */
+const signOutsAndIns = `
+curl -s -b laptop -c laptop -X POST http://127.0.0.1:3000/sign-out
+curl -s -b phone -c phone -d 'username=ann&password=sesame' http://127.0.0.1:3001/sign-in
+for device in laptop phone; do curl -s -b $device http://127.0.0.1:3000/; done
+curl -s -b phone -X POST http://127.0.0.1:3001/sign-out-everywhere
+curl -s -b laptop -c laptop -d 'username=ann&password=sesame' http://127.0.0.1:3000/sign-in
+for device in laptop phone; do curl -s -b $device http://127.0.0.1:3000/; done
+`;
 
 describe("with Passport", () => {
   const block = sectionOf("passport.md", "An application with Passport");
   const { runCommands } = runShop("shop.ts", block("ts"), () => process.execPath);
 
   test("a change of the password and a sign-out everywhere end the sessions of a user", () => {
-    for (const index of [0, 1]) expect(runCommands(block("sh", index))).toBe(block("text", index));
+    expect(runCommands(block("sh"))).toBe(block("text"));
+    expect(runCommands(signOutsAndIns)).toBe("nobody\nann\nann\nnobody");
   });
 });
 

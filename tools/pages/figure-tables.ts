@@ -6,7 +6,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BenchRow, figure } from "../../test/bench/report.ts";
-import { type FloodName, floods, longestWaitMs } from "../../test/bench/workloads/floods.ts";
 import { top } from "../../test/tidy/tree.ts";
 import { headlineTable } from "./headline-table.ts";
 import { table } from "./page-table.ts";
@@ -69,27 +68,8 @@ function costBesideRedis(): string {
   );
 }
 
-function smallTenant(): string {
-  const names = Object.keys(floods) as FloodName[];
-  const systems = {
-    "`Memory`": "spillway, Memory",
-    BullMQ: "bullmq",
-    "`Postgres`": "spillway, Postgres",
-    "pg-boss": "pg-boss, groups",
-  };
-  const waitOf = (name: FloodName, system: string): string => {
-    const { median } = rowOf(`tenants: pickup latency ${name}, p50`, system, "tenants");
-    return median < longestWaitMs ? `${figure(median)} ms` : `over ${longestWaitMs / 1_000} s`;
-  };
-  return table(
-    ["median pickup latency of a small tenant", ...Object.keys(systems)],
-    names.map((name) => [name, ...Object.values(systems).map((it) => waitOf(name, it))]),
-  );
-}
-
 const tables: Readonly<Record<string, () => string>> = {
   headlines: headlineTable,
-  "a small tenant beside each flood": smallTenant,
   "CPU of shared sessions": cpuOfSessions,
   "idle processes": idleProcesses,
   "CPU of a job": cpuOfJob,
