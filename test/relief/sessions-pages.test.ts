@@ -28,6 +28,17 @@ function sectionOf(name: string, heading: string) {
 const shop = sectionOf("sign-out.md", "A complete application");
 const installed = usersFolder(["express", "express-session", "passport", "passport-local"]);
 
+/** A thief copies the cookie of the laptop, at which the password is then changed. */
+const changeOfPassword = `
+curl -s -c laptop -X POST 'http://127.0.0.1:3000/sign-in?user=dora'
+curl -s -c phone -X POST 'http://127.0.0.1:3001/sign-in?user=dora'
+cp laptop thief
+curl -s -b laptop -c laptop -X POST http://127.0.0.1:3000/change-password
+curl -s -b laptop http://127.0.0.1:3001/
+curl -s -b phone http://127.0.0.1:3001/
+curl -s -b thief http://127.0.0.1:3001/
+`;
+
 describe("in TypeScript", () => testPages("ts", "shop.ts", () => process.execPath));
 skipUnless(hasPython(), needsPython)("in Python", () => testPages("python", "shop.py", pythonPath));
 
@@ -94,14 +105,12 @@ function runShop(file: string, text: string, interpreter: () => string) {
 function testPages(language: string, file: string, interpreter: () => string): void {
   const { runCommands, runProgram } = runShop(file, shop(language), interpreter);
 
-  test.each([
-    ["a sign-out everywhere ends the sessions of one user at both replicas", shop],
-    [
-      "a change of the password ends all sessions of a user but the new one",
-      sectionOf("sign-out.md", "Keep the current browser signed in"),
-    ],
-  ])("%s", (_, block) => {
-    expect(runCommands(block("sh"))).toBe(block("text"));
+  test("a sign-out everywhere ends the sessions of one user at both replicas", () => {
+    expect(runCommands(shop("sh"))).toBe(shop("text"));
+  });
+
+  test("a change of the password ends all sessions of a user but the new one", () => {
+    expect(runCommands(changeOfPassword)).toBe("dora\nnobody\nnobody");
   });
 
   test.each([
