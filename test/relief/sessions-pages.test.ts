@@ -42,7 +42,7 @@ curl -s -b thief http://127.0.0.1:3001/
 describe("in TypeScript", () => testPages("ts", "shop.ts", () => process.execPath));
 skipUnless(hasPython(), needsPython)("in Python", () => testPages("python", "shop.py", pythonPath));
 
-/** The laptop signs out and the phone in. After a sign-out everywhere, the laptop signs in again. */
+/** The laptop signs out, and the phone signs in. The laptop returns after a revocation. */
 const signOutsAndIns = `
 curl -s -b laptop -c laptop -X POST http://127.0.0.1:3000/sign-out
 curl -s -b phone -c phone -d 'username=ann&password=sesame' http://127.0.0.1:3001/sign-in
