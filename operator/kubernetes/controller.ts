@@ -2,7 +2,6 @@
  * Runs a reconcile function for the keys of a work queue. `core/work-queue.ts` makes all decisions,
  * and this file adds promises, timers and metrics.
  */
-import type { Rate } from "../../runtime/pure/token-bucket.ts";
 import { ApiError } from "./api-error.ts";
 import type { Backoff } from "../../runtime/pure/backoff.ts";
 import { WorkQueue, type QueueEffect, type RunOutcome } from "./core/work-queue.ts";
@@ -42,8 +41,6 @@ export interface ControllerOptions {
   readonly timeoutMs?: number;
   /** The backoff of a key that fails repeatedly. @default 5 ms … 1,000 s */
   readonly backoff?: Backoff;
-  /** The rate limit of retries over all keys. @default 10 a second, burst 100 */
-  readonly retryRate?: Rate;
 }
 
 export interface ControllerComponents {
@@ -75,13 +72,13 @@ export class Controller {
 
   /** @throws {RangeError} if an option is out of range. */
   constructor(options: ControllerOptions, { dependencies, metrics }: ControllerComponents) {
-    const { name, reconcile, concurrency = 1, timeoutMs = 60_000, ...rates } = options;
+    const { name, reconcile, concurrency = 1, timeoutMs = 60_000, backoff } = options;
     this.name = name;
     this.#reconcile = reconcile;
     this.#timeoutMs = timeoutMs;
     this.#dependencies = dependencies;
     this.#metrics = metrics;
-    this.#queue = new WorkQueue({ concurrency, ...rates });
+    this.#queue = new WorkQueue({ concurrency, backoff });
     const { clock, timers } = dependencies;
     this.#scheduler = new Scheduler({
       clock,

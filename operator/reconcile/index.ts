@@ -54,7 +54,7 @@ export type {
   SidecarReport,
   Supply,
 } from "./observed.ts";
-export { type Action, eventReasons, type Outcome, type ReconcileEvent } from "./outcome.ts";
+export type { Action, Outcome, ReconcileEvent } from "./outcome.ts";
 export {
   removedPodGraceMs,
   isOlder,

@@ -57,10 +57,6 @@ export interface CaComponents {
 export interface CaOptions {
   /** The cluster that the CA issues certificates for, `[-a-z0-9.]{1,63}`. */
   readonly clusterId: string;
-  /** The lifetime of a leaf certificate. @default 24 h */
-  readonly leafLifetimeMs?: number;
-  /** The age of a leaf at which the sidecar renews it. @default a third of its lifetime */
-  readonly renewAfterMs?: number;
   /** The rotation schedule. @default valid for a year, rotated after eight months */
   readonly rotation?: RotationPolicy;
 }
@@ -95,8 +91,6 @@ const maxAttempts = 5;
 export class CertificateAuthority {
   readonly #components: CaComponents;
   readonly #clusterId: string;
-  readonly #leafLifetimeMs: number;
-  readonly #renewAfterMs: number;
   readonly #policy: RotationPolicy;
   #state: CaState;
   #version: string;
@@ -116,8 +110,6 @@ export class CertificateAuthority {
   ) {
     this.#components = components;
     this.#clusterId = options.clusterId;
-    this.#leafLifetimeMs = options.leafLifetimeMs ?? leafLifetimeMs;
-    this.#renewAfterMs = options.renewAfterMs ?? Math.floor(this.#leafLifetimeMs / 3);
     this.#policy = options.rotation ?? defaultRotationPolicy;
     this.#state = stored.state;
     this.#version = stored.version;
@@ -203,8 +195,7 @@ export class CertificateAuthority {
       nowMs,
       validForMs,
     });
-    const renewAfterMs = Math.min(this.#renewAfterMs, Math.floor(validForMs / 3));
-    return { certificatePem, validForMs, renewAfterMs };
+    return { certificatePem, validForMs, renewAfterMs: Math.floor(validForMs / 3) };
   }
 
   /**
@@ -323,7 +314,7 @@ export class CertificateAuthority {
   /** The lifetime of a new leaf, capped so that it does not outlive the signing CA. */
   #validForMs(nowMs: number): number {
     const { endMs } = validityOf(this.#state.current.certificatePem);
-    return Math.min(this.#leafLifetimeMs, endMs - nowMs);
+    return Math.min(leafLifetimeMs, endMs - nowMs);
   }
 }
 
