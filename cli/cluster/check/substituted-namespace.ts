@@ -30,7 +30,7 @@ function differences(expected: unknown, found: unknown, ours: string): (string |
 }
 
 function nameIn(expected: string, found: string, ours: string): string | undefined {
-  const parts = expected.split(ours).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&"));
+  const parts = expected.split(ours).map((part) => RegExp.escape(part));
   const pattern = new RegExp(`^${parts.join("([-a-z0-9]{1,63})")}$`);
   const names = new Set(pattern.exec(found)?.slice(1));
   const [name] = names;

@@ -163,7 +163,7 @@ function mergeRound(sender: Sender, announcement: Announcement): void {
 
 function sightingOf(received: ReceivedAnnouncement, incarnation: Incarnation, sender: Sender) {
   const { announcement, fromAddress } = received;
-  const fingerprint = hex(announcement.certificateFingerprint);
+  const fingerprint = announcement.certificateFingerprint.toHex();
   return {
     nodeId: announcement.nodeId,
     incarnation,
@@ -215,8 +215,4 @@ function isWithinLimits(a: Announcement): boolean {
 /** Whether a string is a valid name for a demand. */
 export function isName(name: string): boolean {
   return name.length <= discoveryLimits.nameLength && namePattern.test(name);
-}
-
-function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -99,8 +99,8 @@ function formatValues(values: readonly Uint8Array[]): string {
 
 /** A peer's value may have 16 KiB. The first 32 bytes are enough for a message. */
 function hex(bytes: Uint8Array): string {
-  const digits = Array.from(bytes.subarray(0, 32), (byte) => byte.toString(16).padStart(2, "0"));
-  return bytes.length > 32 ? `${digits.join("")}…(${bytes.length} bytes)` : digits.join("");
+  const digits = bytes.subarray(0, 32).toHex();
+  return bytes.length > 32 ? `${digits}…(${bytes.length} bytes)` : digits;
 }
 
 /** Not constant-time, so only for public values. */

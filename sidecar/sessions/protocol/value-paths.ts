@@ -227,15 +227,15 @@ function afterSpace(bytes: Uint8Array, start: number): number {
   return at;
 }
 
-/** Decodes a short range of UTF-8. PURE modules have no TextDecoder. */
+/** A byte order mark is a part of the text, as for the client that has stored it. */
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const encoder = new TextEncoder();
+
+/** Decodes a short range of UTF-8. */
 function textOf(bytes: Uint8Array, start: number, end: number): string | undefined {
   if (end > bytes.length || end - start > maxTextBytes) return undefined;
-  const escaped = latin1Of(bytes.subarray(start, end)).replace(
-    /[%\x80-\xff]/g,
-    (it) => `%${it.charCodeAt(0).toString(16)}`,
-  );
   try {
-    return decodeURIComponent(escaped);
+    return decoder.decode(bytes.subarray(start, end));
   } catch {
     return undefined;
   }
@@ -243,6 +243,5 @@ function textOf(bytes: Uint8Array, start: number, end: number): string | undefin
 
 /** One character for each byte of the text's UTF-8. */
 function utf8Of(text: string): string {
-  const byteOf = (it: string) => String.fromCharCode(Number.parseInt(it.slice(1), 16));
-  return encodeURIComponent(text.toWellFormed()).replace(/%../g, byteOf);
+  return latin1Of(encoder.encode(text));
 }

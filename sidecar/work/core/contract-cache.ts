@@ -30,9 +30,9 @@ export class ContractCache {
   /** Compares the contract in a capability's Hello with the demand's own. */
   compare(own: WorkContract, theirs: WorkContract): Compatibility {
     const isSameRoute = own.request === theirs.request && own.response === theirs.response;
-    const hash = formatHash(theirs);
+    const hash = theirs.contractHash.toHex();
     if (!isSameRoute) return { kind: "incompatible", reason: formatBoth(own, theirs) };
-    if (formatHash(own) === hash) return { kind: "compatible" };
+    if (own.contractHash.toHex() === hash) return { kind: "compatible" };
     if (this.#differences.has(hash)) return compatibility(this.#differences.get(hash));
     if (theirs.descriptorSet.length === 0)
       return { kind: "unknown", reason: formatBoth(own, theirs) };
@@ -52,7 +52,7 @@ export function sameContract(left: WorkContract, right: WorkContract): boolean {
   return (
     left.request === right.request &&
     left.response === right.response &&
-    formatHash(left) === formatHash(right)
+    left.contractHash.toHex() === right.contractHash.toHex()
   );
 }
 
@@ -75,11 +75,7 @@ function compatibility(difference: string | undefined): Compatibility {
 
 function formatBoth(own: WorkContract, theirs: WorkContract): string {
   const [ours, given] = [own, theirs].map(
-    (it) => `${it.request} → ${it.response} (${formatHash(it).slice(0, 12)})`,
+    (it) => `${it.request} → ${it.response} (${it.contractHash.toHex().slice(0, 12)})`,
   );
   return `the demand's contract is ${ours}, the capability's is ${given}`;
-}
-
-function formatHash({ contractHash }: WorkContract): string {
-  return Array.from(contractHash, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

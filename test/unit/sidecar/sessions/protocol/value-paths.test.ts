@@ -145,3 +145,8 @@ test("no damaged value makes the path lookup throw or hang", async () => {
     { numRuns: 2_000 },
   );
 });
+
+test("a tag keeps its byte order mark, and bytes that are not UTF-8 are not a tag", () => {
+  expect(tagInHash({ user: "\xef\xbb\xbfann" }, "user")).toBe("\ufeffann");
+  expect(tagInHash({ user: "ann\xff" }, "user")).toBeUndefined();
+});
