@@ -53,6 +53,10 @@ interface VerifiedPeer {
   open: boolean;
 }
 
+/** An HTTP/2 session shows only a proxy of its socket, which can be no key of a map. */
+const verifiedPeer = Symbol("verifiedPeer");
+type PeerSocket = Socket & { [verifiedPeer]?: VerifiedPeer };
+
 /**
  * Starts accepting peers.
  * @throws {TransportError} `LISTEN_FAILED` or `PACKAGE_CHANGED`.
@@ -77,12 +81,9 @@ export class WebTransportListener implements RawListener {
   /** Limits the connections between their first packet and their CONNECT. */
   readonly #openings: ConnectionAdmission;
   readonly #addresses = new WeakMap<Socket, string>();
-  readonly #peers = new WeakMap<Http2Session, VerifiedPeer>();
   /** The sockets of each node, oldest first. */
   readonly #socketsByNode = new Map<string, Set<TLSSocket>>();
   #credentials: Credentials;
-  /** The peer whose `secureConnection` event is being emitted. HTTP/2 creates its session then. */
-  #arriving: VerifiedPeer | undefined;
   #closed = false;
 
   /** @throws {TransportError} `PACKAGE_CHANGED`. */
@@ -164,16 +165,12 @@ export class WebTransportListener implements RawListener {
     inner.on("tlsClientError", (error: Error & { code?: string }, socket: TLSSocket) => {
       this.#refuseHandshake(error, socket);
     });
-    inner.prependListener("secureConnection", (socket: TLSSocket) => {
+    inner.on("secureConnection", (socket: TLSSocket & PeerSocket) => {
       socket.setNoDelay(true);
-      socket.on("error", () => undefined);
-      this.#arriving = this.#verifyPeer(socket);
-    });
-    // This runs after HTTP/2's own listener, which needs a live socket.
-    inner.on("secureConnection", (socket: TLSSocket) => {
-      if (this.#arriving === undefined) socket.destroy();
-      else this.#limitPerNode(this.#arriving);
-      this.#arriving = undefined;
+      const peer = socket.destroyed ? undefined : this.#verifyPeer(socket);
+      socket[verifiedPeer] = peer;
+      if (peer === undefined) socket.destroy();
+      else this.#limitPerNode(peer);
     });
   }
 
@@ -204,7 +201,6 @@ export class WebTransportListener implements RawListener {
     inner.prependListener("session", (session: Http2Session) => {
       session.on("error", () => undefined);
       session.setLocalWindowSize(http2WindowBytes);
-      if (this.#arriving !== undefined) this.#peers.set(session, this.#arriving);
       stopPackagePings(session);
     });
     this.#server.setRequestCallback(async ({ header }) => {
@@ -245,7 +241,8 @@ export class WebTransportListener implements RawListener {
       capsParser: "object",
     });
     const http2Session = native.capsParser.stream.session;
-    const peer = http2Session === undefined ? undefined : this.#peers.get(http2Session);
+    const socket: PeerSocket | undefined = http2Session?.socket;
+    const peer = socket?.[verifiedPeer];
     if (http2Session === undefined || peer === undefined || peer.open) {
       if (peer !== undefined) {
         this.#refuse(
