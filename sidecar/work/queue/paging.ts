@@ -35,6 +35,7 @@ export interface UnmergedAdd extends Omit<RestoredRow, "sequence">, Pick<LoadOpt
 /** Neither loading nor forgetting a job counts as a change of its record. */
 export class Paging {
   readonly #state: DemandState;
+  readonly #ownAdds: OwnAdd[] = [];
 
   constructor(state: DemandState) {
     this.#state = state;
@@ -110,16 +111,17 @@ export class Paging {
     return job.sequence;
   }
 
-  get hasOwnAdds(): boolean {
-    return (this.#state.scheduling.unwrittenAdds?.length ?? 0) > 0;
+  /** From now on, the adds of schedules wait for `takeOwnAdds`, and the queue accepts none. */
+  collectOwnAdds(): void {
+    this.#state.scheduling.insert = (add) => this.#ownAdds.push(add);
   }
 
-  /** The adds of schedules since the last call. From the first call on, the queue accepts none. */
+  get hasOwnAdds(): boolean {
+    return this.#ownAdds.length > 0;
+  }
+
   takeOwnAdds(): readonly OwnAdd[] {
-    const { scheduling } = this.#state;
-    const adds = scheduling.unwrittenAdds ?? [];
-    scheduling.unwrittenAdds = [];
-    return adds;
+    return this.#ownAdds.splice(0);
   }
 
   /** See `JobStore.setAlias`. */
