@@ -73,8 +73,11 @@ test("only the oldest search is served, and the others learn that they wait", as
   const { time, ask } = start();
   const younger = ask("*");
   const older = ask("*", 1, 100);
-  await time.elapse(519);
-  expect([matchCountsOf(younger), matchCountsOf(older)]).toEqual([[0], [130]]);
+  // A slice reads 5 records, and begins every 20 ms. Pages are due after 500 ms, and are sent at
+  // the end of the slice that begins then.
+  const slices = 500 / 20 + 1;
+  await time.elapse(slices * 20 - 1);
+  expect([matchCountsOf(younger), matchCountsOf(older)]).toEqual([[0], [slices * 5]]);
 });
 
 test("a search by a tag reads only its list, and does not wait for an older one", async () => {
