@@ -1,6 +1,7 @@
 /** A node's service, with a short method for each call. */
 import type { BatchCall } from "../../proto/gen/spillway/app/v1/work_pb.ts";
-import { createWorkService, type Node } from "../../sidecar/work/node.ts";
+import { createWorkService } from "../../sidecar/work/create-work-service.ts";
+import type { Node } from "../../sidecar/work/node.ts";
 import type { Bulk, JobsQuery } from "../../sidecar/work/service/work-service.ts";
 import { bulkCall, listCall } from "../../sidecar/work/wire/call-messages.ts";
 

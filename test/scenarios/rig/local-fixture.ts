@@ -19,7 +19,8 @@ import {
 import { produceHandler } from "../../../sidecar/work/api/grpc/produce-stream.ts";
 import { workHandler } from "../../../sidecar/work/api/grpc/work-stream.ts";
 import { createLoneNode } from "../../../sidecar/work/lone-node.ts";
-import { createWorkService, type Node } from "../../../sidecar/work/node.ts";
+import { createWorkService } from "../../../sidecar/work/create-work-service.ts";
+import type { Node } from "../../../sidecar/work/node.ts";
 import { Connection, type Query } from "../../../sidecar/work/postgres/connection.ts";
 import { databaseErrorOf } from "../../../sidecar/work/postgres/problems.ts";
 import type { WorkResources } from "../../../sidecar/work/service/work-resource.ts";

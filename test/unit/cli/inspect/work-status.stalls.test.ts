@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { workStatus } from "../../../../cli/inspect/index.ts";
 import { ReleaseCause } from "../../../../proto/gen/spillway/work/v1/work_pb.ts";
-import { createWorkService } from "../../../../sidecar/work/node.ts";
+import { createWorkService } from "../../../../sidecar/work/create-work-service.ts";
 import type { AddOptions, Settlement } from "../../../../sidecar/work/service/work-service.ts";
 import { decodeToDemand } from "../../../../sidecar/work/wire/work-messages.ts";
 import { withFacts } from "../message-facts.ts";

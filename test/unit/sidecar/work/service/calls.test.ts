@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { CallSchema } from "../../../../../proto/gen/spillway/app/v1/work_pb.ts";
 import { ToQueueSchema } from "../../../../../proto/gen/spillway/queues/v1/queues_pb.ts";
 import { silentLogger } from "../../../../../runtime/index.ts";
-import { createWorkService } from "../../../../../sidecar/work/node.ts";
+import { createWorkService } from "../../../../../sidecar/work/create-work-service.ts";
 import { QueueClient } from "../../../../../sidecar/work/pods/queue-client.ts";
 import type { Call } from "../../../../../sidecar/work/service/calls.ts";
 import { ReplicatedPods } from "../replicated-pods.ts";

@@ -23,7 +23,7 @@ import { createProgramBudget } from "../../../../../../sidecar/http/server/progr
 import { OpsServer } from "../../../../../../sidecar/process/ops-server.ts";
 import { OpsTokens } from "../../../../../../sidecar/process/ops-tokens.ts";
 import { encodeJobJson } from "../../../../../../sidecar/work/api/http/job-json.ts";
-import { createWorkService } from "../../../../../../sidecar/work/node.ts";
+import { createWorkService } from "../../../../../../sidecar/work/create-work-service.ts";
 import { nodeServiceOf } from "../../../../../support/app-server.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 import { type ClusterNode, NodeCluster } from "../../../../../support/node-cluster.ts";

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { ProgramContract } from "../../../../../../sidecar/work/api/grpc/program-contract.ts";
 import { contractOf } from "../../../../../../sidecar/work/api/http/work-context.ts";
-import { createWorkService } from "../../../../../../sidecar/work/node.ts";
+import { createWorkService } from "../../../../../../sidecar/work/create-work-service.ts";
 import { picturesNode } from "../../../api-fixture.ts";
 import { appServerOf, nodeServiceOf } from "../../../../../support/app-server.ts";
 import { NodeCluster } from "../../../../../support/node-cluster.ts";

@@ -14,7 +14,7 @@ import { SqsPort } from "../../../../../../sidecar/process/sqs-port.ts";
 import type { SqsComponents } from "../../../../../../sidecar/work/api/sqs/listener.ts";
 import { Receiver } from "../../../../../../sidecar/work/api/sqs/receiver.ts";
 import { createLoneNode } from "../../../../../../sidecar/work/lone-node.ts";
-import { createWorkService } from "../../../../../../sidecar/work/node.ts";
+import { createWorkService } from "../../../../../../sidecar/work/create-work-service.ts";
 import { eventually } from "../../../../../support/eventually.ts";
 import { reservePort } from "../../../../../support/ports.ts";
 import { queueUrl, sqsCapability, sqsClient, sqsDemand } from "./sqs-client.ts";
