@@ -28,5 +28,10 @@ plugins:
       - spillway.sessions.v1.View
       - spillway.work.v1.ToDemand
       - spillway.work.v1.ToWorker
+  # The reports in the OpenAPI document.
+  - local: [node, ../tools/protoc-gen-schemas.ts]
+    out: gen
+    strategy: all
+    opt: [target=ts]
 inputs:
   - directory: .

@@ -21,7 +21,8 @@ import type { Bulk, BulkSlice, WorkService } from "../../service/work-service.ts
 import { bulkCall, sliceOf } from "../../wire/call-messages.ts";
 import { parseWait } from "./add-options.ts";
 import { batchIdSchema, filterFields, type FilterInput, parseFilter } from "./job-filter.ts";
-import { countsSchema, restartSchema, jobIdSchema } from "./job-schemas.ts";
+import { jobCountsSchema } from "../../../../proto/gen/json-schemas.ts";
+import { restartSchema, jobIdSchema } from "./job-schemas.ts";
 import type { WorkContext } from "./work-context.ts";
 
 const tag = { tags: ["Work, administration"] } as const;
@@ -205,7 +206,7 @@ function countsRoute(app: FastifyInstance, { node }: WorkContext): void {
         200: jsonResponse("`counts` has a number for each state.", {
           type: "object",
           required: ["counts"],
-          properties: { counts: countsSchema, ...sliceResponse },
+          properties: { counts: jobCountsSchema, ...sliceResponse },
         }),
         ...problemResponses("UNKNOWN_DEMAND", "QUEUE_AWAY"),
       },
@@ -262,7 +263,7 @@ function pauseRoute(app: FastifyInstance, { node }: WorkContext, action: keyof t
 const batchSchema = responseObject({
   id: { type: "string" },
   pages: count,
-  added: { ...count, description: "Each of these jobs is in one of the next five counts." },
+  added: { ...count, description: "The sum of `open`, `done`, `dead`, `cancelled` and `expired`." },
   open: count,
   done: count,
   dead: { ...count, description: "They are dead, or were discarded." },

@@ -1,5 +1,6 @@
 /** The routes with which a worker gets jobs: Capabilities, pull and presence. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { capabilityReportSchema } from "../../../../proto/gen/json-schemas.ts";
 import type { PayloadFailure, ResolvedContract } from "../../../contract/contract.ts";
 import { parseWait } from "./add-options.ts";
 import { type StreamingContext, type WorkContext, contractOf } from "./work-context.ts";
@@ -44,46 +45,6 @@ const tag = { tags: ["Work, worker side"] } as const;
 const number = { type: "number" } as const;
 const text = { type: "string" } as const;
 
-const capabilitySchema = {
-  type: "object",
-  required: ["name", "request", "response", "running", "slots", "demands"],
-  properties: {
-    name: text,
-    request: text,
-    response: text,
-    running: number,
-    slots: number,
-    freeSeconds: {
-      ...number,
-      description: "For how long the application has asked for more jobs than it has got.",
-    },
-    demands: {
-      type: "array",
-      items: {
-        type: "object",
-        properties: {
-          demand: text,
-          node: text,
-          state: text,
-          score: number,
-          rttMs: number,
-          lastJobSeconds: {
-            ...number,
-            description: "The time since the application last got a job of this queue.",
-          },
-          reason: text,
-        },
-      },
-    },
-    notDelivering: text,
-    lostLeases: text,
-    refusedResults: {
-      ...text,
-      description: "How many results were refused in the last 5 minutes, and why the last one was.",
-    },
-  },
-} as const;
-
 const capabilityParams = closedObject({ capability: nameSchema }, ["capability"]);
 
 export function listCapabilitiesRoute(app: FastifyInstance, context: WorkContext): void {
@@ -99,7 +60,10 @@ export function listCapabilitiesRoute(app: FastifyInstance, context: WorkContext
         200: jsonResponse("One page of the list.", {
           type: "object",
           required: ["capabilities"],
-          properties: { capabilities: { type: "array", items: capabilitySchema }, next: text },
+          properties: {
+            capabilities: { type: "array", items: capabilityReportSchema },
+            next: text,
+          },
         }),
         ...problemResponses(),
       },
@@ -123,7 +87,7 @@ function getCapabilityRoute(app: FastifyInstance, context: WorkContext): void {
         "Shows a Capability: its contract, how busy it is, and the Demands it is connected to.",
       params: capabilityParams,
       response: {
-        200: jsonResponse("The Capability.", capabilitySchema),
+        200: jsonResponse("The Capability.", capabilityReportSchema),
         ...problemResponses("UNKNOWN_CAPABILITY"),
       },
     },

@@ -64,12 +64,6 @@ export const jobStateSchema = {
   description: `The state of a job: ${jobStates.join(", ")}.`,
 } as const;
 
-export const countsSchema = {
-  type: "object",
-  required: jobStates,
-  properties: Object.fromEntries(jobStates.map((state) => [state, count])),
-} as const;
-
 export const restartSchema = {
   type: "boolean",
   description:

@@ -1,4 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
+import { limitedJobsSchema } from "../../../../../../proto/gen/json-schemas.ts";
+import { limitNames } from "../../../../../../sidecar/work/jobs/tenants/limiter.ts";
 import { apiFixture, type ApiFixture } from "../../../api-fixture.ts";
 
 /** Adds a job and completes it. @returns its id. */
@@ -115,4 +117,8 @@ describe("jobs of a demand", () => {
     const { app } = await apiFixture();
     expect((await app.inject(url)).json()).toMatchObject({ status, code });
   });
+});
+
+test("the schema of a Demand names every limit that can stop its jobs", () => {
+  expect(limitedJobsSchema).toHaveProperty("properties.by.items.enum", limitNames);
 });
