@@ -15,9 +15,9 @@ export interface Reads {
   readonly target: { query: Record<string, never>; response: TargetView };
   readonly overview: { query: Record<string, never>; response: Overview };
   readonly demand: { query: { readonly name: string }; response: DemandDetail };
-  /** On PostgreSQL this route and the next count rows, so the page reads them rarely. */
+  /** On PostgreSQL it counts rows, so the page reads it rarely. */
   readonly tenants: { query: TenantQuery; response: TenantList };
-  /** Without a name, it reads the jobs without a tenant. */
+  /** Without a name, it reads the jobs without a tenant. On PostgreSQL it counts rows. */
   readonly tenant: {
     query: { readonly demand: string; readonly name?: string };
     response: TenantDetail;

@@ -115,9 +115,9 @@ interface TenantQuery {
 
 interface TenantPauseChange extends TenantName {
   readonly isPaused: boolean;
-  /** This field and the next are only for a pause. */
+  /** Only for a pause. */
   readonly reason?: string | undefined;
-  /** Such as `1h`. Without it, only a resume ends the pause. */
+  /** Only for a pause, such as `1h`. Without it, only a resume ends the pause. */
   readonly duration?: string | undefined;
 }
 

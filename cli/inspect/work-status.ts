@@ -44,8 +44,9 @@ export interface DemandSummary {
   readonly countsUnknown?: true;
   /** 0 if no job is ready. */
   readonly oldestReadySeconds: number;
-  /** This field and the next are those of the manifest. */
+  /** As in the manifest. */
   readonly desiredProviders: number;
+  /** As in the manifest. */
   readonly maxProviders: number;
   readonly connectedWorkers: number;
   readonly workers: readonly WorkerStatus[];

@@ -54,7 +54,7 @@ export class KeySet {
     return this.#byNumber.length - this.#freeNumbers.length;
   }
 
-  /** This and the next are the parts of its charge. */
+  /** Its charge is this and `payloadBytes`. */
   get heapBytes(): number {
     return this.recordCount * recordBytes.other + this.#counts.size * tenantOverheadBytes;
   }

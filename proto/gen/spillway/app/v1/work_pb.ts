@@ -822,21 +822,21 @@ export const JobStatusSchema: GenMessage<JobStatus> = /*@__PURE__*/
  */
 export type Schedule = Message<"spillway.app.v1.Schedule"> & {
   /**
-   * This field and the next two are as in its last add.
+   * As in its last add.
    *
    * @generated from field: string unique_key = 1;
    */
   uniqueKey: string;
 
   /**
-   * Its expression.
+   * The expression of its last add.
    *
    * @generated from field: string cron = 2;
    */
   cron: string;
 
   /**
-   * UTC if the add has named none.
+   * As in its last add, or UTC if that has named none.
    *
    * @generated from field: string time_zone = 3;
    */
@@ -948,22 +948,21 @@ export type JobFilter = Message<"spillway.app.v1.JobFilter"> & {
   ids: string[];
 
   /**
-   * The key of the add that made the job. Like the next two, it must not be empty, and it selects
-   * jobs of all kinds and tenants unless `kind` or `tenant` is set.
+   * The key of the add that made the job, in any kind and tenant that match. Not empty.
    *
    * @generated from field: optional string idempotency_key = 8;
    */
   idempotencyKey?: string | undefined;
 
   /**
-   * The job's unique key.
+   * The job's unique key, in any kind and tenant that match. Not empty.
    *
    * @generated from field: optional string unique_key = 9;
    */
   uniqueKey?: string | undefined;
 
   /**
-   * The job's ordering key.
+   * The job's ordering key, in any kind and tenant that match. Not empty.
    *
    * @generated from field: optional string ordering_key = 10;
    */
@@ -1057,9 +1056,9 @@ export const JobPageSchema: GenMessage<JobPage> = /*@__PURE__*/
  */
 export type Bulk = Message<"spillway.app.v1.Bulk"> & {
   /**
-   * `count`, `cancel`, `redrive`, `discard` or `erase`. `cancel` covers open jobs, and the next two
-   * dead ones. `redrive` with the state `delayed` runs the jobs that wait for a retry. `cancel` with
-   * only a batch in its filter also seals that batch.
+   * `count`, `cancel`, `redrive`, `discard` or `erase`. `cancel` covers open jobs, and `redrive`
+   * and `discard` cover dead ones. `redrive` with the state `delayed` runs the jobs that wait for a
+   * retry. `cancel` with only a batch in its filter also seals that batch.
    *
    * `erase` needs a filter with only a tenant, and no `limit`. It cancels the tenant's open jobs, and
    * deletes all its jobs, keys, settings and its pause. The tenant is paused until the last slice.
@@ -1708,7 +1707,7 @@ export type Batch = Message<"spillway.app.v1.Batch"> & {
   wasCancelled: boolean;
 
   /**
-   * The jobs of all pages. Each of them is in one of the next five counts.
+   * The jobs of all pages: the sum of `open`, `done`, `dead`, `cancelled` and `expired`.
    *
    * @generated from field: uint32 added = 6;
    */

@@ -86,7 +86,7 @@ export type ListedJob = Message<"spillway.queues.v1.ListedJob"> & {
   tenant?: string | undefined;
 
   /**
-   * A finished job loses this field and `preview` when its queue needs the memory.
+   * A finished job loses it when its queue needs the memory.
    *
    * @generated from field: optional string unique_key = 12;
    */
@@ -100,13 +100,15 @@ export type ListedJob = Message<"spillway.queues.v1.ListedJob"> & {
   worker?: string | undefined;
 
   /**
-   * This field and the next are those of the last failure. A done job has none.
+   * The code of the last failure. A done job has none.
    *
    * @generated from field: optional string code = 14;
    */
   code?: string | undefined;
 
   /**
+   * The message of the last failure. A done job has none.
+   *
    * @generated from field: optional string message = 15;
    */
   message?: string | undefined;
@@ -129,7 +131,8 @@ export type ListedJob = Message<"spillway.queues.v1.ListedJob"> & {
   checkpointBytes?: number | undefined;
 
   /**
-   * The start of the request as JSON: 120 characters in a list, and otherwise the first KiB.
+   * The start of the request as JSON: 120 characters in a list, and otherwise the first KiB. A
+   * finished job loses it when its queue needs the memory.
    *
    * @generated from field: optional string preview = 19;
    */
@@ -452,49 +455,57 @@ export type HistoryStep = Message<"spillway.queues.v1.HistoryStep"> & {
   durationMs: number;
 
   /**
-   * This field and the next two count within the step.
+   * The jobs that were added within the step.
    *
    * @generated from field: uint32 added = 3;
    */
   added: number;
 
   /**
+   * The jobs that were done within the step.
+   *
    * @generated from field: uint32 done = 4;
    */
   done: number;
 
   /**
-   * Failed attempts.
+   * The attempts that failed within the step.
    *
    * @generated from field: uint32 failed = 5;
    */
   failed: number;
 
   /**
-   * This field and the next two count the jobs at the end of the step.
+   * The ready jobs at the end of the step.
    *
    * @generated from field: uint32 waiting = 6;
    */
   waiting: number;
 
   /**
+   * The running jobs at the end of the step.
+   *
    * @generated from field: uint32 running = 7;
    */
   running: number;
 
   /**
+   * The delayed jobs at the end of the step.
+   *
    * @generated from field: uint32 delayed = 8;
    */
   delayed: number;
 
   /**
-   * This field and the next are histograms of times. They are empty without samples.
+   * A histogram of how long jobs have waited. It is empty without samples.
    *
    * @generated from field: repeated uint32 waited = 9;
    */
   waited: number[];
 
   /**
+   * A histogram of how long attempts have run. It is empty without samples.
+   *
    * @generated from field: repeated uint32 ran = 10;
    */
   ran: number[];
