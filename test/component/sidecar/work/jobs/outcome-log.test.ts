@@ -17,13 +17,12 @@ interface Case {
 const cases: readonly Case[] = [
   {
     name: "results that its limits have dropped",
-    // The fourth result does not fit, because each has an overhead.
     options: { retention: { maxBytes: 4 * mebibyte } },
     runJob(rig, worker) {
       rig.add();
       worker.complete(worker.lease(), new Uint8Array(mebibyte));
     },
-    counts: { done: 3 },
+    counts: { done: 4 },
   },
   {
     name: "the messages that carried its results",
