@@ -39,7 +39,7 @@ export const differences = {
       subject: "jobs that are due at once",
       text:
         "They become ready 250 at a time, and some of each tenant with them. If more than " +
-        "250 tenants have delayed jobs, they take turns in that, in the order of their names.",
+        "2,000 tenants have delayed jobs, they take turns in that, in the order of their names.",
     },
     {
       subject: "schedules",

@@ -543,15 +543,15 @@ rule(
   async (bare, queue) => {
     const crowd = { count: 50, state: "delayed", tenant: "'a'", dueAt: ago("1 h") } as const;
     await queue.sql(floodSql(bare.name, crowd));
-    for (const tenant of "bdef") await bare.add(`tenant => '${tenant}'`, since("delayed", "1 s"));
+    for (const tenant of "bdefghij") await bare.add(`tenant => '${tenant}'`, since("delayed", "1 s"));
     await bare.add("tenant => 'c', delay => '1 h'");
     await bare.add("priority => 0", since("delayed", "1 s"));
-    const scan = (after?: object) => bare.call("scan", "[]", 8, [], 0, after ?? null);
+    const scan = (after?: object) => bare.call("scan", "[]", 1, [], 0, after ?? null);
     const states = async () => (await bare.column("jobs", "state")).slice(crowd.count).join(" ");
     const { lastWoken } = await scan();
-    expect(await states()).toBe("ready ready delayed delayed delayed ready");
+    expect(await states()).toBe(`${"ready ".repeat(6)}delayed delayed delayed ready`);
     expect(await scan(lastWoken)).toMatchObject({ lastWoken: null, hasMoreDue: true });
-    expect(await states()).toBe("ready ready ready ready delayed ready");
+    expect(await states()).toBe(`${"ready ".repeat(8)}delayed ready`);
   },
 );
 
