@@ -543,7 +543,8 @@ rule(
   async (bare, queue) => {
     const crowd = { count: 50, state: "delayed", tenant: "'a'", dueAt: ago("1 h") } as const;
     await queue.sql(floodSql(bare.name, crowd));
-    for (const tenant of "bdefghij") await bare.add(`tenant => '${tenant}'`, since("delayed", "1 s"));
+    for (const tenant of "bdefghij")
+      await bare.add(`tenant => '${tenant}'`, since("delayed", "1 s"));
     await bare.add("tenant => 'c', delay => '1 h'");
     await bare.add("priority => 0", since("delayed", "1 s"));
     const scan = (after?: object) => bare.call("scan", "[]", 1, [], 0, after ?? null);

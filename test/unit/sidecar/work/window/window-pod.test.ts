@@ -281,6 +281,18 @@ function foundAdds(rig: Rig, nowMs: number, addRowIds: number[]): void {
   rig.end(nowMs, "scan", { lanes: [], overdueRowIds: [], addRowIds });
 }
 
+test("among many tenants, a page has all adds of a scan", () => {
+  const rig = primaryPod();
+  foundAdds(rig, 1_003, rowIdsFrom(1, 500));
+  const rows = rowIdsFrom(1, 100).map((it) => ({
+    ...unmergedRow(it, undefined, 60_000),
+    key: `tenant-${it}`,
+  }));
+  rig.end(1_004, "fetch", { rows, keyRows: rows });
+  rig.end(1_005, "write", { freed: [] });
+  expect(rig.running.get("fetch")).toMatchObject({ addRowIds: rowIdsFrom(101, 400) });
+});
+
 test("adds are merged in small pages, and a late scan does not bring a page back", () => {
   const rig = primaryPod();
   foundAdds(rig, 1_003, rowIdsFrom(1, 500));
