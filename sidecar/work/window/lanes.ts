@@ -76,7 +76,7 @@ export class Lanes {
     if (lanes.length >= maxFreedLanes) this.#doubt();
   }
 
-  /** A ready job has left the window. With its time, it need not wait for a scan. */
+  /** A ready job has left the window. With `fromUs`, it can be loaded without a scan. */
   left({ priority, key, fromUs }: LeftLane): void {
     const level = this.#levels.get(priority);
     level?.name(key);

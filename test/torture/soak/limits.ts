@@ -33,9 +33,9 @@ async function fill(customer: Customer, what: keyof typeof limits, act: Task["ac
     ids.push(job.id);
     await job.result().catch(() => undefined);
   }
-  if (ids.length <= limits[what] === (customer.store !== "postgres")) {
-    customer.record({ event: "filled", what });
-  }
+  const wasRefused = ids.length <= limits[what];
+  const hasLimits = customer.store !== "postgres";
+  if (wasRefused === hasLimits) customer.record({ event: "filled", what });
   return ids;
 }
 
