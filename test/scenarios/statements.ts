@@ -5,8 +5,7 @@
 import { expect } from "vitest";
 import { batchLimits } from "../../sidecar/work/core/batch-id.ts";
 import { addsForm, plainAddsForm, plainAddsOf } from "../../sidecar/work/postgres/add-statement.ts";
-import { unpack } from "../../sidecar/work/postgres/packed-loads.ts";
-import { columnNames, RowJobIdIssuer } from "../../sidecar/work/postgres/rows.ts";
+import { RowJobIdIssuer } from "../../sidecar/work/postgres/rows.ts";
 import { floodSql } from "../support/flood-rows.ts";
 import type { Json } from "../support/manifests.ts";
 import { BareDemand } from "./rig/bare-demand.ts";
@@ -397,46 +396,6 @@ rule("a load reads the first unknown rows of its lane, within its bytes", async 
   expect((await load(4)).map((it) => it.has_job)).toEqual([true, true, false]);
   expect((await load(0)).map((it) => it.request !== null)).toEqual([true, false, false]);
 });
-
-rule(
-  "a packed load has the columns of a load, unless a row has a key or is large",
-  async (bare, queue) => {
-    const known = await bare.add();
-    await bare.add();
-    await bare.add("kind => 'mail', idempotency_key => 'ü', max_attempts => 2", "batch = 'b'");
-    await bare.add(`run_at => ${ago("30 years")}, deadline_at => ${ago("-1 hour")}`);
-    const retry = `record = 'ab', sequence = 2 ^ 41, contract_tag = -7, recorded_at = ${ago("1 s")}`;
-    await bare.add("priority => 9, tenant => 'acme'", retry);
-    const lanes = [
-      { priority: 10, key: "acme", fromUs: 0 },
-      { priority: 4, key: "", fromUs: 0 },
-    ];
-    const named = `$1, '{10, 4}', '{acme, ""}', '{0, 0}', '{9, 9}', '{${known}}'`;
-    const load = async (maxRowBytes: number) => {
-      const text = `select ${columnNames}, spillway.load_packed(${named}, $2) as packed
-      from spillway.load(${named}, 99)`;
-      const rows = await queue.sql(text, bare.id, maxRowBytes);
-      return { rows, packed: rows[0].packed };
-    };
-    const { rows, packed } = await load(4);
-    const near = (it: unknown) => (typeof it === "number" ? expect.closeTo(it, 2) : it);
-    const expected = rows.map((row) => {
-      // Only the debounce of a unique key needs this column.
-      const unused = { added_ms_ago: null, packed: undefined };
-      // The driver of a scenario may return a bigint as text.
-      const { row_id, ready_us, sequence } = row;
-      const numbers = { row_id: +row_id, ready_us: +ready_us, sequence: sequence && +sequence };
-      const columns = Object.entries({ ...row, ...numbers, ...unused });
-      return Object.fromEntries(columns.map(([name, value]) => [name, near(value)]));
-    });
-    expect([rows.length, unpack(packed, lanes)]).toEqual([4, expected]);
-    expect((await load(3)).packed).toBeNull();
-    for (const keys of ["ordering_key = 'k'", "ordering_key = null, unique_key = 'k'"]) {
-      await bare.update("jobs", keys, "priority = 9");
-      expect((await load(4)).packed).toBeNull();
-    }
-  },
-);
 
 rule("a load blocks the rest of an ordering key, and an end frees one row", async (bare, queue) => {
   const term = await bare.claim();

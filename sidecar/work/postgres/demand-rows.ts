@@ -5,7 +5,6 @@ import type { Clock } from "../../../runtime/pure/ports.ts";
 import type { Member } from "../../terms/queue-term.ts";
 import type { EndedStatement, ResultOf, Row, Statement, StatementName } from "../window/index.ts";
 import type { Database, Registration } from "./database.ts";
-import { PackedLoads, unpack } from "./packed-loads.ts";
 import { DatabaseError } from "./problems.ts";
 import {
   columnNames,
@@ -16,7 +15,7 @@ import {
   rowOf,
   RowJobIdIssuer,
 } from "./rows.ts";
-import { type Arguments, type DemandArguments, selectOf } from "./shared-calls.ts";
+import { type Arguments, selectOf } from "./shared-calls.ts";
 
 /** The unique keys of one statement share this many unmerged adds. */
 const maxReadAdds = 2_000;
@@ -62,7 +61,6 @@ export class DemandRows {
     | undefined;
   /** The error of each kind of statement whose last run has failed. */
   readonly #errors = new Map<StatementName, { readonly message: string; readonly atMs: number }>();
-  readonly #packedLoads = new PackedLoads();
   #loggedProblem: string | undefined;
   /** This many claims in a row could not take the term, although it had expired. */
   #lockedClaims = 0;
@@ -184,8 +182,8 @@ export class DemandRows {
     return { term: current, remainingMs: row.remainingMs };
   }
 
-  async #load(id: number, load: Statement<"load">): Promise<Row[]> {
-    const { lanes, knownRowIds, maxBytes } = load;
+  /** A row that exceeds the limit all alone is read by a second statement, which is not shared. */
+  async #load(id: number, { lanes, knownRowIds, maxBytes }: Statement<"load">): Promise<Row[]> {
     const named = {
       demand_id: id,
       priorities: lanes.map(({ priority }) => priority),
@@ -193,37 +191,13 @@ export class DemandRows {
       from_us: lanes.map(({ fromUs }) => fromUs),
       counts: lanes.map(({ count }) => count),
       known_row_ids: `{${knownRowIds.join(",")}}`,
+      max_bytes: maxBytes,
     };
-    const rows =
-      (await this.#loadPacked(named, load)) ?? (await this.#loadColumns(named, maxBytes));
-    this.#packedLoads.loaded(rows);
-    return this.#rowsOf(rows);
-  }
-
-  async #loadPacked(
-    named: DemandArguments,
-    load: Statement<"load">,
-  ): Promise<Columns[] | undefined> {
-    const max_row_bytes = this.#packedLoads.maxRowBytes(load);
-    if (max_row_bytes === undefined) return undefined;
-    const share = load.maxBytes / sharedLoadBytes;
-    const [row] = await this.database.shared.loadPacked.call(
-      { ...named, max_row_bytes },
-      { share },
-    );
-    return row?.value ? unpack(row.value, load.lanes) : undefined;
-  }
-
-  /** A row that exceeds the limit all alone is read by a second statement, which is not shared. */
-  async #loadColumns(named: DemandArguments, maxBytes: number): Promise<Columns[]> {
     const read = (has_room_for_one: boolean, share: number) =>
-      this.database.shared.load.call(
-        { ...named, max_bytes: maxBytes, has_room_for_one },
-        { share },
-      );
+      this.database.shared.load.call({ ...named, has_room_for_one }, { share });
     const rows = await read(false, maxBytes / sharedLoadBytes);
     const first = rows.find(({ state, is_of_key }) => state === "ready" && !is_of_key);
-    return first?.has_job === false ? read(true, 1) : rows;
+    return this.#rowsOf(first?.has_job === false ? await read(true, 1) : rows);
   }
 
   #select<Result extends object>(name: string, named: Arguments, columns?: string) {

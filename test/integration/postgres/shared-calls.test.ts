@@ -124,19 +124,6 @@ skipUnless(hasPostgres(), needsPostgres)("the Demands of a pod", () => {
     expect(new Set(again.flat().map((it) => it.ok && it.value.id)).size).toBe(63);
   });
 
-  test("a backlog is loaded packed until it has a row with a key", async () => {
-    const [{ demand, add, load }] = (await newPod()).all;
-    const packed = vi.spyOn(demand.database.shared.loadPacked, "call");
-    await Promise.all(Array.from({ length: 20 }, (_, n) => add(String(n))));
-    const loadJobs = async () =>
-      (await load(100_000)).map(({ jobId, job }) => [jobId, job?.record.request]);
-    expect(await loadJobs()).toEqual(await loadJobs());
-    expect(packed).toHaveBeenCalledTimes(1);
-    await add("1", { orderingKey: "k" });
-    expect([(await loadJobs()).length, (await loadJobs()).length]).toEqual([22, 22]);
-    expect(packed).toHaveBeenCalledTimes(2);
-  });
-
   test("large adds have statements of their own", async () => {
     const { all } = await newPod();
     const statements = vi.spyOn(all[0].demand.database.adds, "queryLate");

@@ -9,7 +9,7 @@ import { dropSql, schemaSql, schemaVersion } from "../../../../../sidecar/work/p
 const versions = [
   { migration: "6e266b2bc872aad9", routines: "003344a2d198181a" },
   { migration: "a2e546595badde76", routines: "c6122a552af839b1" },
-  { migration: "b8cb718cea7bd024", routines: "5d72a18bac3e240c" },
+  { migration: "b8cb718cea7bd024", routines: "153ed0e7dd0e198d" },
 ];
 
 const folder = join(import.meta.dirname, "../../../../../sidecar/work/postgres/sql");
