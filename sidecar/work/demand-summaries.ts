@@ -1,4 +1,4 @@
-/** What a node announces of its Demands, and which queues it finds in such announcements. */
+/** Builds the summaries of Demands that a node announces, and finds queues in those of others. */
 import { create } from "@bufbuild/protobuf";
 import {
   type DemandSummary,
@@ -27,6 +27,7 @@ export function summaryOf(host: DemandHost, namespace: string): DemandSummary {
   return create(DemandSummarySchema, {
     isReplicated: host.store.isShared,
     isExclusive: !host.store.isShared && isExclusive(host.options),
+    isLasting: host.ownStore?.isLasting,
     queueId: host.ownStore?.sinceEpochMs,
     ...(term && { queueId: term.queueId, primarySince: term.primarySince }),
     routeHash: routeHash(namespace, host.contract.work.request, host.contract.work.response),
@@ -69,7 +70,8 @@ export function otherQueues(
       if (same === undefined || nodeId === own.self.nodeId) return [];
       const sinceEpochMs = same.queueId || (incarnation ?? 0);
       const passesState = Boolean(same.queueId) && !same.isReplicated;
-      return { nodeId, incarnation, sinceEpochMs, isExclusive: same.isExclusive, passesState };
+      const kind = { isExclusive: same.isExclusive, isLasting: same.isLasting, passesState };
+      return { nodeId, incarnation, sinceEpochMs, ...kind };
     });
     return [name, pods] as const;
   });

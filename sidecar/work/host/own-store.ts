@@ -1,5 +1,6 @@
 /** The store of a node's own queue. ../replication/own-pod.ts says what that is. */
 import type { Batch, BatchCall } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
+import { isOfService } from "../../../runtime/pure/node-id.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { type Refusal, refusal, type Result } from "../../refusals/refusal.ts";
 import type { DemandReport } from "../../reports/demand-report.ts";
@@ -45,6 +46,10 @@ export class OwnStore extends MemoryStore implements Store {
     return this.#queues;
   }
 
+  get isLasting(): boolean {
+    return this.hasSuccessor && !isOfService(this.components.self.nodeId);
+  }
+
   get isRestored(): boolean {
     return this.#restoredSince !== undefined;
   }
@@ -70,7 +75,7 @@ export class OwnStore extends MemoryStore implements Store {
     const [wasServed, before] = [this.#isServed, this.#queues?.notServed];
     const { sinceEpochMs } = this;
     const own = { nodeId: self.nodeId, sinceEpochMs, isExclusive: isExclusive(options) };
-    this.#queues = new OwnQueues(demand, own, others);
+    this.#queues = new OwnQueues(demand, own, others, this.#queues);
     const reason = this.#queues.notServed?.detail;
     if (reason !== undefined && before === undefined) {
       logger.error({ demand, reason }, "a Demand is not served");

@@ -1,6 +1,7 @@
 /** The reasons for `QUEUE_AWAY`, which means that a job was not found but may still exist. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Refusal } from "../../refusals/refusal.ts";
+import type { WorkRefusal } from "../core/refusal.ts";
 
 const tryAgain = "Try again. If this lasts, run `spillway status`.";
 
@@ -28,4 +29,13 @@ export function ownQueueAway(nodeId: NodeId, isKnown: boolean): Refusal {
     `${isKnown ? "does not respond" : "has just left"}. A change may have been made at some ` +
     "nodes, so repeat the call. With `store: Postgres`, all nodes share one queue.";
   return { code: "QUEUE_AWAY", detail, ...(isKnown && { retryAfterMs: 1_000 }) };
+}
+
+/** Nobody can tell whether the node will return, so a person must decide. */
+export function unerasedQueue(nodeId: NodeId): WorkRefusal {
+  const detail =
+    `The node ${nodeId} is away, and its own queue of the Demand may still have the tenant. ` +
+    "Start it, and repeat the erasure. If it is gone for good, restart this node first. " +
+    "With `store: Postgres`, all nodes share one queue.";
+  return { code: "QUEUE_AWAY", detail };
 }

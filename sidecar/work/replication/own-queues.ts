@@ -24,6 +24,8 @@
  * **Failures.** A node learns of the others from discovery, and waits for that after its start. It
  * forgets a node that says goodbye, or that has been silent for 25 s: the queue of a crashed node
  * is gone, and nothing tells a crash from a partition. Until then, calls that need that node fail.
+ * But a *lasting* queue is saved at a stop, and may return after the tombstones are gone. So an
+ * erasure fails for as long as such a queue is away, after it has erased at the others.
  */
 import type { ChangeTenant } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
@@ -37,6 +39,7 @@ export interface AnnouncedQueue {
   /** When it began, by its node's clock. */
   readonly sinceEpochMs: number;
   readonly isExclusive: boolean;
+  readonly isLasting?: boolean;
   /** False for a shared queue, and for an earlier version. They neither give nor take state. */
   readonly passesState?: boolean;
 }
@@ -59,15 +62,25 @@ export class OwnQueues {
   readonly all: readonly AnnouncedQueue[];
   /** Why this node does not serve the Demand, if it does not. */
   readonly notServed: WorkRefusal | undefined;
+  /** The nodes that were heard of with a lasting queue, and are no longer. */
+  readonly away: readonly NodeId[];
   readonly #demand: string;
   /** Another node that takes adds. */
   readonly #rival: NodeId | undefined;
   /** The node with the oldest queue, unless it is this one. */
   readonly #oldest: NodeId | undefined;
 
-  constructor(demand: string, own: AnnouncedQueue, others: readonly AnnouncedQueue[]) {
+  /** @param before what the node has known until now. */
+  constructor(
+    demand: string,
+    own: AnnouncedQueue,
+    others: readonly AnnouncedQueue[],
+    before?: OwnQueues,
+  ) {
     this.#demand = demand;
     this.all = [own, ...others].sort((one, other) => (queueKey(one) < queueKey(other) ? -1 : 1));
+    const lasting = before?.all.filter((it) => it.isLasting).map((it) => it.nodeId) ?? [];
+    this.away = [...(before?.away ?? []), ...lasting].filter((it) => !this.has(it));
     const older = this.all.slice(0, this.all.indexOf(own));
     this.#oldest = older[0]?.nodeId;
     const serving = older.find((it) => own.isExclusive || it.isExclusive);

@@ -442,6 +442,46 @@ describe("a node that has just started", () => {
   });
 });
 
+describe("an erasure while a node is away", () => {
+  const erase = { action: "erase", filter: { tenant: "ann" } } as const;
+
+  async function leaveWithJobs(name: string, spec: ClusterNodeSpec) {
+    const nodes = new Nodes();
+    const [other, stopped] = [await nodes.start("web-0"), await nodes.start(name, {}, spec)];
+    await nodes.gossip(other, stopped);
+    for (const node of [other, stopped]) await nodes.add(node, { tenant: "ann" });
+    stopped.node.close("a stop");
+    await nodes.leave(stopped, other);
+    return { nodes, other };
+  }
+
+  test("erases the other queues, and fails until the saved one is back", async () => {
+    const spec = { queueFolder: temporaryFolder() };
+    const { nodes, other } = await leaveWithJobs("web-1", spec);
+    const third = await nodes.start("web-2");
+    await nodes.gossip(other, third);
+    await expect(nodes.bulk(other, erase)).rejects.toThrow("The node web-1 is away");
+    expect(queueOf(other).jobCount).toBe(0);
+    await nodes.leave(third, other);
+    await expect(nodes.bulk(other, erase)).rejects.toThrow("The node web-1 is away");
+    expect(await nodes.bulk(other, { ...erase, action: "count" })).toBe(0);
+    const restored = await nodes.start("web-1", {}, spec);
+    await nodes.gossip(other, restored);
+    await nodes.bulk(other, erase);
+    expect(queueOf(restored).jobCount).toBe(0);
+  });
+
+  test("succeeds if that node's queue has ended with it", async () => {
+    const { nodes, other } = await leaveWithJobs("web-1", {});
+    expect(await nodes.bulk(other, erase)).toBe(1);
+  });
+
+  test("does not wait for an id that no later process will have", async () => {
+    const { nodes, other } = await leaveWithJobs("web~1", { queueFolder: temporaryFolder() });
+    expect(await nodes.bulk(other, erase)).toBe(1);
+  });
+});
+
 describe("a restored queue", () => {
   /** `web-1` has saved a job of ann and one of bob. `web-0` has erased ann since. */
   async function restart(discoveryMs: number) {
