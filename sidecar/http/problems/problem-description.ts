@@ -163,7 +163,8 @@ export const problemDescriptions: Readonly<Record<ProblemCode, ProblemDescriptio
   },
   QUEUE_AWAY: {
     title: "Queue away",
-    meaning: "The job was not found, but it may still exist: the primary does not respond.",
+    meaning:
+      "The primary, or a node with its own queue, does not respond. A job that was not found may still exist.",
     remedy:
       "Try again after `Retry-After`. If it lasts, run `spillway status`. Without `Retry-After`, the pod may be gone for good, but a job that you add again may be done twice.",
   },

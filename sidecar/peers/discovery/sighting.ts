@@ -67,6 +67,7 @@ export function sameDemands(
 export function isSameQueue(a: DemandSummary, b: DemandSummary): boolean {
   return (
     a.isExclusive === b.isExclusive &&
+    a.isLasting === b.isLasting &&
     a.isReplicated === b.isReplicated &&
     a.queueId === b.queueId &&
     a.primarySince === b.primarySince

@@ -1,7 +1,6 @@
 /** The reasons for `QUEUE_AWAY`, which means that a job was not found but may still exist. */
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import type { Refusal } from "../../refusals/refusal.ts";
-import type { WorkRefusal } from "../core/refusal.ts";
 
 const tryAgain = "Try again. If this lasts, run `spillway status`.";
 
@@ -32,10 +31,10 @@ export function ownQueueAway(nodeId: NodeId, isKnown: boolean): Refusal {
 }
 
 /** Nobody can tell whether the node will return, so a person must decide. */
-export function unerasedQueue(nodeId: NodeId): WorkRefusal {
+export function unerasedQueue(nodeId: NodeId): Refusal {
   const detail =
     `The node ${nodeId} is away, and its own queue of the Demand may still have the tenant. ` +
-    "Start it, and repeat the erasure. If it is gone for good, restart this node first. " +
-    "With `store: Postgres`, all nodes share one queue.";
+    "Start it, and repeat the erasure. If it is gone for good, or has given up the Demand, first " +
+    "restart the other nodes of the Demand. With `store: Postgres`, all nodes share one queue.";
   return { code: "QUEUE_AWAY", detail };
 }

@@ -23,7 +23,6 @@ import {
 import type { WallClock } from "../../../runtime/index.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";
 import { invalidCursor, refused } from "../core/refusal.ts";
-import { unerasedQueue } from "../host/queue-away.ts";
 import { noJobs } from "../jobs/kinds.ts";
 import { mergeTenants } from "../queue/views/tenant-views.ts";
 import { type AnnouncedQueue, type OwnQueues, queueKey } from "../replication/index.ts";
@@ -46,9 +45,7 @@ export function callAll(
   at: CallAt,
 ): CallResult | Promise<CallResult> | undefined {
   const cursor = call.case === "list" || call.case === "bulk" ? call.value.cursor : undefined;
-  const [away] = call.case === "bulk" && call.value.action === "erase" ? queues.away : [];
-  const isAlone = queues.all.length === 1 && away === undefined;
-  if (isAlone && cursor?.includes(separator) !== true) return undefined;
+  if (queues.all.length === 1 && cursor?.includes(separator) !== true) return undefined;
   const [key = "", inner] = cursor?.split(separator) ?? [];
   if (cursor !== undefined && inner === undefined) return refused(invalidCursor);
   const rest = queues.all.filter((it) => queueKey(it) >= key);
@@ -58,10 +55,7 @@ export function callAll(
     case "list":
       return list(rest, { ...call.value, cursor: continued }, at);
     case "bulk":
-      return bulk(rest, { ...call.value, cursor: continued }, at).then((it) => {
-        const isLast = it.ok && it.value.next === undefined;
-        return isLast && away !== undefined ? refused(unerasedQueue(away)) : it;
-      });
+      return bulk(rest, { ...call.value, cursor: continued }, at);
     case "readTenants":
       return readTenants(rest, call.value, at);
     case "changeTenant": {
@@ -201,7 +195,7 @@ async function bulk(
   [queue, following]: readonly AnnouncedQueue[],
   value: Bulk,
   at: CallAt,
-): Promise<CallResult<"bulk">> {
+): Promise<CallResult> {
   if (queue === undefined) {
     const empty = sliceMessage({ counts: noJobs(), skipped: 0, isFull: false });
     return { ok: true, case: "slice", value: empty };

@@ -24,8 +24,8 @@
  * **Failures.** A node learns of the others from discovery, and waits for that after its start. It
  * forgets a node that says goodbye, or that has been silent for 25 s: the queue of a crashed node
  * is gone, and nothing tells a crash from a partition. Until then, calls that need that node fail.
- * But a *lasting* queue is saved at a stop, and may return after the tombstones are gone. So an
- * erasure fails for as long as such a queue is away, after it has erased at the others.
+ * But a *lasting* queue is saved at a stop, and may return after the tombstones are gone. So each
+ * queue that misses a lasting one does its part of an erasure, and then refuses.
  */
 import type { ChangeTenant } from "../../../proto/gen/spillway/app/v1/work_pb.ts";
 import type { NodeId } from "../../../runtime/pure/ports.ts";

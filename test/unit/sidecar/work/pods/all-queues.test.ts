@@ -455,13 +455,13 @@ describe("an erasure while a node is away", () => {
     return { nodes, other };
   }
 
-  test("erases the other queues, and fails until the saved one is back", async () => {
+  test("erases the oldest queue, and fails until the saved one is back", async () => {
     const spec = { queueFolder: temporaryFolder() };
     const { nodes, other } = await leaveWithJobs("web-1", spec);
     const third = await nodes.start("web-2");
     await nodes.gossip(other, third);
     await expect(nodes.bulk(other, erase)).rejects.toThrow("The node web-1 is away");
-    expect(queueOf(other).jobCount).toBe(0);
+    expect([queueOf(other).jobCount, tenantAt(other, "ann")?.pause]).toEqual([0, undefined]);
     await nodes.leave(third, other);
     await expect(nodes.bulk(other, erase)).rejects.toThrow("The node web-1 is away");
     expect(await nodes.bulk(other, { ...erase, action: "count" })).toBe(0);
@@ -469,6 +469,13 @@ describe("an erasure while a node is away", () => {
     await nodes.gossip(other, restored);
     await nodes.bulk(other, erase);
     expect(queueOf(restored).jobCount).toBe(0);
+  });
+
+  test("fails also at a node that has started since", async () => {
+    const { nodes, other } = await leaveWithJobs("web-1", { queueFolder: temporaryFolder() });
+    const late = await nodes.start("web-2");
+    await nodes.gossip(other, late);
+    await expect(nodes.bulk(late, erase)).rejects.toThrow("The node web-1 is away");
   });
 
   test("succeeds if that node's queue has ended with it", async () => {
