@@ -19,6 +19,7 @@ export interface Comparison {
 const benches = [
   "workloads",
   "tenants",
+  "features",
   "listener",
   "queue",
   "sessions",
@@ -51,9 +52,14 @@ const rivalsOfStores: Readonly<Record<string, RegExp>> = {
   "spillway, Postgres": /^(pg-boss|graphile-worker)/,
 };
 
+/** The benchmark `features` names our rows by their interface. */
+function isOurs({ system }: BenchRow): boolean {
+  return /^(spillway|TypeScript$|Python$|HTTP$|SQL$)/.test(system);
+}
+
 function isRival(ours: BenchRow, other: BenchRow): boolean {
-  if (other.case !== ours.case) return false;
-  return (rivalsOfStores[ours.system] ?? /^(?!spillway|before)/).test(other.system);
+  if (other.case !== ours.case || isOurs(other)) return false;
+  return (rivalsOfStores[ours.system] ?? /^(?!before)/).test(other.system);
 }
 
 /** @returns each figure of the performance page that has a rival, our worst first. */
@@ -71,7 +77,7 @@ export function comparisons(reportOf: FindReport = savedReport): Comparison[] {
         })
         .toSorted(byLoss)
         .slice(0, 1);
-    return rows.filter(({ system }) => system.startsWith("spillway")).flatMap(besideBestRival);
+    return rows.filter(isOurs).flatMap(besideBestRival);
   });
   return all.toSorted(byLoss);
 }
@@ -91,9 +97,7 @@ export function headlineTable(): string {
   });
   const worst = all.slice(0, 1).map((it) => {
     const anchor = titleOf(it.bench).toLowerCase().replaceAll(" ", "-");
-    const variant = it.ours.system.replace(/^spillway(?:, (.+))?$/, (_all, rest?: string) =>
-      rest === undefined ? "" : ` (${rest})`,
-    );
+    const variant = it.ours.system.replace(/^spillway(, )?/, "").replace(/.+/, " ($&)");
     const link = `[Our worst](docs/background/performance.md#${anchor})`;
     return cellsOf(`${link}: ${it.ours.case.replace(`${it.bench}: `, "")}${variant}`, it);
   });

@@ -42,6 +42,19 @@ describe("the README's table of figures", () => {
     expect(found).toEqual([["wait", "pg-boss, groups", 2]]);
   });
 
+  test("counts the rows of each interface as ours, and none as a rival", () => {
+    const found = compare(
+      ["erase", "TypeScript", 100, "items/s"],
+      ["erase", "SQL", 50, "items/s"],
+      ["erase", "pg-boss", 25, "items/s"],
+    );
+    expect(found).toEqual([
+      ["erase", "pg-boss", 0.5],
+      ["erase", "pg-boss", 0.25],
+    ]);
+    expect(comparisons().map(({ bench }) => bench)).toContain("features");
+  });
+
   test("has at most ten rows, and ends with our worst", () => {
     const rows = headlineTable().split("\n").slice(2);
     expect(rows.length).toBeLessThanOrEqual(10);
