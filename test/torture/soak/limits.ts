@@ -10,6 +10,7 @@ import { files, fresh, keyAgeMs, limits, newTask, record, type Task } from "./wo
 
 async function pauseDemand(customer: Customer): Promise<void> {
   await customer.call(() => customer.demand.pause());
+  customer.record({ event: "pausedDemand" });
   customer.record({ event: "held", job: await customer.add(newTask(), { priority: 10 }) });
   await delay(2_000);
   customer.record({ event: "resuming" });

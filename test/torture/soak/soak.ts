@@ -2,8 +2,8 @@
  * Looks for faults that come with time. Two producers, two workers and three relief processes run
  * under `spillway up`, on a build whose counters begin just below 2^32 (edits.ts). One producer,
  * one worker and that worker's sidecar are restarted again and again. Early in the run, primaries
- * and PostgreSQL are killed too, and all of `up` stops and starts once. Nothing else may end, and
- * what is not restarted in the second half is sampled. The database is that of the last release.
+ * and PostgreSQL are killed too, and all of `up` stops and starts once. Nothing else may end. The
+ * processes that last through the second half are sampled. The database is the last release's.
  * checker.ts and tenant-checker.ts check the samples, the journal and the tables.
  */
 import { appendFileSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from "node:util";
 
 /** `resuming` is written before its call, and all events of other calls after the response. */
 export type TenantEvent =
-  | { readonly event: "arrived" | "resuming" | "gone" }
+  | { readonly event: "arrived" | "pausedDemand" | "resuming" | "gone" }
   | { readonly event: "flooded"; readonly isUrgent: boolean }
   | { readonly event: "filled"; readonly what: "dead" | "keys" }
   | { readonly event: "repeated"; readonly first: string; readonly second: string }
@@ -66,8 +66,9 @@ const cases: Readonly<Record<string, (life: Life) => boolean>> = {
   "repeated a key": (life) => has(life, "repeated"),
   "read its settings": (life) => has(life, "settings"),
   "had a run of its schedule": (life) => runsOf(life).length > 0,
-  "had a job held until it was resumed": (life) =>
-    heldStarts(life, split(life, "resuming").after).length > 0,
+  "had a job held until it was resumed": (life) => wasHeld(life) && !has(life, "pausedDemand"),
+  "had a job held until its Demand was resumed": (life) =>
+    wasHeld(life) && has(life, "pausedDemand"),
   "was erased with a held job": (life) =>
     has(life, "held") && has(split(life, "erased").after, "listed"),
 };
@@ -131,6 +132,10 @@ function split(life: Life, event: TenantEvent["event"]): { before: Life; after: 
 function heldStarts(life: Life, part: Life): string[] {
   const held = new Set(life.flatMap((it) => (it.event === "held" ? it.job : [])));
   return part.flatMap((it) => (it.event === "started" && held.has(it.job) ? it.job : []));
+}
+
+function wasHeld(life: Life): boolean {
+  return heldStarts(life, split(life, "resuming").after).length > 0;
 }
 
 function runsOf(life: Life): { job: string; scheduledAtMs: number }[] {

@@ -27,6 +27,7 @@ const goodLives: Readonly<Record<string, TenantEvent[]>> = {
   configured: [{ event: "settings", given: { weight: 2 }, found: { weight: 2 } }],
   scheduled: [runOf("z", 60_000)],
   resumed: [held, resuming, started],
+  pausing: [{ event: "pausedDemand" }, held, resuming, started],
   erased: [held, erased, { event: "listed", jobs: [] }],
 };
 
@@ -68,8 +69,8 @@ test.each(Object.keys(goodLives))("a run fails without the case: %s", (name) => 
 });
 
 test("each store needs every case, and enough tenants", () => {
-  expect(check(goodLives, ["memory", "postgres"])).toHaveLength(10);
-  expect(check(goodLives, ["memory"], 10)).toHaveLength(1);
+  expect(check(goodLives, ["memory", "postgres"])).toHaveLength(11);
+  expect(check(goodLives, ["memory"], 11)).toHaveLength(1);
 });
 
 test("a tenant that has arrived must go", () => {
