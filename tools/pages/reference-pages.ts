@@ -266,7 +266,8 @@ Prometheus Operator. Times are in seconds, sizes in bytes. The process metrics o
 until it first counts, and \`increase()\` misses that first step.
 
 Under \`spillway up\`, the sidecars serve them on loopback. It prints the path of a file that lists their addresses. Name that file in
-\`file_sd_configs\` of a Prometheus that runs as your user, and try [the alerts and the dashboard](../operations/install.md#monitoring).
+\`file_sd_configs\` of a Prometheus that runs as your user, with \`refresh_interval: 5s\`, because each start makes a new one. Then try
+[the alerts and the dashboard](../operations/install.md#monitoring) from a checkout. Leave out the alerts on the operator's metrics.
 
 The headings say which part of the program has the metrics. The operator has those under \`operator/\`, and the usual metrics of
 Kubernetes controllers, which \`operator/kubernetes/README.md\` lists. Sidecars have the others.

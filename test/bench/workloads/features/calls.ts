@@ -1,4 +1,4 @@
-/** What the drivers of all interfaces share. driver.py has the same. */
+/** The drivers of all interfaces implement these calls. driver.py has the same ones. */
 
 /** Each gets a number of items, and returns how many it has handled. */
 export type Driver = Partial<Record<Command, (count: number) => Promise<number>>>;
