@@ -131,12 +131,17 @@ skipUnless(canLimitMemory(), "needs root and control groups")(
       expect(await call("GET", `/v1/jobs/${ids[0]}`)).toMatchObject({ status: 200 });
     });
 
-    test("and accepts new jobs when a worker rejects many large ones", async () => {
-      const { fill, settle } = await rig();
+    test("when dead jobs fill a queue, which takes adds again once they are discarded", async () => {
+      const { call, fill, settle } = await rig();
       for (let deadMib = 0; deadMib < 240;) {
-        const { length } = await fill("first", payload(2 * mib), 20);
-        await settle(length, "reject", "{}");
-        deadMib += 2 * length;
+        const ids = await eventually(async () => {
+          const added = await fill("first", payload(2 * mib));
+          return added.length > 0 && added;
+        });
+        await settle(ids.length, "reject", "{}");
+        const { text } = await call("POST", "/v1/demands/first/discard", '{"all":true}');
+        expect(JSON.parse(text)).toMatchObject({ changed: ids.length });
+        deadMib += 2 * ids.length;
       }
     });
 
