@@ -173,6 +173,12 @@ describe("raw capsule input", () => {
     );
   });
 
+  it("an unknown path gets the status 404", async () => {
+    const raw = await openRawPeer({ ...(await pair.rawOptions()), headers: { ":path": "/else" } });
+    expect(raw.status).toBe(404);
+    raw.destroy();
+  });
+
   it("a second session on one connection is refused", async () => {
     const raw = await openRawPeer(await pair.rawOptions());
     const before = pair.acceptor.refusals()["REQUEST_REFUSED"] ?? 0;

@@ -458,13 +458,6 @@ describe("a request callback that returns no status", () => {
     destroyBare(near);
     server.stop();
   });
-
-  it("does not occur in our transport: an unknown path gets 404 at once", async () => {
-    const pair = await ours();
-    const raw = await openRawPeer({ ...(await pair.rawOptions()), headers: { ":path": "/else" } });
-    expect(raw.status).toBe(404);
-    raw.destroy();
-  });
 });
 
 describe("stopServer", () => {

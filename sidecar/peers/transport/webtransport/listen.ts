@@ -203,10 +203,15 @@ export class WebTransportListener implements RawListener {
       session.setLocalWindowSize(http2WindowBytes);
       stopPackagePings(session);
     });
-    this.#server.setRequestCallback(async ({ header }) => {
+    this.#server.setRequestCallback(async () => ({ status: 200, path: sessionPath }));
+    const admit = this.#server.onSessionRequest.bind(this.#server);
+    // The package would reset a stream that it refuses, and Node would then drop the status.
+    this.#server.onSessionRequest = (request) => {
+      const { header, session: stream } = request;
       const wanted = header[":protocol"] === "webtransport" && header[":path"] === sessionPath;
-      return { status: wanted && !this.#closed ? 200 : 404, path: sessionPath };
-    });
+      if (wanted && !this.#closed) admit(request);
+      else stream.respond({ ":status": 404 }, { endStream: true });
+    };
     const visit = this.#server.onHttpWTSessionVisitor.bind(this.#server);
     this.#server.onHttpWTSessionVisitor = (args) => {
       visit(args);

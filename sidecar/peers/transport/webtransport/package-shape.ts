@@ -16,15 +16,17 @@ export interface HttpServer {
   startServer(): void;
   stopServer(): void;
   address(): { readonly host: string; readonly port: number } | null;
-  setRequestCallback(callback: RequestCallback): void;
+  setRequestCallback(callback: () => Promise<{ status: number; path: string }>): void;
+  /** Patched on the instance, to refuse a CONNECT. It passes the others to that callback. */
+  onSessionRequest(request: SessionRequest): void;
   /** Patched on the instance, to get each session before any of its data is read. */
   onHttpWTSessionVisitor(args: SessionVisit): void;
 }
 
-/** Accepts or refuses a CONNECT. It must always answer and never throw. */
-export type RequestCallback = (request: {
+export interface SessionRequest {
   readonly header: Readonly<Record<string, unknown>>;
-}) => Promise<{ readonly status: number; readonly path: string }>;
+  readonly session: ServerHttp2Stream;
+}
 
 /** The argument of `onHttpWTSessionVisitor`. */
 export interface SessionVisit {
