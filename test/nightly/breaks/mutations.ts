@@ -16,6 +16,13 @@ export interface Mutation extends SourceBreak {
 
 export const mutations: readonly Mutation[] = [
   {
+    name: "restored-job-loses-its-key",
+    checker: "test/unit/sidecar/work/queue/job-record.failover.test.ts",
+    file: "sidecar/work/queue/job-record.ts",
+    from: "options: record.options,",
+    to: "options: { ...record.options, idempotencyKey: undefined },",
+  },
+  {
     name: "sweep-deletes-rows-of-other-demands",
     checker: pgliteTest,
     tests: "retention",

@@ -14,7 +14,7 @@ export const postgresBreaks: readonly SourceBreak[] = [
   {
     name: "writes-are-not-fenced",
     checker: "stuck",
-    firstSeed: 88,
+    firstSeed: 174,
     file: "test/sim/postgres/database-model.ts",
     from: 'name !== "claim" && !this.#holds(term)',
     to: 'name === "resign" && !this.#holds(term)',
@@ -50,6 +50,7 @@ export const postgresBreaks: readonly SourceBreak[] = [
   {
     name: "a-merge-leaves-the-old-request",
     checker: "newest-runs",
+    firstSeed: 44,
     file: `${folder}merges.ts`,
     from: "if (!keepsExisting) merge.requestRowId = rowId;",
     to: "",

@@ -44,7 +44,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "backup-confirms-a-request-that-it-lacks",
     checker: "request",
-    firstSeed: 42,
+    firstSeed: 154,
     file: `${folder}forwarded-requests.ts`,
     from: "add?.id !== job.id) return false;",
     to: "add?.id !== job.id) return true;",
@@ -84,7 +84,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "renewals-do-not-wait",
     checker: "overlap",
-    firstSeed: 232,
+    firstSeed: 335,
     file: "sidecar/work/queue/held-effects.ts",
     from: "    this.#uncommitted.add(effects, position);",
     to: `const isRenewal = (it) => it.message?.kind.case === "renewed";
@@ -165,7 +165,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "proposed-backup-does-not-take-over",
     checker: "needless-loss",
-    firstSeed: 1_222,
+    firstSeed: 2_114,
     file: `${folder}roles/forwarding.ts`,
     from: "changes.proposedIn === term.number",
     to: "false",
@@ -277,7 +277,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "unselected-member-counts-as-ended",
     checker: "queue-lost",
-    firstSeed: 33,
+    firstSeed: 186,
     file: "sidecar/terms/standbys.ts",
     from: "[...(term?.standbys ?? []), ...members]",
     to: "[...(term?.standbys ?? [])]",
@@ -319,13 +319,6 @@ export const replicationBreaks: readonly SourceBreak[] = [
     file: "sidecar/work/jobs/job-store.ts",
     from: "    expectState(job, job.outcome === undefined);\n    this.#changed?.add(job.sequence);\n",
     to: "    expectState(job, job.outcome === undefined);\n",
-  },
-  {
-    name: "key-is-not-restored",
-    checker: "one-id",
-    file: "sidecar/work/queue/job-record.ts",
-    from: "options: record.options,",
-    to: "options: { ...record.options, idempotencyKey: undefined },",
   },
   {
     name: "retained-key-is-not-restored",

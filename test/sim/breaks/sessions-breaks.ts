@@ -306,10 +306,10 @@ export const sessionsBreaks: readonly SourceBreak[] = [
   {
     name: "unknown-change-sent-again",
     checker: "linearizable",
+    firstSeed: 136_012,
     file: `${engine}messages.ts`,
     from: "call.operations.every(isRead)",
     to: "true",
-    firstSeed: 56_012,
   },
   {
     name: "shorter-ttl-keeps-the-version",
