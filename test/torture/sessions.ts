@@ -155,7 +155,6 @@ async function wander(tier: TierProcesses, users: TierUsers): Promise<ScenarioRe
     (await users.at("web-0").list({ tag: "ann" }))[0]?.expiresAtMs ?? Number.NaN;
   await users.write("web-0", ["ann"], { tags: ["ann"] });
   let lastExpiryMs = await expiryMs();
-  let replicated = 0;
   for (let request = 1; request <= 30; request += 1) {
     await delay(10_000);
     const front = tier.fronts[request % tier.fronts.length] ?? "";
@@ -163,12 +162,10 @@ async function wander(tier: TierProcesses, users: TierUsers): Promise<ScenarioRe
     await users.at(front).touch("ann");
     const gainMs = (await expiryMs()) - lastExpiryMs;
     // Only durations travel, so the same expiry is shown a little differently each time.
-    if (gainMs < 1_000) continue;
-    if (gainMs < 11_000) wrong.push(`a touch was replicated ${gainMs} ms after the one before`);
+    if (!(gainMs > 1_000)) wrong.push(`touch ${request} has moved the expiry by ${gainMs} ms`);
     lastExpiryMs = lastExpiryMs + gainMs;
-    replicated = replicated + 1;
   }
-  const name = `a user visits 20 fronts in 5 minutes: ${replicated} of 30 touches are replicated`;
+  const name = "a user visits 20 fronts in 5 minutes, and each touch is replicated";
   return { name, sessions: 1, slowestMs: users.slowestMs, wrong: [...wrong, ...tier.crashes] };
 }
 

@@ -60,7 +60,7 @@ export const replicationBreaks: readonly SourceBreak[] = [
   {
     name: "former-primary-is-confirmed",
     checker: "job-lost",
-    firstSeed: 862,
+    firstSeed: 1_182,
     file: `${folder}queue-pod.ts`,
     from: "        return term && this.#role.receiveChanges(from, kind.value, term, nowMs);",
     to: `if (term !== undefined && !isFromPrimary) {
