@@ -16,6 +16,13 @@ export interface Mutation extends SourceBreak {
 
 export const mutations: readonly Mutation[] = [
   {
+    name: "a-later-add-is-written-before-a-redrive",
+    checker: "test/unit/sidecar/work/window/window-pod.test.ts",
+    file: "sidecar/work/window/merges.ts",
+    from: "later add.\n    if (byId.size > 0)",
+    to: "later add.\n    if (false)",
+  },
+  {
     name: "restored-job-loses-its-key",
     checker: "test/unit/sidecar/work/queue/job-record.failover.test.ts",
     file: "sidecar/work/queue/job-record.ts",

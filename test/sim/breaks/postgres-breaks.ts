@@ -78,14 +78,6 @@ export const postgresBreaks: readonly SourceBreak[] = [
     to: "",
   },
   {
-    name: "a-later-add-is-written-before-a-redrive",
-    checker: "newest-last",
-    firstSeed: 2_166,
-    file: `${folder}merges.ts`,
-    from: "later add.\n    if (byId.size > 0)",
-    to: "later add.\n    if (false)",
-  },
-  {
     name: "a-load-ignores-tombstones",
     checker: "erased",
     firstSeed: 5,

@@ -368,6 +368,30 @@ test("a merged job is loaded without a scan, and written before the next page of
   expect(rig.running.has("fetch")).toBe(true);
 });
 
+test("a redrive is written before an add of its unique key that comes in the same tick", () => {
+  const rig = primaryPod();
+  const first = unmergedRow(1, "k", hourMs);
+  const outcome = { run: 1, kind: { case: "system", value: { code: 1, message: "" } } };
+  const record = { ...first.job.record, state: "dead", outcome };
+  const dead = { ...first, state: "dead", job: { ...first.job, record } };
+  rig.tick(1_003, { type: "pin", pin: 1, rowIds: [1] });
+  rig.end(1_004, "fetch", { rows: [dead], keyRows: [dead] });
+  foundAdds(rig, 1_005, [2]);
+  const rows = [unmergedRow(2, "k", hourMs)];
+  const statement: Json = rig.running.get("fetch");
+  rig.tick(1_006, { type: "redrive", call: 1, sequence: 1 }, {
+    type: "statementEnded",
+    name: "fetch",
+    statement,
+    result: { rows, keyRows: rows },
+  } as Json);
+  const write = rig.running.get("write") as Statement<"write">;
+  expect(write.rows.map((it) => [it.rowId, it.isRedriven])).toEqual([
+    [1, true],
+    [2, false],
+  ]);
+});
+
 const mebibyte = 1_048_576;
 let lastId = 0;
 
