@@ -31,7 +31,8 @@ const questions: Readonly<Record<string, string>> = {
   work: "How long an add waits during a failover of a queue in memory.",
   saving:
     "How long `spillway up` takes to stop and to start, with two sidecars and a queue in memory that it saves and restores.",
-  before: "Adds and drains beside those of the last release. The goal is 0.9 of each rate.",
+  before:
+    "Adds and drains beside those of the last release. The goal is 0.9 of each rate, and 1.2 for the drains of plain jobs and of tenants on PostgreSQL.",
   postgres:
     "What ten million rows and a failover change for a queue in PostgreSQL. [Workloads](#workloads) compares it with others.",
   sessions: "Shared sessions beside Redis, and how long calls wait after a fault.",

@@ -22,7 +22,8 @@ const backlogs = [
 /** A round takes half a second, and the median of five differs by 15 % between two runs. */
 const roundsFactor = 3;
 
-const goal = ">= 0.9";
+const goalOf = (title: string) =>
+  /^Postgres: drain of (plain|the jobs of)/.test(title) ? ">= 1.2" : ">= 0.9";
 
 export const before: Part<Plan> = async (plan, figures) => {
   const earlier = process.env["BEFORE"];
@@ -45,7 +46,7 @@ export const before: Part<Plan> = async (plan, figures) => {
           await system.measureRate(own, drain, "drain", { count, slots: 64 });
         },
       );
-      ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), goal)));
+      ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), goalOf(it))));
     }
   }
   const memory = "memory of a plain job that waits";
