@@ -62,7 +62,7 @@ export class OwnQueues {
   readonly all: readonly AnnouncedQueue[];
   /** Why this node does not serve the Demand, if it does not. */
   readonly notServed: WorkRefusal | undefined;
-  /** The nodes that were heard of with a lasting queue, and are no longer. */
+  /** The nodes that have announced a lasting queue, and have since left or fallen silent. */
   readonly away: readonly NodeId[];
   readonly #demand: string;
   /** Another node that takes adds. */
