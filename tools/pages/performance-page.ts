@@ -64,6 +64,7 @@ const shownCases: Readonly<Record<string, readonly RegExp[]>> = {
 
 /** The reports that are parts of another benchmark. */
 const commands: Readonly<Record<string, string>> = {
+  workloads: "workloads postgres transactions demands slots sizes express",
   tenants: "workloads tenants",
   managed: "workloads managed",
   crowds: "workloads crowds",

@@ -58,7 +58,7 @@ export const postgres: Part<Plan> = async (plan, figures) => {
   const cpu = `${drain}, CPU in the database`;
   const besideBefore = () => [
     ratio(`${add} ÷ before`, share(add, "before"), ">= 0.9"),
-    ratio(`${drain} ÷ before`, share(drain, "before"), ">= 0.9"),
+    ratio(`${drain} ÷ before`, share(drain, "before"), ">= 1.2"),
   ];
   return [
     ...(process.env["BEFORE"] ? besideBefore() : []),

@@ -60,17 +60,22 @@ export const tenants: Part<Plan> = async (plan, figures, progress) => {
     progress(name);
     await inRounds(rounds, figures, systems, (system, own) => measure(system, own, name));
   }
-  return [...ratios, ...(checkout ? addedWaits(figures) : [])];
+  return [...ratios, ...waitRatios(figures, Boolean(checkout))];
 };
 
-function addedWaits(figures: Figures): BenchRatio[] {
-  const waitMs = (name: FloodName, system: string): number =>
+function waitRatios(figures: Figures, hasBefore: boolean): BenchRatio[] {
+  const waitMs = (name: FloodName, system = "spillway, Postgres"): number =>
     figures.median(`tenants: pickup latency ${name}, p50`, system);
   const addedMs = (system: string) => waitMs("beside quick jobs", system) - waitMs("alone", system);
-  return Object.entries(goals).map(([store, goal]) => {
-    const share = addedMs(`spillway, ${store}`) / addedMs(`before, ${store}`);
-    return ratio(`tenants: what quick jobs add to the wait ÷ before, ${store}`, share, goal);
+  const ratios = (["beside jobs that are due at once", "beside unique keys"] as const).map((it) => {
+    const share = waitMs(it) / waitMs("beside quick jobs");
+    return ratio(`tenants: the wait ${it} ÷ beside quick jobs, Postgres`, share, "<= 2");
   });
+  for (const [store, goal] of hasBefore ? Object.entries(goals) : []) {
+    const share = addedMs(`spillway, ${store}`) / addedMs(`before, ${store}`);
+    ratios.push(ratio(`tenants: what quick jobs add to the wait ÷ before, ${store}`, share, goal));
+  }
+  return ratios;
 }
 
 async function measureDrains(plan: Plan, figures: Figures, system: QueueSystem) {

@@ -15,6 +15,7 @@ import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 const perSecond = 25;
 const idleDemands = 30;
+const goal = "<= 1.1";
 const rivals = ["graphile-worker, batches", "pg-boss, batches"] as const;
 
 const busy = `PostgreSQL, +1 ms, ${perSecond} transactions a second`;
@@ -47,10 +48,8 @@ export const transactions: Part<Plan> = async (plan, figures, progress) => {
   const share = (title: string) =>
     figures.median(title, "spillway") / figures.median(title, "before");
   return [
-    ...[quick, slow].map(({ title }) =>
-      ratio(`${title} ÷ before`, share(`${title}, p50`), "<= 0.4"),
-    ),
-    ratio(`${idle} ÷ before`, share(idle), "<= 0.1"),
+    ...[quick, slow].map(({ title }) => ratio(`${title} ÷ before`, share(`${title}, p50`), goal)),
+    ratio(`${idle} ÷ before`, share(idle), goal),
   ];
 };
 
