@@ -10,6 +10,7 @@
  * Not measured: lost packets, limited bandwidth, and several workers.
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { pythonPath } from "../../support/python.ts";
 import { nextMessage } from "../children.ts";
 import { benchOf } from "../parts.ts";
 import type { BenchRun, BenchSize } from "../report.ts";
@@ -40,6 +41,8 @@ export const runBench: BenchRun = (size, _progress, parts) => {
     if (spawnSync("sh", ["-c", command]).status === 0) continue;
     throw new Error(`This benchmark needs ${what}. The command \`${command}\` has failed.`);
   }
+  // The first call installs packages, and the namespace has no way to their index.
+  if (parts.length === 0 || parts.includes("features")) pythonPath();
   const args = ["--net", process.execPath, import.meta.filename, size, ...parts];
   const child = spawn("unshare", args, {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
