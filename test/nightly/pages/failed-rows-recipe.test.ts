@@ -11,7 +11,7 @@ import { writePageFiles } from "../../support/page-files.ts";
 import { hasPython, needsPython, pythonPath } from "../../support/python.ts";
 import { skipUnless } from "../../support/skip-unless.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { spillway, UpProcess } from "../../support/up-process.ts";
+import { processesOf, spillway, UpProcess } from "../../support/up-process.ts";
 import { top } from "../../tidy/tree.ts";
 
 /** Each is the producer and the worker, so a crash ends both. Only its first upload succeeds. */
@@ -63,7 +63,8 @@ async function checkRecipe(command: readonly string[]): Promise<void> {
   sweep();
   await sweepUntil({ crashes: "failed", works: "done", hangs: "pending" });
 
-  // The queue is lost with `up`.
+  // The queue is lost with the machine. If only `up` were killed, the sidecars would save it.
+  for (const pid of processesOf(runtimeFolder)) process.kill(pid, "SIGKILL");
   up.child.kill("SIGKILL");
   await up.ended;
   await new UpProcess({ folder, runtimeFolder, sidecar }).ready();

@@ -16,7 +16,7 @@ import { afterAll, beforeAll, test } from "vitest";
 import { stringify } from "yaml";
 import { Capability, config, Demand } from "../../../clients/typescript/index.ts";
 import { makeClusterCredentials, makeNodeCredentials } from "../../../cli/up/state/credentials.ts";
-import { nameFolder } from "../../../cli/up/folder-name.ts";
+import { nameFolder, persistentStateFolder } from "../../../cli/up/folder-name.ts";
 import { replicaPaths } from "../../../cli/up/state/state-folder.ts";
 import { storePathOf } from "../../../sidecar/sessions/relief/store-path.ts";
 import { schemaSql } from "../../../sidecar/work/postgres/index.ts";
@@ -225,9 +225,8 @@ async function createQueue(): Promise<void> {
 
 /** A relief process starts again, and finds half of its store. */
 function truncateStore(): void {
-  const [state = ""] = readdirSync(places.runtimeFolder);
-  const folders = { stateFolder: join(places.runtimeFolder, state), memoryFolder: "" };
-  const path = storePathOf(replicaPaths(folders, "relief.0").stateFolder, "oversized");
+  const project = `${process.env["XDG_STATE_HOME"]}/spillway/${nameFolder(places.folder).hash8}`;
+  const path = storePathOf(persistentStateFolder(project, "relief.0"), "oversized");
   const pid = up.sidecarPidOf("relief-0");
   process.kill(pid, "SIGSTOP");
   truncateSync(path, statSync(path).size >> 1);
