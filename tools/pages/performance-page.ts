@@ -13,7 +13,7 @@ import { table } from "./page-table.ts";
 /** What each benchmark asks, in the order of the page. */
 const questions: Readonly<Record<string, string>> = {
   workloads:
-    "Jobs and sessions over a network, with 100 Demands, and with large jobs. Express runs in eight pods, and each request goes to a random one. **+1 ms** is a round trip that is added to all TCP, and the rows **an echo** show what it really took. All processes share the machine, with their default settings. Spillway has the SDK, real sidecars, TLS and replicas. Redis has neither TLS nor a replica.",
+    "Jobs and sessions over a network, with 100 Demands, and with large jobs. Express runs in eight pods, and each request goes to a random one. **+1 ms** is a round trip that is added to all TCP, and the rows **an echo** show what it really took. All processes share the machine, with their default settings. Spillway has the SDK, real sidecars, TLS and replicas. Redis has neither TLS nor a replica. **before** is the last release.",
   tenants:
     "How long the jobs of 1,000 small tenants wait for one of 8 slots, alone and beside a flood. Jobs take 3 to 17 ms, and a row has 320 small ones. **before** is the last release. A wait counts as at most 2 s. Beside jobs that hang, Spillway has `maxRunning.perTenant: 6`. BullMQ and pg-boss get each job's place within its tenant as its priority, and pg-boss always limits a tenant to 6 slots. A new sidecar is slower for its first few hundred jobs, so all systems get the same warm-up.",
   managed:
