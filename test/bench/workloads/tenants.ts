@@ -60,22 +60,28 @@ export const tenants: Part<Plan> = async (plan, figures, progress) => {
     progress(name);
     await inRounds(rounds, figures, systems, (system, own) => measure(system, own, name));
   }
-  return [...ratios, ...waitRatios(figures, Boolean(checkout))];
+  return [...ratios, ...slowFloods(figures), ...(checkout ? addedWaits(figures) : [])];
 };
 
-function waitRatios(figures: Figures, hasBefore: boolean): BenchRatio[] {
-  const waitMs = (name: FloodName, system = "spillway, Postgres"): number =>
-    figures.median(`tenants: pickup latency ${name}, p50`, system);
-  const addedMs = (system: string) => waitMs("beside quick jobs", system) - waitMs("alone", system);
-  const ratios = (["beside jobs that are due at once", "beside unique keys"] as const).map((it) => {
-    const share = waitMs(it) / waitMs("beside quick jobs");
-    return ratio(`tenants: the wait ${it} ÷ beside quick jobs, Postgres`, share, "<= 2");
+function waitMs(figures: Figures, name: FloodName, system: string): number {
+  return figures.median(`tenants: pickup latency ${name}, p50`, system);
+}
+
+function slowFloods(figures: Figures): BenchRatio[] {
+  const ownMs = (name: FloodName) => waitMs(figures, name, "spillway, Postgres");
+  return (["beside jobs that are due at once", "beside unique keys"] as const).map((name) => {
+    const share = ownMs(name) / ownMs("beside quick jobs");
+    return ratio(`tenants: the wait ${name} ÷ beside quick jobs, Postgres`, share, "<= 2");
   });
-  for (const [store, goal] of hasBefore ? Object.entries(goals) : []) {
+}
+
+function addedWaits(figures: Figures): BenchRatio[] {
+  const addedMs = (system: string) =>
+    waitMs(figures, "beside quick jobs", system) - waitMs(figures, "alone", system);
+  return Object.entries(goals).map(([store, goal]) => {
     const share = addedMs(`spillway, ${store}`) / addedMs(`before, ${store}`);
-    ratios.push(ratio(`tenants: what quick jobs add to the wait ÷ before, ${store}`, share, goal));
-  }
-  return ratios;
+    return ratio(`tenants: what quick jobs add to the wait ÷ before, ${store}`, share, goal);
+  });
 }
 
 async function measureDrains(plan: Plan, figures: Figures, system: QueueSystem) {

@@ -15,6 +15,7 @@ import { inRounds, type Plan, warmUpMs } from "./rounds.ts";
 
 const perSecond = 25;
 const idleDemands = 30;
+/** The pickup latency, as a multiple of that with `BEFORE`. */
 const goal = "<= 1.1";
 const rivals = ["graphile-worker, batches", "pg-boss, batches"] as const;
 
