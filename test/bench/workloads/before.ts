@@ -1,14 +1,17 @@
 /**
  * The part `before` compares the rates of four kinds of backlog on both stores, and the memory of a
- * job that waits, with the checkout `BEFORE`. Without that it measures nothing.
+ * job that waits, with the checkout `BEFORE`. Without that it measures nothing. Two starts of one
+ * build can differ by a tenth, so each checkout starts twice, and is once the first to start.
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { repository } from "../../support/running-folder.ts";
 import { type BenchRatio, ratio } from "../report.ts";
-import type { Part } from "../sessions/part.ts";
+import type { Figures, Part } from "../sessions/part.ts";
 import { startSpillways } from "./queue-system.ts";
 import { inRounds, type Plan } from "./rounds.ts";
+
+type Store = "Memory" | "Postgres";
 
 const small = { count: 15_000, sizeBytes: 128 } as const;
 
@@ -20,10 +23,28 @@ const backlogs = [
 ] as const;
 
 /** A round takes half a second, and the median of five differs by 15 % between two runs. */
-const roundsFactor = 3;
+const roundsFactor = 2;
 
 const goalOf = (title: string) =>
   /^Postgres: drain of (plain|the jobs of)/.test(title) ? ">= 1.2" : ">= 0.9";
+
+const titlesOf = (store: Store, jobs: string) =>
+  [`${store}: bulk add of ${jobs}`, `${store}: drain of ${jobs}`] as const;
+
+/** Starts both checkouts, and lets them take turns with each backlog. */
+async function measureStart(store: Store, isOursLast: boolean, plan: Plan, figures: Figures) {
+  await using stack = new AsyncDisposableStack();
+  const systems = await startSpillways(stack, store, { isOursLast });
+  const rounds = roundsFactor * plan.rounds;
+  for (const { jobs, ...backlog } of backlogs) {
+    const [add, drain] = titlesOf(store, jobs);
+    const count = plan.share * backlog.count;
+    await inRounds({ ...plan, rounds }, figures, systems, async (system, own) => {
+      await system.measureRate(own, add, "fill", { ...backlog, count });
+      await system.measureRate(own, drain, "drain", { count, slots: 64 });
+    });
+  }
+}
 
 export const before: Part<Plan> = async (plan, figures) => {
   const earlier = process.env["BEFORE"];
@@ -32,22 +53,9 @@ export const before: Part<Plan> = async (plan, figures) => {
     figures.median(title, "spillway") / figures.median(title, "before");
   const ratios: BenchRatio[] = [];
   for (const store of ["Memory", "Postgres"] as const) {
-    await using stack = new AsyncDisposableStack();
-    const systems = await startSpillways(stack, store);
-    for (const { jobs, ...backlog } of backlogs) {
-      const [add, drain] = [`${store}: bulk add of ${jobs}`, `${store}: drain of ${jobs}`];
-      const count = plan.share * backlog.count;
-      await inRounds(
-        { ...plan, rounds: roundsFactor * plan.rounds },
-        figures,
-        systems,
-        async (system, own) => {
-          await system.measureRate(own, add, "fill", { ...backlog, count });
-          await system.measureRate(own, drain, "drain", { count, slots: 64 });
-        },
-      );
-      ratios.push(...[add, drain].map((it) => ratio(`${it} ÷ before`, share(it), goalOf(it))));
-    }
+    for (const isOursLast of [false, true]) await measureStart(store, isOursLast, plan, figures);
+    const titles = backlogs.flatMap(({ jobs }) => titlesOf(store, jobs));
+    ratios.push(...titles.map((it) => ratio(`${it} ÷ before`, share(it), goalOf(it))));
   }
   const memory = "memory of a plain job that waits";
   const script = join(import.meta.dirname, "../work/job-heap.ts");

@@ -73,7 +73,7 @@ export const demands: Part<Plan> = async (plan, figures, progress) => {
   await using stack = new AsyncDisposableStack();
   const cases = [];
   for (const queues of [1, 100]) {
-    const systems = await startSpillways(stack, "Postgres", queues);
+    const systems = await startSpillways(stack, "Postgres", { queueCount: queues });
     systems.push(await startRival(stack, "graphile-worker", queues));
     for (const system of systems) await system.ask("work", { slots });
     cases.push(...systems.map((system) => ({ system, queues })));

@@ -153,12 +153,12 @@ export async function startRival(stack: AsyncDisposableStack, name: ClientName, 
 export async function startSpillways(
   stack: AsyncDisposableStack,
   store: "Memory" | "Postgres",
-  queueCount = 1,
+  { queueCount = 1, isOursLast = false } = {},
 ): Promise<QueueSystem[]> {
-  const checkouts = { spillway: repository, before: process.env["BEFORE"] };
+  const checkouts = Object.entries({ spillway: repository, before: process.env["BEFORE"] });
   const queues = Object.fromEntries(queueNames(queueCount).map((name) => [name, {}]));
   const systems: QueueSystem[] = [];
-  for (const [name, checkout] of Object.entries(checkouts)) {
+  for (const [name, checkout] of isOursLast ? checkouts.toReversed() : checkouts) {
     if (checkout) systems.push(await startSpillway(stack, { name, store, queues, checkout }));
   }
   return systems;

@@ -26,7 +26,8 @@ const idle = "PostgreSQL, +1 ms, after an idle minute: pickup after the commit";
 
 export const transactions: Part<Plan> = async (plan, figures, progress) => {
   await using stack = new AsyncDisposableStack();
-  const spillways = await startSpillways(stack, "Postgres", 1 + plan.share * idleDemands);
+  const queueCount = 1 + plan.share * idleDemands;
+  const spillways = await startSpillways(stack, "Postgres", { queueCount });
   const systems = [...spillways];
   for (const name of rivals) systems.push(await startRival(stack, name));
   for (const system of systems) await system.ask("noteStarts", { slots: 64 });
