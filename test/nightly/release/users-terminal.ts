@@ -11,10 +11,12 @@ import { processesOf } from "../../support/up-process.ts";
 
 const nobody = 65_534;
 
-/** Makes a home with the Node of the tests. The caches of npm and pip stay there. */
+/** Makes a home with the Node and Python of the tests. The caches of npm and pip stay there. */
 export function makeUsersHome(home: string): void {
   mkdirSync(join(home, "bin"), { recursive: true });
   copyFileSync(process.execPath, join(home, "bin/node"));
+  // Each terminal mounts Python here, because it may be installed where only root can read it.
+  mkdirSync(join(home, "python"));
   chownSync(home, nobody, nobody);
 }
 
@@ -45,6 +47,7 @@ export function usersTerminal(home: string, variables: NodeJS.ProcessEnv): Termi
   const PATH = [
     ...own.map((it) => join(folder, it)),
     `${home}/bin`,
+    `${home}/python/bin`,
     "/usr/local/bin:/usr/bin:/bin",
   ];
   const env = {
@@ -55,10 +58,12 @@ export function usersTerminal(home: string, variables: NodeJS.ProcessEnv): Termi
     XDG_RUNTIME_DIR: runtimeFolder,
   };
   const become = `setpriv --reuid ${nobody} --regid ${nobody} --clear-groups`;
-  const script = `mount -t tmpfs none "$0" && exec ${become} sh -ec "$1"`;
+  const mounts = 'mount --bind "$2" "$HOME/python" && mount -t tmpfs none "$0"';
+  const shell = ["--mount", "sh", "-c", `${mounts} && exec ${become} sh -ec "$1"`];
+  const python = execFileSync("python3", ["-c", "import sys; print(sys.base_prefix, end='')"]);
   const options = { cwd: folder, env, detached: true };
   return {
     folder,
-    start: (commands) => spawn("unshare", ["--mount", "sh", "-c", script, top, commands], options),
+    start: (commands) => spawn("unshare", [...shell, top, commands, String(python)], options),
   };
 }
