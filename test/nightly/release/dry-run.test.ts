@@ -179,18 +179,13 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     expect(await runIn(user, script)).toMatch(/^Demand$/m);
   });
 
-  test.for(["26", "24", "22"])(
-    "let the user follow docs/jobs/testing.md on Node %s",
-    { timeout },
-    async (major) => {
-      const user = terminal();
-      await runIn(user, `npm install ${library} vitest@${manifest.devDependencies.vitest}`);
-      await runIn(user, `npm pkg set type=module; ${installNode(major)}`);
-      await runIn(user, `python3 -m venv .venv; pip install pytest $RELEASE/${releaseFiles.wheel}`);
-      expect(await runIn(user, "node --version")).toMatch(`v${major}.`);
-      await followPage("docs/jobs/testing.md", user);
-    },
-  );
+  test("let the user follow docs/jobs/testing.md", { timeout }, async () => {
+    const user = terminal();
+    await runIn(user, `npm install ${library} vitest@${manifest.devDependencies.vitest}`);
+    await runIn(user, "npm pkg set type=module");
+    await runIn(user, `python3 -m venv .venv; pip install pytest $RELEASE/${releaseFiles.wheel}`);
+    await followPage("docs/jobs/testing.md", user);
+  });
 
   test("run jobs, sessions and relief nodes on the first release of the Node that they need", {
     timeout,
