@@ -10,7 +10,7 @@
  * programs and sidecars of this checkout and of an earlier one, in turn.
  * Not measured: PostgreSQL, and children that work.
  */
-import { type ChildProcess, execFileSync, fork, spawn } from "node:child_process";
+import { type ChildProcess, fork, spawn } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -149,12 +149,8 @@ async function measurePlainJobs({ rounds, batch }: Plan, figures: Figures, progr
   const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), "spillway-before-")));
   const checkouts = { before: buildRevision(baseline, folder.path), [system]: repository };
   const cpu = "a plain job, CPU";
-  const memory = "a plain job that waits, memory";
   const runs = new Map<string, () => Promise<number>>();
   for (const [name, checkout] of Object.entries(checkouts)) {
-    const script = join(import.meta.dirname, "job-heap.ts");
-    const bytes = execFileSync(process.execPath, ["--expose-gc", script, checkout]);
-    figures.add(memory, name, "bytes", Number(bytes));
     const sidecars = await startReplicatedSidecars(quiet, 1, checkout);
     stack.defer(() => sidecars.close());
     const { forwarder } = await awaitRoles(sidecars);
@@ -181,6 +177,6 @@ async function measurePlainJobs({ rounds, batch }: Plan, figures: Figures, progr
       if (round > 0) figures.add(cpu, name, "µs/job", us);
     }
   }
-  const share = (name: string) => figures.median(name, system) / figures.median(name, "before");
-  return [cpu, memory].map((name) => ratio(`${name} ÷ before`, share(name), "<= 1.05"));
+  const share = figures.median(cpu, system) / figures.median(cpu, "before");
+  return [ratio(`${cpu} ÷ before`, share, "<= 1.05")];
 }

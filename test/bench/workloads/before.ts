@@ -58,7 +58,7 @@ export const before: Part<Plan> = async (plan, figures) => {
     ratios.push(...titles.map((it) => ratio(`${it} ÷ before`, share(it), goalOf(it))));
   }
   const memory = "memory of a plain job that waits";
-  const script = join(import.meta.dirname, "../work/job-heap.ts");
+  const script = join(import.meta.dirname, "job-heap.ts");
   for (const [name, checkout] of Object.entries({ spillway: repository, before: earlier })) {
     const bytes = execFileSync(process.execPath, ["--expose-gc", script, checkout]);
     figures.add(memory, name, "bytes", Number(bytes));

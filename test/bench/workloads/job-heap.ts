@@ -1,6 +1,6 @@
 /** `node --expose-gc job-heap.ts CHECKOUT` prints the memory of a waiting job there, in bytes. */
 import type { DemandRig } from "../../support/demand-rig.ts";
-import { payloadBytes } from "./system.ts";
+import { payloadBytes } from "../work/system.ts";
 
 /** The default limit of a queue. */
 const count = 100_000;
