@@ -26,7 +26,9 @@ async function fill(client: Redis, count: number): Promise<void> {
 /** @returns how long a search took, ms. @throws {Error} for a wrong number of matches. */
 async function timeSearch(client: Redis, query: string, matches: number): Promise<number> {
   const startMs = performance.now();
-  const [found] = (await client.call("FT.SEARCH", "shop", query, "DIALECT", 2)) as [number];
+  // ioredis speaks RESP3, and returns a map as a list of its keys and values.
+  const reply = (await client.call("FT.SEARCH", "shop", query, "DIALECT", 2)) as unknown[];
+  const found = reply[reply.indexOf("total_results") + 1];
   if (found !== matches) throw new Error(`${query} has found ${String(found)} sessions`);
   return performance.now() - startMs;
 }
