@@ -1,7 +1,7 @@
 /**
  * The part `before` compares the rates of four kinds of backlog on both stores, and the memory of a
  * job that waits, with the checkout `BEFORE`. Without that it measures nothing. Two starts of one
- * build can differ by a tenth, so each checkout starts twice, and is once the first to start.
+ * build can differ by a tenth, so both checkouts start twice, the second time in reverse order.
  */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -32,7 +32,7 @@ const titlesOf = (store: Store, jobs: string) =>
   [`${store}: bulk add of ${jobs}`, `${store}: drain of ${jobs}`] as const;
 
 /** Starts both checkouts, and lets them take turns with each backlog. */
-async function measureStart(store: Store, isOursLast: boolean, plan: Plan, figures: Figures) {
+async function measureRates(store: Store, isOursLast: boolean, plan: Plan, figures: Figures) {
   await using stack = new AsyncDisposableStack();
   const systems = await startSpillways(stack, store, { isOursLast });
   const rounds = roundsFactor * plan.rounds;
@@ -53,7 +53,7 @@ export const before: Part<Plan> = async (plan, figures) => {
     figures.median(title, "spillway") / figures.median(title, "before");
   const ratios: BenchRatio[] = [];
   for (const store of ["Memory", "Postgres"] as const) {
-    for (const isOursLast of [false, true]) await measureStart(store, isOursLast, plan, figures);
+    for (const isOursLast of [false, true]) await measureRates(store, isOursLast, plan, figures);
     const titles = backlogs.flatMap(({ jobs }) => titlesOf(store, jobs));
     ratios.push(...titles.map((it) => ratio(`${it} ÷ before`, share(it), goalOf(it))));
   }

@@ -191,7 +191,9 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     timeout,
   }, async () => {
     const user = terminal();
-    await runIn(user, `npm install ${library} express-session; ${installNode(`${nodeVersion}.0`)}`);
+    // The package `node` would fetch this one in a script, which npm may refuse to run.
+    const node = `node-linux-${process.arch}@${nodeVersion}.0`;
+    await runIn(user, `npm install ${library} express-session; npm install ${node}`);
     const nodes = await StandaloneNodes.create();
     rmSync(nodes.path("node_modules"), { recursive: true });
     symlinkSync(join(user.folder, "node_modules"), nodes.path("node_modules"));
@@ -209,11 +211,6 @@ skipUnless(isRoot(), "needs root, to become another user")("the files of a dry r
     );
   });
 });
-
-/** The package `node` would fetch this one in a script, which npm may refuse to run. */
-function installNode(version: string): string {
-  return `npm install node-linux-${process.arch}@${version}`;
-}
 
 test("docs/clients/sdk.md installs the generator that fits our protobuf", () => {
   const generator = "@bufbuild/protoc-gen-es";
