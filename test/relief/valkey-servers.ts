@@ -128,6 +128,11 @@ export async function startValkeyCluster(onEnd?: OnEnd): Promise<readonly Valkey
       return client.call("CLUSTER", "ADDSLOTSRANGE", String(from), String((to ?? 0) - 1));
     }),
   );
+  // Nodes with equal epochs raise them by gossip. A replica that has missed the last raise of its
+  // master gets no vote when that master dies.
+  await Promise.all(
+    servers.map(({ client }, index) => client.call("CLUSTER", "SET-CONFIG-EPOCH", index + 1)),
+  );
   for (const { port, busPort } of others) {
     await first?.client.call("CLUSTER", "MEET", "127.0.0.1", String(port), busPort);
   }
