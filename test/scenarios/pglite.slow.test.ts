@@ -1,7 +1,5 @@
-/** Schedules in SQL are slow, because a queue polls 600 times in each minute that they wait. */
+/** The scenarios that take long on the real window and the real SQL. */
 import { pgliteTarget } from "./rig/pglite-target.ts";
-import { runs } from "./runs.ts";
-import { schedules } from "./schedules.ts";
-import { testScenarios } from "./subjects.ts";
+import { slowInSql, testScenarios } from "./subjects.ts";
 
-testScenarios(pgliteTarget(), [schedules, runs]);
+testScenarios(pgliteTarget(), slowInSql);
